@@ -16,6 +16,7 @@ import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
 import { shareFlag } from '../lib/cli/flags-from-settings.js'
 import { orderFlag } from '../lib/cli/order-flag.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
+import { toleranceFlag } from '../lib/cli/tolerance-flag.js'
 import { verifyFlag } from '../lib/cli/transaction-flags.js'
 import { writeOutput } from '../lib/cli/write-output-file.js'
 import { DEFAULTS } from '../lib/cluster/local/start-cluster.js'
@@ -40,7 +41,7 @@ type Result = BenchResult | RampResult
 export default class Bench extends MusigCommand {
   static override summary = 'Measure the throughput and latency of a cluster.'
   static override description =
-    'Measures the named cluster, which keeps the benchmark’s transactions. With -n, it measures a temporary cluster and removes it afterwards. The benchmark warms up, measures, and also reports the hardware limits of this machine, whose cores the clients and signers share.'
+    'Measures the named cluster, which keeps the benchmark’s transactions. With -n, it measures a temporary cluster and removes it afterwards. The benchmark warms up, measures, and also reports the hardware limits of this machine, whose cores the clients and signers share. It names the signers that do not respond at its start, and measures without them.'
   static override examples = [
     '<%= config.bin %> bench -n 4',
     '<%= config.bin %> bench -n 7 --clients 256 --group 16 --conflicts 0.1',
@@ -73,8 +74,12 @@ export default class Bench extends MusigCommand {
       helpValue: 'K',
       dependsOn: ['count'],
     }),
+    tolerance: toleranceFlag({
+      description: `The tolerance of the temporary cluster, as in “cluster up” (default: ${DEFAULTS.tolerance}).`,
+      dependsOn: ['count'],
+    }),
     delta: Flags.integer({
-      description: `The delay bound Δ of the temporary cluster in milliseconds; 0 turns the synchrony guard off (default: ${DEFAULTS.deltaMs}).`,
+      description: `The delay bound Δ of the temporary cluster in milliseconds; 0 turns the synchrony guard off, and the tolerance 1/3 allows no other value (default: ${DEFAULTS.deltaMs}).`,
       min: 0,
       max: 60_000,
       helpValue: 'MS',
@@ -165,7 +170,7 @@ export default class Bench extends MusigCommand {
       helpValue: 'S',
     }),
     entries: Flags.integer({
-      description: 'The number of signers that transactions are submitted to (default: all).',
+      description: 'The number of running signers that transactions are submitted to (default: all).',
       min: 1,
       max: LIMITS.signers,
       helpValue: 'K',
@@ -195,6 +200,7 @@ export default class Bench extends MusigCommand {
         machine: flags.machine,
         pack: flags.pack,
         order: flags.order,
+        tolerance: flags.tolerance,
         deltaMs: flags.delta,
         batchSize: flags['batch-size'],
       }

@@ -76,6 +76,7 @@ test('the measured figures are returned even if the metrics are unavailable', ()
   latencies.recordValue(4000)
   const result = resultOf({
     manifest: { n: 4, machine: 'documents' } as Manifest,
+    probed: { running: [0, 1, 2, 3], down: [] },
     settings: { ...BENCH_DEFAULTS, entries: 4, seed: 'test' },
     interrupted: false,
     driven: { ms: 500, executed: 1, refused: 0, fast: 1, errors: {}, latencies, phases: new Map() },

@@ -46,7 +46,7 @@ const result = async (most: number, more: Partial<RampResult> = {}): Promise<Ram
     errors: 0,
   }
   return {
-    ...{ schema: 1, n: 4, machine: 'documents', settings: { ...rest, entries, seed }, interrupted: false },
+    ...{ schema: 1, n: 4, down: [], machine: 'documents', settings: { ...rest, entries, seed }, interrupted: false },
     ...(await findKnee(saturating(most))),
     loaded: { ...loaded, share: 0.7, p99OfP50: 3.2 },
     ...more,

@@ -15,6 +15,7 @@ import type { BenchSettings } from './benchmark-settings.js'
 import { BenchWorkload } from './benchmark-workload.js'
 import { LoadGenerator, type LoadResult } from './load-generator.js'
 import { type HardwareBaselines, measureBaselines } from './measure-hardware-speed.js'
+import { type ProbedSigners, probeSigners } from './probe-signers.js'
 import { type DistinctVotes, readUsage, type Usage, usedBetween } from './resource-usage.js'
 
 /**
@@ -40,6 +41,8 @@ export interface BenchTarget {
 export interface BenchResult {
   schema: 1
   n: number
+  /** The names of the signers that were down at the start. No figure includes them. */
+  down: string[]
   machine: string
   settings: BenchSettings
   /**
@@ -59,7 +62,7 @@ export interface BenchResult {
   batches: { count: number; perSecond: number; transactions: number; fast: number; slow: number } | null
   /** The mean time that a transaction's batch spent in each phase, measured at its root signer. */
   phasesMs: Record<string, number>
-  /** Resource usage per signer, averaged over all signers. */
+  /** Resource usage per signer, averaged over the running signers. */
   perSigner: {
     cpuMsPerTransaction: number
     sentBytesPerTransaction: number
@@ -73,7 +76,7 @@ export interface BenchResult {
   clientCpuMsPerTransaction: number
   /**
    * Resident memory per signer at the end: the total of all processes, divided by the number of
-   * signers.
+   * running signers.
    */
   memoryBytes: number | null
   /** The number of processes in which the signers run. */
@@ -132,11 +135,14 @@ export async function bench(
   const { manifest, addresses, token, folder, verify } = measured
   const client = new Client({ addresses: [...addresses], token, manifest, verify, connections: CONNECTIONS })
   try {
+    const probed = await probeSigners(client, manifest)
+    const { running } = probed
     onProgress('hardware limits of this machine')
     const linkKeys = manifest.signers.map(({ linkKey }) => linkKey)
-    const signers = createEndpoints(addresses, 'signer', { linkKeys, token, connections: 1 })
+    const endpoints = createEndpoints(addresses, 'signer', { linkKeys, token, connections: 1 })
+    const signers = endpoints.filter((_, signer) => running.includes(signer))
     const floors = await measureBaselines(folder)
-    const drive = new LoadGenerator(client, new BenchWorkload(manifest, settings), settings)
+    const drive = new LoadGenerator(client, new BenchWorkload(manifest, settings), { ...settings, running })
     await drive.prepare(onProgress)
     onProgress(`warming up, ${settings.warmUp} s`)
     await drive.run(settings.warmUp * 1000, signal)
@@ -151,6 +157,7 @@ export async function bench(
     const clientCpuMs = (clientCpu.user + clientCpu.system) / 1000
     return resultOf({
       manifest,
+      probed,
       settings,
       interrupted: signal.aborted,
       driven: loadResult,
@@ -178,6 +185,7 @@ function since(before: Usage | MusigError, after: Usage | MusigError): Usage | M
 
 interface Measurements {
   manifest: Manifest
+  probed: ProbedSigners
   settings: BenchSettings
   interrupted: boolean
   driven: LoadResult
@@ -189,6 +197,7 @@ interface Measurements {
 /** Computes the benchmark result from the raw measurements. */
 export function resultOf({
   manifest,
+  probed: { running, down },
   settings,
   interrupted,
   driven: loadResult,
@@ -205,6 +214,7 @@ export function resultOf({
   return {
     schema: 1,
     n,
+    down,
     machine: parseMachineName(manifest.machine).machine,
     settings,
     interrupted,
@@ -220,7 +230,7 @@ export function resultOf({
     floors,
     ...(used instanceof MusigError
       ? { ...UNKNOWN, usageFault: used.message }
-      : { ...costOf(used, executed, seconds, n, floors), usageFault: null }),
+      : { ...costOf(used, executed, seconds, running.length, floors), usageFault: null }),
   }
 }
 

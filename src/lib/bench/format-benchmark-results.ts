@@ -10,6 +10,7 @@ export function benchRows(result: BenchResult): [what: string, figure: string][]
       'sent',
       `${settings.rate === null ? `by ${settings.clients} clients` : `${settings.rate} per second`}${settings.group > 1 ? `, ${settings.group} per request` : ''}`,
     ],
+    ...(result.down.length > 0 ? [['signers that were down', result.down.join(', ')] as [string, string]] : []),
     ...(result.interrupted
       ? [['interrupted', `after ${result.seconds} s of ${settings.seconds} s`] as [string, string]]
       : []),

@@ -45,10 +45,14 @@ export interface LoadResult {
 type PhaseCounts = Map<TransactionResult['phases'], number>
 const MAX_BUFFERED_BATCHES = 1000
 
+/** `running` lists the signers that take turns; by default, the first `entries` signers do. */
+type LoadSettings = BenchSettings & { running?: readonly number[] }
+
 export class LoadGenerator {
   readonly #client: Client
   readonly #traffic: BenchWorkload
-  readonly #settings: BenchSettings
+  readonly #settings: LoadSettings
+  readonly #entrySigners: readonly number[]
   readonly #onExecuted: (results: readonly TransactionResult[]) => void
   /** The number of requests sent so far, used to choose signers round-robin. */
   #requestCount = 0
@@ -59,13 +63,14 @@ export class LoadGenerator {
   constructor(
     client: Client,
     traffic: BenchWorkload,
-    settings: BenchSettings,
+    settings: LoadSettings,
     seen: (results: readonly TransactionResult[]) => void = () => {},
   ) {
     this.#onExecuted = seen
     this.#client = client
     this.#traffic = traffic
     this.#settings = settings
+    this.#entrySigners = settings.running?.slice(0, settings.entries) ?? [...Array(settings.entries).keys()]
   }
 
   /**
@@ -139,11 +144,12 @@ export class LoadGenerator {
 
   /** Sends one request, and another after each response, until `isLast` returns true. */
   async #sendRequests(loadResult: LoadResult, dueMs: number, isLast: () => boolean): Promise<void> {
-    const { group, entries, inTurn } = this.#settings
+    const { group, inTurn } = this.#settings
     do {
       const { transactions, onResponse } = this.#traffic.request(group)
       const [only] = group === 1 ? transactions : []
-      const options = { to: inTurn ? this.#requestCount++ % entries : undefined, timeoutMs: TIMEOUT_MS }
+      const to = inTurn ? this.#entrySigners[this.#requestCount++ % this.#entrySigners.length] : undefined
+      const options = { to, timeoutMs: TIMEOUT_MS }
       try {
         const results = only
           ? [await this.#client.submit(only, options)]

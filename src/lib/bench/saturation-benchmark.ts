@@ -10,6 +10,7 @@ import { type BenchTarget, CONNECTIONS } from './benchmark.js'
 import { BENCH_LIMITS, type BenchSettings } from './benchmark-settings.js'
 import { BenchWorkload } from './benchmark-workload.js'
 import { LoadGenerator, type LoadResult } from './load-generator.js'
+import { probeSigners } from './probe-signers.js'
 
 /** The factor by which throughput must grow in a step for the ramp to continue. */
 const MIN_GROWTH = 1.05
@@ -36,6 +37,8 @@ export type RampStep = Load & {
 export interface RampResult {
   schema: 1
   n: number
+  /** The names of the signers that were down at the start. */
+  down: string[]
   machine: string
   settings: Omit<BenchSettings, 'clients' | 'rate'>
   /** Whether the benchmark was interrupted. If so, the unfinished step is omitted. */
@@ -90,15 +93,20 @@ export async function ramp(
 ): Promise<RampResult> {
   const client = new Client({ addresses: [...addresses], token, manifest, verify, connections: CONNECTIONS })
   const traffic = new BenchWorkload(manifest, settings)
-  const drive = (more: Partial<BenchSettings>) => new LoadGenerator(client, traffic, { ...settings, ...more })
-  const measure = async (load: Load): Promise<RampStep | undefined> => {
-    onProgress(
-      `${load.rate === null ? `${load.clients} clients` : `${Math.round(load.rate)} per second`}, ${settings.seconds} s`,
-    )
-    const loadResult = await drive({ clients: load.clients ?? 1, rate: load.rate }).run(settings.seconds * 1000, signal)
-    return signal.aborted ? undefined : stepOf(load, loadResult)
-  }
   try {
+    const { running, down } = await probeSigners(client, manifest)
+    const drive = (more: Partial<BenchSettings>) =>
+      new LoadGenerator(client, traffic, { ...settings, running, ...more })
+    const measure = async (load: Load): Promise<RampStep | undefined> => {
+      onProgress(
+        `${load.rate === null ? `${load.clients} clients` : `${Math.round(load.rate)} per second`}, ${settings.seconds} s`,
+      )
+      const loadResult = await drive({ clients: load.clients ?? 1, rate: load.rate }).run(
+        settings.seconds * 1000,
+        signal,
+      )
+      return signal.aborted ? undefined : stepOf(load, loadResult)
+    }
     await drive({}).prepare(onProgress)
     onProgress(`warming up, ${settings.warmUp} s`)
     await drive({}).run(settings.warmUp * 1000, signal)
@@ -111,6 +119,7 @@ export async function ramp(
       ...{
         schema: 1,
         n: manifest.n,
+        down,
         machine: parseMachineName(manifest.machine).machine,
         settings: rest,
         interrupted: signal.aborted,
