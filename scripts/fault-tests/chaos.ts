@@ -10,12 +10,16 @@
  * verify results. The period is so short that signers prune between faults and need state sync
  * after some. `--retention SECONDS` sets it, and 0 turns it off, as `--snapshot-every 20` does.
  * `--losses 20` replaces the faults: it deletes one or two stores and restarts all signers, 20 times.
+ * `--faulty down` keeps the last signer down throughout, and `--faulty STRATEGY` makes it Byzantine.
+ * The other faults then hit the others. With `--tolerance 1/3`, four signers are enough for that.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { SeededRandom } from '../../src/lib/base/prng.js'
+import { RANDOM_ATTACKS } from '../../src/lib/byzantine/attack-catalog.js'
 import { Client } from '../../src/lib/client/client.js'
+import { boundsOf, parseTolerance } from '../../src/lib/core/model/manifest.js'
 import { chosenSeed } from '../test-runner/seed.mjs'
 import { checkHistory, type Violation } from './chaos/checker.js'
 import { accusations, settled, verifyCertificates } from './chaos/collect.js'
@@ -38,6 +42,9 @@ const SHOWN = 20
 
 interface ChaosOptions {
   n: number
+  tolerance: string
+  /** `down`, or the attack strategy of the last signer. Without it, all signers are honest. */
+  faulty: string | undefined
   minutes: number
   /** How many times two stores are deleted. With 0, other faults are injected for `minutes`. */
   losses: number
@@ -54,6 +61,8 @@ function parseOptions(args: string[]): ChaosOptions & { json: boolean } {
     args,
     options: {
       n: { type: 'string', short: 'n', default: '7' },
+      tolerance: { type: 'string', default: '1/2' },
+      faulty: { type: 'string' },
       minutes: { type: 'string', default: '5' },
       losses: { type: 'string', default: '0' },
       retention: { type: 'string' },
@@ -73,7 +82,9 @@ function parseOptions(args: string[]): ChaosOptions & { json: boolean } {
   const snapshotEvery = Math.floor(number('snapshot-every', 0, 1_000_000))
   values.retention ??= String(snapshotEvery > 0 ? 0 : RETENTION_SECONDS)
   return {
-    n: Math.floor(number('n', losses > 0 ? 5 : 1, 31)),
+    n: Math.floor(number('n', 1, 31)),
+    tolerance: values.tolerance,
+    faulty: values.faulty,
     minutes: number('minutes', 0.05, 600),
     losses,
     retentionSeconds: Math.floor(number('retention', 0, 86_400)),
@@ -84,12 +95,32 @@ function parseOptions(args: string[]): ChaosOptions & { json: boolean } {
   }
 }
 
+/** Throws unless the cluster tolerates the faults that the options ask for. */
+function checkBounds({ n, tolerance, faulty, losses }: ChaosOptions): void {
+  const { crashBound, asyncByzantineBound } = boundsOf(n, parseTolerance(tolerance))
+  const cluster = `${n} signers with the tolerance ${tolerance}`
+  if (losses > 0 && crashBound === 0) throw new Error(`--losses needs more than ${cluster}`)
+  if (faulty === undefined) return
+  const choices = ['down', ...RANDOM_ATTACKS]
+  if (!choices.includes(faulty)) throw new Error(`--faulty ${faulty} is not one of ${choices.join(', ')}`)
+  if (losses > 0) throw new Error('--faulty and --losses exclude each other')
+  if (crashBound === 0 || (faulty !== 'down' && asyncByzantineBound === 0))
+    throw new Error(`--faulty ${faulty} is more than ${cluster} tolerate`)
+}
+
+/** The number of signers that faults hit and whose states are checked. They are the first ones. */
+function honestCountOf({ n, faulty }: ChaosOptions): number {
+  return faulty === undefined ? n : n - 1
+}
+
 /** Runs the transfers and the faults together, and returns how often each fault occurred. */
 async function runFaults(
-  { n, minutes, losses, clients, seed }: ChaosOptions,
+  options: ChaosOptions,
   { cluster, reader, transfers }: { cluster: TemporaryCluster; reader: Client; transfers: Transfers },
   signal: AbortSignal,
 ): Promise<FaultCounts> {
+  const { minutes, losses, clients, seed } = options
+  const n = honestCountOf(options)
   const { quorum } = cluster.folder.manifest(cluster.folder.read())
   const endsAt = performance.now() + minutes * 60_000
   let hasFault = false
@@ -124,20 +155,31 @@ async function checkProgress(transfers: Transfers, signal: AbortSignal): Promise
 }
 
 async function chaos(options: ChaosOptions, cluster: TemporaryCluster, signal: AbortSignal) {
-  const { n, minutes, losses, retentionSeconds, snapshotEvery, clients, seed } = options
+  const { n, tolerance, faulty, minutes, losses, retentionSeconds, snapshotEvery, clients, seed } = options
+  const honest = honestCountOf(options)
+  const attack = faulty === undefined || faulty === 'down' ? [] : ['--byzantine', `${honest}:${faulty}`]
   const prunes = snapshotEvery > 0 ? ['--snapshot-every', String(snapshotEvery)] : []
   const retention = retentionSeconds > 0 ? `${retentionSeconds}s` : 'off'
-  await cluster.up(['-n', String(n), '--pack', '1', '--machine', 'ledger', '--retention', retention, ...prunes])
+  const signers = ['-n', String(n), '--tolerance', tolerance, '--pack', '1', ...attack]
+  await cluster.up([...signers, '--machine', 'ledger', '--retention', retention, ...prunes])
+  if (faulty === 'down') await cluster.keepDown(honest)
   const clusterFile = cluster.folder.file
   const violations: Violation[] = []
   const reportClient = (detail: string) => violations.push({ invariant: 'CLIENT', detail })
-  // All signers are honest, so the client must accuse none.
-  const client = new Client({ clusterFile, verify: true, onCulprit: ({ message }) => reportClient(message) })
+  // The client must accuse no honest signer.
+  const client = new Client({
+    clusterFile,
+    verify: true,
+    onCulprit: ({ node, message }) => {
+      if (attack.length === 0 || node !== honest) reportClient(message)
+    },
+  })
   const reader = new Client({ clusterFile, verify: false })
   const transfers = new Transfers({
     client,
     clusterId: cluster.folder.manifest(cluster.folder.read()).clusterId,
-    n,
+    // Some attacks need batches of their own.
+    n: faulty === 'down' || faulty === 'silent' ? honest : n,
     prefix: 'a',
     accounts: ACCOUNTS,
     conflicts: 0.6,
@@ -146,16 +188,16 @@ async function chaos(options: ChaosOptions, cluster: TemporaryCluster, signal: A
     lifetimeMs: retentionSeconds > 0 ? LIFETIME_MS : undefined,
     random: new SeededRandom(`${seed}/load`),
   })
-  const observer = new Observer(reader, n, transfers)
+  const observer = new Observer(reader, honest, transfers)
   try {
     await transfers.open()
     const begun = performance.now()
     const faults = await runFaults(options, { cluster, reader, transfers }, signal)
     signal.throwIfAborted()
     log('healing')
-    await cluster.up()
+    await cluster.startKilled()
     violations.push(...(await checkProgress(transfers, signal)))
-    const rest = await settled(reader, n, SETTLE_MS)
+    const rest = await settled(reader, honest, SETTLE_MS)
     signal.throwIfAborted()
     const { states, batches, epochs, certificatesChecked, ...found } = await inspect(
       reader,
@@ -186,6 +228,8 @@ async function chaos(options: ChaosOptions, cluster: TemporaryCluster, signal: A
       schema: 1,
       seed,
       n,
+      tolerance,
+      faulty: faulty ?? null,
       minutes,
       losses,
       retentionSeconds,
@@ -240,6 +284,7 @@ function verdictOf(
 
 async function main(): Promise<void> {
   const options = parseOptions(process.argv.slice(2))
+  checkBounds(options)
   const stop = new AbortController()
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => stop.abort(new Error('interrupted')))
   const length = options.losses > 0 ? `--losses ${options.losses}` : `--minutes ${options.minutes}`
@@ -247,7 +292,8 @@ async function main(): Promise<void> {
     options.snapshotEvery > 0
       ? ` --snapshot-every ${options.snapshotEvery}`
       : ` --retention ${options.retentionSeconds}`
-  const again = `npm run chaos -- ${length}${prunes} -n ${options.n} --clients ${options.clients} --seed ${options.seed}`
+  const signers = `-n ${options.n} --tolerance ${options.tolerance}${options.faulty ? ` --faulty ${options.faulty}` : ''}`
+  const again = `npm run chaos -- ${length}${prunes} ${signers} --clients ${options.clients} --seed ${options.seed}`
   const cluster = new TemporaryCluster()
   let isGood = false
   try {
@@ -266,7 +312,10 @@ async function main(): Promise<void> {
 function show(summary: Awaited<ReturnType<typeof chaos>>): void {
   const { faults, latencyMs, violations } = summary
   const length = summary.losses > 0 ? `${summary.losses} × lost stores` : `${summary.minutes} min`
-  console.log(`${summary.verdict}: n = ${summary.n}, ${length}, ${summary.epochs} epochs, seed ${summary.seed}`)
+  const faulty = summary.faulty ? `, signer ${summary.n - 1}: ${summary.faulty}` : ''
+  console.log(
+    `${summary.verdict}: n = ${summary.n}, tolerance ${summary.tolerance}${faulty}, ${length}, ${summary.epochs} epochs, seed ${summary.seed}`,
+  )
   console.log(
     `  faults: ${faults.kill} × kill -9 of some, ${faults.killAll} × of all, ${faults.lose} × lost stores, ${faults.pause} × pause, ${faults.partition} × partition, ${faults.links} × late and lossy links; settled after ${summary.settledMs ?? '–'} ms`,
   )

@@ -9,4 +9,10 @@ test('the error names an invalid number', async () => {
   assert.match(stderr, /--minutes x is not a number from/)
 })
 
+test('a faulty signer is refused if the cluster does not tolerate one', async () => {
+  const { code, stderr } = await runChaos(['-n', '4', '--faulty', 'down'])
+  assert.is(code, 2)
+  assert.match(stderr, /--faulty down is more than 4 signers with the tolerance 1\/2 tolerate/)
+})
+
 test.run()

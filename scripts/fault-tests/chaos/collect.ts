@@ -25,16 +25,18 @@ const QUERY_TIMEOUT_MS = 60_000
 /** The maximum number of concurrent requests to one signer. */
 const MAX_CONCURRENT_REQUESTS = 4
 
-/** Checks invariant K2: no signer holds evidence against another, because all are honest. */
+/** Checks invariant K2: the first `n` signers are honest, so none holds evidence against another. */
 export async function accusations(client: Client, n: number): Promise<Violation[]> {
   const statuses = await Promise.all(
     Array.from({ length: n }, (_, from) => client.status({ from, timeoutMs: QUERY_TIMEOUT_MS })),
   )
   return statuses.flatMap(({ evidence }, from) =>
-    evidence.map(({ kind, signers }) => ({
-      invariant: 'K2',
-      detail: `signer ${from} holds a proof of ${kind} against ${signers.join(', ')}`,
-    })),
+    evidence
+      .filter(({ signers }) => signers.some((signer) => signer < n))
+      .map(({ kind, signers }) => ({
+        invariant: 'K2',
+        detail: `signer ${from} holds a proof of ${kind} against ${signers.join(', ')}`,
+      })),
   )
 }
 

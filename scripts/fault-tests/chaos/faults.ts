@@ -33,6 +33,7 @@ const FAULTY_LINKS = 4
 
 /**
  * Injects and heals faults until `isOver` returns true. Logs each fault, and returns the counts.
+ * Only the first `n` signers are hit. Any further signer is faulty throughout, so no store is lost.
  */
 export async function injectFaults(
   cluster: TemporaryCluster,
@@ -43,8 +44,10 @@ export async function injectFaults(
   log: (line: string) => void,
 ): Promise<FaultCounts> {
   const counts = { ...NO_FAULTS }
+  const mayLoseStores = n === cluster.folder.read().signers.length
   while (!isOver()) {
     const fault = nextFault(n, crashBound, random)
+    if (fault.type === 'lose' && !mayLoseStores) continue
     await until(fault.quietMs, isOver)
     if (isOver()) break
     log(`${describeFault(fault)} for ${fault.holdMs} ms`)
@@ -111,7 +114,7 @@ async function begin(cluster: TemporaryCluster, fault: Kind): Promise<(() => Pro
     return pid !== undefined && send(pid, fault.type === 'pause' ? 'SIGSTOP' : 'SIGKILL') ? [pid] : []
   })
   if (hit.length === 0) return undefined
-  if (fault.type !== 'pause') return () => cluster.up()
+  if (fault.type !== 'pause') return () => cluster.startKilled()
   return async () => {
     for (const pid of hit) send(pid, 'SIGCONT')
   }

@@ -24,6 +24,7 @@ export class TemporaryCluster {
   readonly home = mkdtempSync(join(tmpdir(), 'musig-chaos-'))
   readonly cluster = 'default'
   #commands: Promise<unknown> = Promise.resolve()
+  #keptDown: number | undefined
 
   /** `bin` is the command line that controls the cluster, which may be another release's. */
   constructor(private readonly bin = BIN) {}
@@ -35,6 +36,20 @@ export class TemporaryCluster {
   /** Starts missing processes and waits until they are ready. */
   up(args: readonly string[] = []): Promise<void> {
     return this.#musig(['cluster', 'up', ...args])
+  }
+
+  /** Kills a signer, which `startKilled` then leaves down. */
+  keepDown(signer: number): Promise<void> {
+    this.#keptDown = signer
+    return this.kill(signer)
+  }
+
+  /** Like `up`, except for the signer that is kept down. */
+  async startKilled(): Promise<void> {
+    if (this.#keptDown === undefined) return this.up()
+    const pids = await this.pids()
+    const killed = this.folder.read().signers.filter(({ index }) => index !== this.#keptDown && !pids.has(index))
+    if (killed.length > 0) await this.#musig(['cluster', 'restart', ...killed.map(({ index }) => String(index))])
   }
 
   /** Stops all processes, and keeps the cluster's files for the next `up`. */
