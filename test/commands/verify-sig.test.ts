@@ -193,6 +193,8 @@ test('verify manifest distinguishes valid, invalid and malformed input', async (
     asyncByzantineBound: 1,
     syncByzantineBound: 2,
     inclusion: 1,
+    fastQuorum: 4,
+    resultThreshold: 3,
   })
   assert.match((await bench.musig(['verify', 'manifest', manifestFile])).stdout, new RegExp(`cluster id +${clusterId}`))
   const swapped = manifest.signers.map((signer, i) => (i === 2 ? { ...signer, proof: signer.linkSignature } : signer))

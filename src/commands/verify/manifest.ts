@@ -37,6 +37,8 @@ export default class VerifyManifest extends MusigCommand {
       clusterId,
       epoch,
       ...bounds,
+      fastQuorum: manifest.fastQuorum,
+      resultThreshold: manifest.resultThreshold,
       ...(reason === undefined ? {} : { reason }),
     }
   }
@@ -46,6 +48,8 @@ export default class VerifyManifest extends MusigCommand {
     clusterId,
     n,
     quorum,
+    fastQuorum,
+    resultThreshold,
     crashBound,
     asyncByzantineBound,
     syncByzantineBound,
@@ -57,7 +61,8 @@ export default class VerifyManifest extends MusigCommand {
       [
         ['cluster id', clusterId],
         ['signers', n],
-        ['quorum', quorum],
+        ['quorum', fastQuorum > quorum ? `${quorum}, and ${fastQuorum} on the fast path` : quorum],
+        ['signers of a proof', resultThreshold],
         ['may be down', crashBound],
         ['may be Byzantine, with any delay', asyncByzantineBound],
         [

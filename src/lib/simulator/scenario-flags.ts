@@ -167,7 +167,7 @@ export const SETTINGS: readonly Setting[] = [
   {
     name: 'tolerance',
     kind: 'text',
-    summary: 'Fraction of Byzantine signers to tolerate while messages arrive within Δ.',
+    summary: 'Fraction of Byzantine signers to tolerate: from 1/2 while messages arrive within Δ, or 1/3 without Δ.',
   },
   {
     name: 'deltaMs',

@@ -18,6 +18,11 @@ test('recommends the tolerance 3/5 only where it tolerates more faults', () => {
   assert.equal([adviceFor(1), adviceFor(7), adviceFor(9), adviceFor(31, 4, 5)], ['', '', '', ''])
 })
 
+test('does not recommend the tolerance 1/3 for production', () => {
+  assert.match(adviceFor(3, 1, 3), /stops if one signer is lost/)
+  for (const n of [4, 7, 31]) assert.match(adviceFor(n, 1, 3), /experimental.* six signers .* --delta 0/)
+})
+
 test('the settings in the manual have the stated bounds, and get no warning', () => {
   const rows = pageText('operating/sizing.md').match(/^\| \d.*/gm) ?? []
   assert.ok(rows.length > 0)
