@@ -26,7 +26,6 @@ import type { Variation } from './variation.js'
 import { VirtualNetwork } from './virtual-network.js'
 import { VirtualTime } from './virtual-time.js'
 
-const SPARE_SIGNERS = 2
 const POLL_MS = 100
 
 function newSigningThread(secretKey: Uint8Array, clock: Clock): Signing {
@@ -77,7 +76,7 @@ export class Cluster implements World {
     const { seed, n, deltaMs, fanout, retentionSeconds, timeBoundMs, hopTimeoutMs, isFair, attack } = variation
     const { manifest, keys } = getSigners(FAKE, {
       ...{ n, deltaMs, fanout, retentionSeconds, timeBoundMs, order: isFair ? 'fair' : 'default' },
-      ...{ spare: SPARE_SIGNERS, tolerance: variation.tolerance, regions: [], priority: 'epoch' },
+      ...{ spare: variation.spareSigners, tolerance: variation.tolerance, regions: [], priority: 'epoch' },
       timing: { hopTimeoutMs, recoveryTimeoutMs: 5 * hopTimeoutMs },
     })
     this.dice = new Dice(`cluster/${seed}`)

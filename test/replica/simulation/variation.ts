@@ -34,6 +34,8 @@ export function variationOf(seed: number) {
     // From six signers on, one may be Byzantine in any network.
     n: dice.chance(0.04) ? dice.pick([7, 9]) : attack || dice.chance(0.1) ? 6 : 5,
     tolerance: '1/2',
+    /** The number of signers that reconfigurations can add. */
+    spareSigners: 2,
     deltaMs: dice.chance(0.8) ? DELTA_MS : 0,
     timeBoundMs: dice.chance(0.8) || isFair ? 10_000 : 0,
     fanout: dice.pick([2, 8]),
