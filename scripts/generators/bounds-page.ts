@@ -8,11 +8,20 @@ import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { type Bounds, boundsOf } from '../../src/lib/core/model/manifest.js'
 
+const ONE_THIRD = { a: 1, b: 3 }
 const HALF = { a: 1, b: 2 }
 const TWO_THIRDS = { a: 2, b: 3 }
 
 /** The cluster sizes for which the page compares tolerance 2/3 with tolerance 1/2. */
 const COMPARED = [4, 5, 7, 9, 13, 16, 21, 25, 31, 40, 49, 64, 81, 100]
+
+/** The cluster sizes for which the page lists the bounds of the tolerance 1/3. */
+const ONE_THIRD_SIZES = [4, 5, 6, 7, 8, 9, 10, 13, 16, 22, 31, 64, 100]
+
+function oneThirdRow(n: number): string {
+  const { quorum, crashBound, fastQuorum, inclusion } = boundsOf(n, ONE_THIRD)
+  return `| ${[n, quorum, crashBound, fastQuorum, inclusion].join(' | ')} |`
+}
 
 function cells({ quorum, crashBound, asyncByzantineBound, syncByzantineBound, inclusion }: Bounds): string {
   return [quorum, crashBound, asyncByzantineBound, syncByzantineBound, inclusion].join(' | ')
@@ -29,7 +38,7 @@ This page lists the quorum size and the fault bounds for each cluster size. [The
 | Symbol | Meaning |
 |---|---|
 | n | The number of signers. |
-| t | The tolerance: the fraction of signers that may be Byzantine while messages arrive in time. |
+| t | The tolerance: the fraction of signers that may be Byzantine. From 1/2 on, it assumes that messages arrive in time. |
 | q | The quorum size, which is more than (1 + t)/2 of the signers. With t = 1/2, a quorum is more than 75 %. |
 | n − q | The number of signers that can be down while the cluster still makes progress. |
 | f_a | The largest number of Byzantine signers with which the cluster stays safe, however slow the network is. |
@@ -51,6 +60,14 @@ A higher tolerance needs larger quorums. The cluster then tolerates more Byzanti
 | Signers (n) | Quorum, t = 1/2 | May be down, t = 1/2 | Byzantine in any network, t = 1/2 | Byzantine with timely messages, t = 1/2 | Inclusion threshold, t = 1/2 | Quorum, t = 2/3 | May be down, t = 2/3 | Byzantine in any network, t = 2/3 | Byzantine with timely messages, t = 2/3 | Inclusion threshold, t = 2/3 |
 |--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|
 ${compared.join('\n')}
+
+## Bounds with the tolerance 1/3
+
+With [this tolerance](../protocol/one-third.md), f_a and f_s both equal n − q, and the fast path needs more votes than a quorum.
+
+| Signers (n) | Quorum (q) | May be down or Byzantine (n − q) | Fast quorum | Inclusion threshold (c) |
+|--:|--:|--:|--:|--:|
+${ONE_THIRD_SIZES.map(oneThirdRow).join('\n')}
 `
 }
 

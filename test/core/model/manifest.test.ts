@@ -108,7 +108,9 @@ test('docs/reference/bounds.md is up to date, and its rows are the bounds', () =
       const { quorum, crashBound, asyncByzantineBound, syncByzantineBound, inclusion } = boundsOf(n, tolerance)
       return [quorum, crashBound, asyncByzantineBound, syncByzantineBound, inclusion]
     }
-    assert.equal(cells, cells.length === 5 ? row(HALF) : [...row(HALF), ...row({ a: 2, b: 3 })])
+    const third = boundsOf(n, { a: 1, b: 3 })
+    if (cells.length === 4) assert.equal(cells, [third.quorum, third.crashBound, third.fastQuorum, third.inclusion])
+    else assert.equal(cells, cells.length === 5 ? row(HALF) : [...row(HALF), ...row({ a: 2, b: 3 })])
   }
 })
 
