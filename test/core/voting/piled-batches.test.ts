@@ -230,6 +230,40 @@ for (const tolerance of TOLERANCES)
     assert.ok(cluster.runUntil(() => story.honest.every(hasEnded)))
   })
 
+test('an epoch ends although the signers request each other’s fences that wait for a lower sequence number', () => {
+  const story = withShortVotes('1/3')
+  const { cluster, honest } = story
+  const { transaction } = change(cluster, { type: 'renew', time: 1 }, cluster.manifest, 2)
+  story.isHeld = ({ message }) => message.type !== 'have'
+  for (const signer of honest) story.deliver(story.fence(), [signer])
+  // If each pair of signers shared a fence of its own, no fence would have three holders.
+  for (let turn = 1; turn < honest.length; turn++) {
+    const pairs = honest.map((holder) => {
+      const fence = story.batchWith(LIAR, 1000 * turn + holder, transaction)
+      const requester = (holder + turn) % honest.length
+      // A missing batch is requested from every signer, and these requests are slow.
+      cluster.inject(LIAR, requester, { type: 'timeout', batchId: fence.id, ballot: 1, signature: new Uint8Array(96) })
+      return { fence, holder, requester }
+    })
+    const requestOf = ({ fence, holder, requester }: (typeof pairs)[number]) =>
+      cluster
+        .sentOf('fetch')
+        .find(({ from, to, message }) => from === requester && to === holder && message.ids.includes(fence.id))
+    for (let waits = 0; waits < 100 && !pairs.every(requestOf); waits++) cluster.run(5000)
+    for (const pair of pairs) {
+      const request = requestOf(pair)
+      assert.ok(request)
+      story.arrive(pair.fence, [pair.holder])
+      cluster.inject(pair.requester, pair.holder, request.message)
+    }
+    cluster.run(cluster.manifest.timing.hopTimeoutMs)
+    cluster.forget()
+  }
+  for (const signer of honest) fill(story, signer)
+  story.isHeld = () => false
+  assert.ok(cluster.runUntil(() => honest.every((signer) => cluster.orderAt(signer).length > 0), 200_000))
+})
+
 test('a signer supplies its first fence before another, and takes only one of each supplier beyond the limit', () => {
   const story = withShortVotes()
   const { cluster } = story
