@@ -143,6 +143,18 @@ test('a signer that never answers is left', async () => {
   assert.equal(transaction.deps, ['k'])
 })
 
+test('a signer that never answers cannot use up a short timeout', async () => {
+  const { client } = cluster.connect()
+  await client.manifest()
+  // The other signers reply from memory, so that the load of the machine does not matter.
+  const headers = { 'content-type': 'application/json', 'musig-capabilities': 'auto-deps' }
+  const reply = { status: 200, headers, body: JSON.stringify({ deps: ['k'], ageMs: 0 }) }
+  for (const [i, proxy] of cluster.proxies.entries())
+    proxy.lies = { respond: () => (i === 0 ? new Promise(() => {}) : Promise.resolve(reply)) }
+  const transaction = await client.prepare({ ...auto, payload: utf8('{}') }, { timeoutMs: 1400 })
+  assert.equal(transaction.deps, ['k'])
+})
+
 test('the reason of an application cannot pose as a missing key, even with the help of a signer', async () => {
   const reason = 'the transaction uses the key “other”, which is not among its dependency keys'
   cluster.liar.lies = lying((response) => response, true)

@@ -12,12 +12,13 @@ import { dependencyKeys, type Transaction, transactionCodec } from '../core/mode
 import { namesUndeclaredKey } from '../machines/isolated-keyed-state.js'
 import type { Endpoint } from './endpoints.js'
 import type { NodeConnections } from './node-connections.js'
+import { within } from './read-failover.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { clientClosedError, errorPriority, ignoreFailure } from './retry-policy.js'
 import type { ClientResult } from './verify-results.js'
 
-/** A signer that is not the last one gets this share of the time that is left. */
-const TIME_SHARE = 1 / 3
+/** The keys that a signer has suggested, or why it has not. */
+type Suggestion = { signer: Endpoint; deps: string[] } | { signer: Endpoint; error: unknown }
 
 /** Serves the attempts of one submission. */
 export class DepsFinder {
@@ -32,33 +33,58 @@ export class DepsFinder {
   }
 
   /**
-   * Returns the keys that the next signer suggests. No error of one signer ends the search, and
+   * Returns the first keys that a signer suggests. No error of one signer ends the search, and
    * every error that this method throws is definite, because nothing is submitted.
    */
   async suggest(transaction: Transaction, timeoutMs: number): Promise<string[]> {
-    const deadline = performance.now() + timeoutMs
     const refusals = this.verifier?.replies()
     const tooOld: string[] = []
     let best: MusigError | undefined
-    for (const signer of [...this.#signers]) {
-      this.#signers.push(...this.#signers.splice(0, 1))
-      const share = this.#signers.length === 1 ? 1 : TIME_SHARE
-      try {
-        return await this.#ask(signer, transaction, Math.max(1, Math.round(share * (deadline - performance.now()))))
-      } catch (error) {
-        if (!(error instanceof MusigError)) throw error
-        if (this.nodes.isClosed) throw clientClosedError(false)
-        if (error.code === 'BAD_INPUT' && (refusals?.add(signer, '') ?? true)) throw notSubmitted(error)
-        if (error instanceof Unsupported) tooOld.push(signer.name)
-        else if (errorPriority(error) >= errorPriority(best)) best = error
-      }
-      if (performance.now() >= deadline) break
+    for await (const suggestion of this.#askInTurn(transaction, timeoutMs)) {
+      if ('deps' in suggestion) return suggestion.deps
+      const { signer, error } = suggestion
+      if (!(error instanceof MusigError)) throw error
+      if (this.nodes.isClosed) throw clientClosedError(false)
+      if (error.code === 'BAD_INPUT' && (refusals?.add(signer, '') ?? true)) throw notSubmitted(error)
+      if (error instanceof Unsupported) tooOld.push(signer.name)
+      else if (errorPriority(error) >= errorPriority(best)) best = error
     }
     if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE')) throw notSubmitted(best)
     throw new Unsupported('auto-deps', tooOld.sort(), 'the keys must be listed until then')
   }
 
-  async #ask(signer: Endpoint, transaction: Transaction, timeoutMs: number): Promise<string[]> {
+  /**
+   * Asks one more signer after each reply, and whenever none has come for a while. That time is so
+   * short that an honest signer is asked well before the deadline, even if all others stall.
+   */
+  async *#askInTurn(transaction: Transaction, timeoutMs: number): AsyncGenerator<Suggestion> {
+    const deadline = performance.now() + timeoutMs
+    const patienceMs = timeoutMs / ((this.verifier?.replies().needed ?? this.#signers.length) + 1)
+    const pending = new Map<Endpoint, Promise<Suggestion>>()
+    const finished = new AbortController()
+    const take = (suggestion: Suggestion) => {
+      pending.delete(suggestion.signer)
+      return suggestion
+    }
+    try {
+      for (const signer of [...this.#signers]) {
+        this.#signers.push(...this.#signers.splice(0, 1))
+        const leftMs = Math.max(1, Math.round(deadline - performance.now()))
+        const asked = this.#ask(signer, transaction, leftMs, finished.signal).then(
+          (deps) => ({ signer, deps }),
+          (error: unknown) => ({ signer, error }),
+        )
+        const suggestion = await within(Promise.race(pending.set(signer, asked).values()), patienceMs)
+        if (suggestion) yield take(suggestion)
+        if (performance.now() >= deadline) break
+      }
+      while (pending.size > 0) yield take(await Promise.race(pending.values()))
+    } finally {
+      finished.abort()
+    }
+  }
+
+  async #ask(signer: Endpoint, transaction: Transaction, timeoutMs: number, signal: AbortSignal): Promise<string[]> {
     const response = await this.nodes.request({
       method: 'POST',
       path: `/api/deps?timeoutMs=${timeoutMs}`,
@@ -67,6 +93,7 @@ export class DepsFinder {
       order: [signer],
       needs: 'auto-deps',
       inSession: true,
+      signal,
     })
     let deps: string[]
     try {
