@@ -9,13 +9,14 @@ import { startSigner } from '../node/signers-fixture.js'
 
 export type ProxiedCluster = Awaited<ReturnType<typeof startProxiedCluster>>
 
-/** Starts three signers, of which two must agree. Clients begin with signer 0, the `liar`. */
+/** Starts `n` signers, of which a majority must agree. Clients begin with signer 0, the `liar`. */
 export async function startProxiedCluster(
   name: string,
   settings: Partial<ManifestContent>,
   prepare = (_: ClusterFiles) => {},
+  n = 3,
 ) {
-  const files = await clusterFiles(3, name, undefined, 0, settings)
+  const files = await clusterFiles(n, name, undefined, 0, settings)
   prepare(files)
   const { manifest, addresses } = files
   const signers = await Promise.all(addresses.map((_, index) => startSigner(files, index)))

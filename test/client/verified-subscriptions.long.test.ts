@@ -56,4 +56,30 @@ test('the receipt of a transaction without keys comes from matching replies', as
   }
 })
 
+test('two archive nodes among four signers serve a cursor that the other two have pruned', async () => {
+  const cluster = await startProxiedCluster('two-archives', { machine: 'documents/5' }, undefined, 4)
+  try {
+    const first: ReceivedTransaction[] = []
+    await cluster.connect().client.subscribe((result) => first.push(result))
+    await cluster.put('archived', 1)
+    await until('the subscriber has a cursor', () => first.length > 0)
+    const { txId } = await cluster.put('archived', 2)
+    for (const pruned of [1, 2, 3]) {
+      cluster.reset()
+      for (const proxy of cluster.proxies.slice(-pruned)) proxy.lies = { subscribe: () => 410 }
+      const [received, warnings] = [[] as ReceivedTransaction[], [] as string[]]
+      const options = { after: first[0]?.cursor, warning: ({ message }: Error) => warnings.push(message) }
+      await cluster.connect().client.subscribe((result) => received.push(result), options)
+      await until('a result or a failed round', () => received.length > 0 || /no node serves/.test(warnings.join()))
+      assert.equal(
+        received.map((one) => [one.txId, one.verified, one.resultVerified]),
+        [pruned === 1 ? [txId, true, undefined] : [txId, false, true]],
+        `${pruned} have pruned: ${warnings}`,
+      )
+    }
+  } finally {
+    await cluster.stop()
+  }
+})
+
 test.run()

@@ -156,6 +156,15 @@ export class Witnesses {
     return this.#needed() - (this.#signers().includes(this.options.server) ? 1 : 0)
   }
 
+  /**
+   * The number of witnesses that must have pruned the cursor. Half of the signers can leave too few
+   * others to agree. With the server, they must still include an honest node.
+   */
+  #neededPruned(): number {
+    const needed = this.#needed()
+    return Math.max(this.#missing(), Math.min(needed, this.options.verifier.manifest.n - needed + 1))
+  }
+
   /** Connects witnesses at a cursor as far as necessary, until `judge` returns a verdict. */
   async #await<Value>(
     cursor: Cursor | undefined,
@@ -176,7 +185,7 @@ export class Witnesses {
       if (verdict) return verdict
       if (!cursor || this.#isClosed) return { type: 'unconfirmed', reason: 'the connection has ended' }
       const connected = this.#connect(others, waitedMs < ALL_AFTER_MS ? missing : others.length, cursor, tried)
-      const hasWaited = waitedMs >= ALL_AFTER_MS && (isLast || !this.#awaitsPruned(needed))
+      const hasWaited = waitedMs >= ALL_AFTER_MS && (isLast || !this.#awaitsPruned())
       if (connected < missing && (connected === 0 || hasWaited)) return this.#unavailable(needed)
       if (isLast) return { type: 'unconfirmed', reason: `fewer than ${needed} signers agree within ${patienceMs} ms` }
       await new Promise<void>((resolve) => {
@@ -204,7 +213,8 @@ export class Witnesses {
   }
 
   /** Whether the witnesses that have not responded yet decide if the verdict is `pruned`. */
-  #awaitsPruned(needed: number): boolean {
+  #awaitsPruned(): boolean {
+    const needed = this.#neededPruned()
     const witnesses = [...this.#witnesses.values()]
     const pruned = witnesses.filter(({ ended }) => ended?.type === 'pruned').length
     return pruned < needed && pruned + witnesses.filter(({ ended, cursor }) => !ended && !cursor).length >= needed
@@ -216,7 +226,7 @@ export class Witnesses {
     const failure = pruned[0] ?? failures[0]
     const cause = failure ? `${failure.name}: ${failure.reason}` : ADDRESSES_ADVICE
     return {
-      type: pruned.length >= needed ? 'pruned' : 'unavailable',
+      type: pruned.length >= this.#neededPruned() ? 'pruned' : 'unavailable',
       reason: `${needed} signers must agree (${cause})`,
     }
   }
