@@ -81,6 +81,7 @@ test('a file that could be misread is refused, and nothing is written', async ()
     ['a.yaml', `a: ${'1'.repeat(64)}`, /in quotes/],
     ['a.yaml', 'a:', /“a” is null/],
     ['a.yaml', 'a: !!binary aGk=', /must be JSON/],
+    ['a.yaml', `a: &x 1\nb: [${'*x,'.repeat(1001)}]`, /a.yaml:2: .*more than 1000 aliases/],
     ['a.yaml', 'a: !pubkey ann', /a.yaml:1: .*!pubkey/],
     ['a.yaml', 'a: 1\n---\nb: 2', /multiple documents/],
     ['a.yaml', 'a: !publicKey bob', /a.yaml:1: .*keys gen --kind client --name bob/, 'NOT_FOUND'],

@@ -13,6 +13,7 @@ import {
   isSeq,
   Lexer,
   LineCounter,
+  type Node,
   type ParseOptions,
   parseDocument,
   type SchemaOptions,
@@ -66,9 +67,14 @@ export function parseYaml(text: string, file: string, options: ParseOptions & Sc
     typedText(text.split('\n')[lineCounter.linePos(error.pos[0]).line - 1] ?? '', `${location}: the line`)
     throw new MusigError('BAD_INPUT', `${location}: ${error.message.split(/ at line |\n/)[0]}`)
   }
+  // The parser would search the whole document for the anchor of each alias.
+  const anchors = new Map<string, Node>()
   visit(document, {
+    Value(_, node) {
+      if (node.anchor) anchors.set(node.anchor, node)
+    },
     Alias(_, alias, ancestors) {
-      const [location, target] = [lineAt(alias.range?.[0] ?? 0), alias.resolve(document)]
+      const [location, target] = [lineAt(alias.range?.[0] ?? 0), anchors.get(alias.source)]
       const name = excerpt(alias.source)
       if (!target) throwAt(location, `the alias *${name} has no anchor; write &${name} before an earlier value`)
       if (ancestors.includes(target)) throwAt(location, `the alias *${name} is inside the value that it refers to`)

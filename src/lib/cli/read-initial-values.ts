@@ -1,6 +1,6 @@
 /** Parses a JSON or YAML file of initial values (state-machines.md, *Initial values*). */
 import { dirname } from 'node:path'
-import { isMap, isScalar, type Node, type Scalar, visit } from 'yaml'
+import { isAlias, isMap, isScalar, type Node, type Scalar, visit } from 'yaml'
 import { survivesParsing } from '../base/detect-ambiguous-json.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import { readJsonText } from '../base/text-decoding.js'
@@ -11,6 +11,8 @@ import { nameOf, readTextInput } from './read-input.js'
 export type PublicKeyFinder = (reference: string, folder: string) => Promise<string>
 
 const PUBLIC_KEY_TAG = '!publicKey'
+/** The parser takes quadratic time to expand aliases. */
+const MAX_ALIASES = 1000
 /** YAML would read `007` as 7, and `0x10` as 16, although the author may mean a text. */
 const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i
 
@@ -35,7 +37,10 @@ async function readYaml(text: string, file: string, publicKeyOf: (name: string) 
   const [warning] = document.warnings
   if (warning) throwAt(lineAt(warning.pos[0]), warning.message.split(/ at line |\n/)[0] ?? '')
   const references: Scalar[] = []
+  let aliases = 0
   visit(document, (_, node) => {
+    if (isAlias(node) && ++aliases > MAX_ALIASES)
+      throwAt(at(node), `the file has more than ${MAX_ALIASES} aliases; write the values out, or use JSON`)
     if (isMap(node)) {
       const names = new Set<unknown>()
       for (const key of node.items.map((item) => item.key).filter(isScalar)) {
