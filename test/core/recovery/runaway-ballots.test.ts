@@ -1,0 +1,54 @@
+// runs in CI
+/**
+ * A Byzantine signer supports the ballot requests of one honest signer only, so that this signer
+ * stays ahead of the others and refuses their ballots (protocol/recovery.md, TIMEOUT-3).
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import { timeoutDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { Attack } from '../attack.js'
+import { FAKE } from '../small-cluster.js'
+
+test('TIMEOUT-3: a Byzantine signer cannot keep one honest signer ahead of the others', () => {
+  // The liar coordinates every fourth ballot, and its victim the ballot before.
+  const [n, liar, victim] = [4, 3, 2]
+  const attack = new Attack({ n, liars: [liar], tolerance: '1/3' })
+  const { cluster, honest } = attack
+  const { manifest, keys } = cluster
+  const batch = attack.batch(liar, honest)
+  const others = honest.filter((signer) => signer !== victim)
+  const longestWaitMs = 16 * manifest.timing.recoveryTimeoutMs
+  const healsAt = cluster.now + 3 * n * longestWaitMs
+  const endsAt = healsAt + 6 * n * longestWaitMs
+  const request = (ballot: number) => {
+    const signature = FAKE.bls.sign(present(keys[liar], 'keys').bls, timeoutDigest(manifest, batch.id, ballot))
+    cluster.inject(liar, victim, { type: 'timeout', batchId: batch.id, ballot, signature })
+  }
+  const prepare = (ballot: number, requester: number, to: number) =>
+    cluster.inject(liar, to, attack.prepareMessage(batch, ballot, [requester, liar]))
+  let late: { at: number; ballot: number; requester: number } | undefined
+  // The honest signers lose each other's messages for a while, and are timely from then on.
+  attack.isHeld = () => cluster.now < healsAt
+  attack.arrive(batch, honest)
+  while (cluster.now < endsAt && attack.committed(batch).includes(undefined)) {
+    cluster.run(manifest.timing.hopTimeoutMs)
+    const sent = cluster.sentOf('timeout')
+    cluster.forget()
+    for (const { from, to, message } of sent) {
+      if (to !== liar) continue
+      const { ballot } = message
+      const isOwn = ballot % n === 0
+      // The liar ends its own ballots at once for the victim, and starts them late for the others.
+      if (from === victim && isOwn) prepare(ballot, victim, victim)
+      if (from === victim) request(isOwn || ballot % n === n - 1 ? ballot + 1 : ballot)
+      else if (isOwn && !late) late = { at: cluster.now + 0.7 * longestWaitMs, ballot, requester: from }
+    }
+    if (!late || cluster.now < late.at) continue
+    for (const signer of others) prepare(late.ballot, late.requester, signer)
+    late = undefined
+  }
+  assert.equal(attack.committed(batch), ['', '', ''])
+})
+
+test.run()
