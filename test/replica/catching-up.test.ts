@@ -238,6 +238,26 @@ test('a signer that claims a large lead, or none, changes neither readiness nor 
     await s.expect('signer 5 is level', () => isLevel(s, 5))
   }))
 
+test('a signer that reports first, and no lead, cannot make a restarted one level', () =>
+  scenario({ n: 4, tolerance: '1/3' }, async (s) => {
+    await s.commit(3)
+    s.kill(3)
+    await commitMany(s, 12)
+    tamper(s, (from, _, message) => {
+      if (message.type === 'have') return undefined
+      const isReport = message.type === 'sync' || message.type === 'page'
+      return from === 'signer 1' && isReport ? { ...message, executed: 0 } : message
+    })
+    s.freeze(2)
+    await s.start(3)
+    forbidLevelBefore(s, 3, 12)
+    await s.advance(1_000)
+    s.thaw(2)
+    await s.advance(4_000)
+    tamper(s, (_from, _to, message) => message)
+    await s.expect('signer 3 is level', () => isLevel(s, 3))
+  }))
+
 test('a silent signer that the quorum needs neither keeps a signer from being level nor hides a lead', () =>
   scenario({}, async (s) => {
     await s.commit(4)

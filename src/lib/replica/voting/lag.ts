@@ -41,6 +41,8 @@ export class Lag {
   #target: number | undefined
   /** Whether a quorum has reported since the start, or since the signer was cut off. */
   #isInformed = false
+  /** Until when the first target waits for the remaining signers to confirm a lead. */
+  #doubtsUntil: number | undefined
   /** Since when the signer has applied what it missed, and only lacks later batches. */
   #closeSince: number | undefined
   #isLevel = false
@@ -78,6 +80,7 @@ export class Lag {
       if (event.now < until) break
       this.#onReport(signer, undefined)
     }
+    if (this.#doubtsUntil !== undefined && event.now >= this.#doubtsUntil) this.#onReportsChanged()
   }
 
   get #hasQuorum(): boolean {
@@ -109,8 +112,8 @@ export class Lag {
     const counts = [...this.#reports.values()].filter((count) => count !== undefined).sort((a, b) => b - a)
     const witnesses = Math.min(Math.max(1, byzantineBoundOf(sources)) + 1, sources.quorum - 1)
     this.#witnessed = counts[witnesses - 1]
-    this.#target = this.#hasQuorum ? (this.#witnessed ?? counts.at(-1) ?? 0) : undefined
-    const target = this.#target
+    const target = this.#trusted(this.#witnessed ?? counts.at(-1) ?? 0, counts[0] ?? 0)
+    this.#target = target
     if (target === undefined) return
     // Nobody tells how long ago the others executed the batches that this signer has missed.
     const at = this.#isInformed ? this.options.now() : Number.NEGATIVE_INFINITY
@@ -119,6 +122,18 @@ export class Lag {
     if (last && this.#marks.length >= MAX_MARKS) last.target = Math.max(last.target, target)
     else if (target > (last?.target ?? 0)) this.#marks.push({ target, at })
     this.#update()
+  }
+
+  /** Returns the target if it counts. A Byzantine signer that reports early must not hide a lead. */
+  #trusted(target: number, highest: number): number | undefined {
+    const { journal, sources, now } = this.options
+    const isOpen = this.#hasQuorum && !this.#isInformed && this.#reports.size + 1 < sources().n
+    if (isOpen && highest > Math.max(target, journal().logs.count)) {
+      this.#doubtsUntil ??= now() + SILENT_MS
+      if (now() < this.#doubtsUntil) return undefined
+    }
+    this.#doubtsUntil = undefined
+    return this.#hasQuorum ? target : undefined
   }
 
   #update(): void {
