@@ -1,0 +1,69 @@
+// runs in CI
+/** A signer cannot help to decide a batch of its snapshot, so the others must get it in another way. */
+import { test } from 'uvu'
+import type { Message } from '../../src/lib/core/model/message.js'
+import { REPLAY_LIMITS } from '../../src/lib/replica/voting/replay-cost.js'
+import { type Scenario, scenario } from './simulation/scenario.js'
+import type { Variation } from './simulation/variation.js'
+
+const CHEAP_SNAPSHOTS: Partial<Variation> = { overrides: [[REPLAY_LIMITS, { sampledBatches: 2, work: 200 }]] }
+const KEY = 'rare'
+
+const countOf = (s: Scenario, signer: number) => s.replica(signer).journal.logs.count
+const hasBatch = (s: Scenario, signer: number) => (s.host(signer).replica?.journal.logs.heightOf(KEY) ?? 0) > 0
+
+async function commitMany(s: Scenario, to: number): Promise<void> {
+  for (let i = 0; i < 24; i++) await s.commit(to, [`key ${i % 8}`])
+}
+
+function drop(s: Scenario, isDropped: (from: number, to: number, message: Message) => boolean): void {
+  const numberOf = (name: string) => Number(name.split(' ')[1])
+  s.cluster.network.tamper = (from, to, message) =>
+    isDropped(numberOf(from), numberOf(to), message) ? undefined : message
+}
+
+test('the only two of nine signers with a certificate may die after a third has asked them for a snapshot', () =>
+  scenario({ ...CHEAP_SNAPSHOTS, n: 9 }, async (s) => {
+    const [holders, rest, returning] = [[0, 1], [2, 3, 4, 5, 6, 7], 8]
+    await s.commit(returning)
+    s.kill(returning)
+    await commitMany(s, 0)
+    const isAcross = (from: number, to: number) => holders.includes(from) && rest.includes(to)
+    drop(s, (from, to, { type }) => isAcross(from, to) && (type === 'certificate' || type === 'have'))
+    s.submit(0, [KEY])
+    await s.expect('two signers execute the batch', () => holders.every((signer) => hasBatch(s, signer)))
+    drop(s, isAcross)
+    await s.start(returning)
+    await s.expectState(returning, 'state-sync')
+    await s.advance(2_000)
+    s.kill(...holders)
+    await s.expect('the others execute it', () => [...rest, returning].every((signer) => hasBatch(s, signer)))
+  }))
+
+test('a signer takes a snapshot for a batch that the others have pruned, even if it has as many batches', () =>
+  scenario({ ...CHEAP_SNAPSHOTS, n: 4, tolerance: '1/3' }, async (s) => {
+    const lacking = 2
+    const returnBySnapshot = async (signer: number) => {
+      s.kill(signer)
+      await commitMany(s, 1)
+      await s.start(signer)
+      await s.expectLog(signer, /except for its statements/)
+      await s.expectState(signer, 'running')
+    }
+    await s.commit(3)
+    await s.expectCaughtUp()
+    s.cutOff(lacking)
+    await s.commit(1, [KEY])
+    const batchId = s.replica(1).journal.logs.idAt(countOf(s, 1) - 1)
+    const isAboutIt = (message: Message) => message.type !== 'page' && JSON.stringify(message).includes(`${batchId}`)
+    drop(s, (_, to, message) => message.type === 'renewal-request' || (to === lacking && isAboutIt(message)))
+    s.reconnect()
+    await returnBySnapshot(3)
+    await returnBySnapshot(0)
+    s.kill(1)
+    drop(s, () => false)
+    await s.expect('the last signer gets the batch', () => hasBatch(s, lacking), 40_000)
+    await s.commit(lacking, [KEY])
+  }))
+
+test.run()
