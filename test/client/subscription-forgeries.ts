@@ -1,4 +1,5 @@
 /** Subscriptions at a signer that lies: the subscriber gets each true transaction once, in order. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../src/lib/base/errors.js'
@@ -316,6 +317,8 @@ function defineOtherTests(): void {
         const asked: string[] = []
         proxy.lies = {
           respond: async (_, forward) => {
+            // On a slow link, the client's patience ends while a request is in flight.
+            await sleep(300)
             const { headers, ...response } = await forward()
             return { ...response, headers: { ...headers, 'musig-reached': withGap(String(headers['musig-reached'])) } }
           },

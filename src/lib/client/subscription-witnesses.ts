@@ -90,8 +90,9 @@ export class Witnesses {
   async haveExecuted({ reached, history }: Cursor): Promise<boolean> {
     const hasExecuted = async (signer: Endpoint, timeoutMs: number) => {
       const health = await healthOf(signer, '/healthz', timeoutMs)
-      // A signer that is behind matches no other signer, and is therefore asked again.
-      return (health?.watermark?.includes(parseWatermark(reached)) ?? history !== undefined) || signer.name
+      // A signer that is silent or behind matches no other signer, and is therefore asked again.
+      if (!health) return signer.name
+      return (health.watermark?.includes(parseWatermark(reached)) ?? history !== undefined) || signer.name
     }
     const agreed = readMajorityValue(this.#signers(), hasExecuted, this.options.patienceMs, { needed: this.#needed() })
     return (await agreed.catch(() => false)) === true
