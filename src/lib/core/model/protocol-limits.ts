@@ -159,6 +159,11 @@ export const LIMITS = {
    */
   heldBytes: 64 * 1024 * 1024,
   /**
+   * Maximum estimated memory, in bytes, of the messages of one sender that a signer holds for one
+   * purpose. A larger message is held alone.
+   */
+  heldBytesPerSender: 32 * 1024 * 1024,
+  /**
    * For `musig inspect`: the number of batches for which a signer keeps a timeline, and the number
    * of events of one kind in each timeline.
    */

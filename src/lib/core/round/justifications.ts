@@ -3,10 +3,12 @@
  * *Fetching justifications*). Only the first ones fit into a PROMISE or an ORDER. The others are
  * named by the id of their batch, and the signer that needs one fetches it.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import type { SynchronyGuard } from '../finality/synchrony-guard.js'
+import { HeldMessages } from '../held-messages.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import type { RequiredHeight } from '../model/arrival-view.js'
 import { type Justification, justifiedBatchId, rankOf, stripOrder } from '../model/certificate.js'
@@ -45,8 +47,6 @@ interface PendingRequest {
   readonly ballot: number
   /** The blockers for which the response may still supply a justification. */
   readonly ids: Set<Id>
-  /** The response, which may have to wait for batches to arrive or to be executed. */
-  response: Justification[]
   retry: () => void
 }
 
@@ -61,6 +61,8 @@ class Blockers {
 
 export class Justifications {
   readonly #blockers = new Map<Id, Blockers>()
+  /** The responses, which may have to wait for batches to arrive or to be executed. */
+  readonly #responses = new HeldMessages<Justification[]>(1)
 
   constructor(
     private readonly ctx: SignerContext,
@@ -176,7 +178,8 @@ export class Justifications {
       return
     }
     const ids = blockerIds.slice(0, LIMITS.idsPerFetch)
-    requests.set(holder, { ballot, ids: new Set(ids), response: [], retry })
+    this.#responses.take(batchId, holder)
+    requests.set(holder, { ballot, ids: new Set(ids), retry })
     this.ctx.send(holder, { type: 'justifications-request', batchId, ids })
   }
 
@@ -192,7 +195,8 @@ export class Justifications {
   onResponse(from: number, { batchId, backings }: MessageOf<'justifications'>): void {
     const request = this.#blockers.get(batchId)?.requests.get(from)
     if (!request) return
-    request.response = backings.filter((justification) => request.ids.delete(justifiedBatchId(justification)))
+    const response = backings.filter((justification) => request.ids.delete(justifiedBatchId(justification)))
+    this.#responses.hold(from, batchId, response, response)
     this.#evaluateResponse(from, batchId)
   }
 
@@ -200,15 +204,18 @@ export class Justifications {
     const requests = this.#blockers.get(batchId)?.requests
     const request = requests?.get(from)
     const batch = this.ctx.journal.get(batchId)?.batch
-    if (!requests || !request || !batch) return
-    this.receive(from, batch, request.response, () => this.#evaluateResponse(from, batchId))
-    if (!request.response.some((justification) => this.find(batch, justifiedBatchId(justification)))) return
+    const response = this.#responses.get(from, batchId)
+    if (!requests || !request || !batch || !response) return
+    this.receive(from, batch, response, () => this.#evaluateResponse(from, batchId))
+    if (!response.some((justification) => this.find(batch, justifiedBatchId(justification)))) return
     requests.delete(from)
+    this.#responses.take(batchId, from)
     request.retry()
   }
 
   discard(batchId: Id): void {
     this.#blockers.delete(batchId)
+    this.#responses.take(batchId)
   }
 
   #blockersOf(batchId: Id): Blockers {

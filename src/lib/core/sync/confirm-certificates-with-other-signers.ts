@@ -4,20 +4,19 @@
  * they used to execute each batch. If more signers than may be Byzantine attest to the same
  * certificate, an honest signer has verified it and its value is final.
  */
+
 import { fromHex, type Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd, inChunks } from '../../base/collections.js'
 import { sha256Id } from '../../base/hash.js'
+import { HeldMessages } from '../held-messages.js'
 import { type Certificate, certificateDigest } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { THRESHOLDS } from '../model/thresholds.js'
+import type { Batch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
-/**
- * The maximum number of open attestation queries, and separately of certificates whose verification
- * is deferred. Dropping a certificate is safe, because the certificate is fetched again with its
- * batch.
- */
+/** The maximum number of open attestation queries, and of cached digests. */
 const MAX_ENTRIES = 4096
 
 /** Lets an unverified signer show which certificate it holds, without attesting to it (SYNC-11). */
@@ -31,8 +30,6 @@ interface AttestationQuery {
   readonly awaited: Set<number>
   /** The signers that have executed the batch, by the digest of the certificate they used. */
   readonly holders: Map<Id, Set<number>>
-  /** Callbacks to run once there are enough attestations, or once that has become impossible. */
-  readonly retries: (() => void)[]
   /** No certificate waits for a repeated query, or repetitions could renew the wait for ever. */
   readonly isRepeated: boolean
 }
@@ -40,9 +37,10 @@ interface AttestationQuery {
 export class CertificateAttestations {
   readonly #queries = new Map<Id, AttestationQuery>()
   /**
-   * By batch id, callbacks that process the certificates received while this signer was far behind.
+   * The callbacks that process certificates once their query is settled, or this signer is no longer
+   * far behind. Dropping one is safe, because the certificate is fetched again with its batch.
    */
-  readonly #deferredCertificates = new Map<Id, () => void>()
+  readonly #waiting = new HeldMessages(4)
   /** The signers that missed the response deadline, until they respond or reconnect. */
   readonly #unresponsive = new Set<number>()
   /** Log verification needs the digest of each certificate once for every other signer. */
@@ -62,12 +60,9 @@ export class CertificateAttestations {
     if (ids.length < THRESHOLDS.attestedBatches || others.length <= witnessBound) return
     for (const part of inChunks(ids, LIMITS.idsPerFetch)) {
       for (const batchId of part) {
-        const deferred = this.#deferredCertificates.get(batchId)
-        this.#deferredCertificates.delete(batchId)
         this.#queries.set(batchId, {
           awaited: new Set(others),
           holders: new Map(),
-          retries: deferred ? [deferred] : [],
           isRepeated: this.#queries.has(batchId),
         })
       }
@@ -87,10 +82,11 @@ export class CertificateAttestations {
     const open = this.#queries.get(batchId)
     if (!this.ctx.passesRateLimit('attest', from, manifest.timing.hopTimeoutMs)) return
     const check = () => {
-      if (this.isAttested(certificate, () => {})) onAttested()
+      if (this.#hasAttestations(certificate)) onAttested()
     }
-    if (open && !this.#isSettled(open)) return void this.isAttested(certificate, check)
-    const query = { awaited: new Set(connected), holders: new Map(), retries: [check], isRepeated: true }
+    this.#waiting.hold(from, batchId, certificate, check)
+    if (open && !this.#isSettled(open)) return
+    const query = { awaited: new Set(connected), holders: new Map(), isRepeated: true }
     dropOldest(this.#queries.set(batchId, query), MAX_ENTRIES)
     for (const signer of connected) this.#request(signer, [batchId])
     if (!this.ctx.timers.has('vouchers')) this.#restartTimeout()
@@ -151,25 +147,26 @@ export class CertificateAttestations {
       if (!query?.awaited.delete(from)) continue
       madeProgress = true
       if (digest !== null) getOrAdd(query.holders, digest, () => new Set()).add(from)
-      if (this.#isSettled(query)) this.#retry(query)
+      if (this.#isSettled(query)) this.#retry(batchId)
     }
     if (madeProgress) this.#restartTimeout()
   }
 
   /**
    * Whether enough other signers attest to a certificate. Returns undefined while it is worth
-   * waiting for responses, and calls `retry` once the result is known.
+   * waiting for responses, and calls `retry` once the result is known. `retry` may retain the
+   * certificate's `batch`.
    */
-  isAttested(certificate: Certificate, retry: () => void): boolean | undefined {
+  isAttested(from: number, certificate: Certificate, retry: () => void, batch?: Batch): boolean | undefined {
     const query = this.#queries.get(certificate.batchId)
-    if (!query) return false
-    if (!this.#isSettled(query)) {
-      // Keep at most as many callbacks as there are signers. Each received copy of the certificate
-      // adds one callback, and no signer needs to send the certificate twice.
-      if (query.retries.length < this.ctx.manifest.n) query.retries.push(retry)
-      return query.isRepeated ? false : undefined
-    }
-    return (query.holders.get(certificateDigest(certificate))?.size ?? 0) > this.ctx.byzantineBound
+    if (!query || this.#isSettled(query)) return this.#hasAttestations(certificate)
+    this.#waiting.hold(from, certificate.batchId, [certificate, batch?.bytes], retry)
+    return query.isRepeated ? false : undefined
+  }
+
+  #hasAttestations(certificate: Certificate): boolean {
+    const holders = this.#queries.get(certificate.batchId)?.holders.get(certificateDigest(certificate))
+    return (holders?.size ?? 0) > this.ctx.byzantineBound
   }
 
   /** Whether the outstanding responses can no longer change the result. */
@@ -178,8 +175,8 @@ export class CertificateAttestations {
     return maxHolders > this.ctx.byzantineBound || maxHolders + awaited.size <= this.ctx.byzantineBound
   }
 
-  #retry(query: AttestationQuery): void {
-    for (const retry of query.retries.splice(0)) retry()
+  #retry(batchId: Id): void {
+    for (const retry of this.#waiting.take(batchId)) retry()
   }
 
   /**
@@ -187,21 +184,20 @@ export class CertificateAttestations {
    * collected attestations are kept, because the batches may arrive much later.
    */
   #onTimeout(): void {
-    const late = [...this.#queries.values()].filter(({ awaited }) => awaited.size > 0)
-    for (const { awaited } of late) {
+    const late = [...this.#queries].filter(([, { awaited }]) => awaited.size > 0)
+    for (const [, { awaited }] of late) {
       for (const signer of awaited) this.#unresponsive.add(signer)
       awaited.clear()
     }
-    for (const query of late) this.#retry(query)
+    for (const [batchId] of late) this.#retry(batchId)
   }
 
   /**
    * Postpones the verification of a certificate until this signer asks the others to attest to it,
    * or until this signer is no longer far behind.
    */
-  defer(batchId: Id, retry: () => void): void {
-    this.#deferredCertificates.set(batchId, retry)
-    dropOldest(this.#deferredCertificates, MAX_ENTRIES)
+  defer(from: number, certificate: Certificate, retry: () => void): void {
+    this.#waiting.hold(from, certificate.batchId, certificate, retry)
     if (!this.ctx.timers.has('kept')) this.#scheduleDeferredCheck()
   }
 
@@ -209,19 +205,17 @@ export class CertificateAttestations {
     const { timers, now, manifest, upcalls } = this.ctx
     timers.set('kept', now + manifest.timing.catchUpWaitMs, () => {
       if (upcalls.certificates.isFarBehind) return this.#scheduleDeferredCheck()
-      const deferred = [...this.#deferredCertificates.values()]
-      this.#deferredCertificates.clear()
-      for (const retry of deferred) retry()
+      for (const retry of this.#waiting.takeAll()) retry()
     })
   }
 
   onBatchCommitted(batchId: Id): void {
     this.#queries.delete(batchId)
-    this.#deferredCertificates.delete(batchId)
+    this.#waiting.take(batchId)
   }
 
   onDisconnected(signer: number): void {
-    for (const query of this.#queries.values())
-      if (query.awaited.delete(signer) && this.#isSettled(query)) this.#retry(query)
+    for (const [batchId, query] of this.#queries)
+      if (query.awaited.delete(signer) && this.#isSettled(query)) this.#retry(batchId)
   }
 }

@@ -1,0 +1,130 @@
+// runs in CI
+/** The messages that a signer holds for later stay within a budget for each sender (MSG-6). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { HeldMessages } from '../../src/lib/core/held-messages.js'
+import { type Justification, signOrder } from '../../src/lib/core/model/certificate.js'
+import type { Message } from '../../src/lib/core/model/message.js'
+import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
+import type { VoteSet } from '../../src/lib/core/model/vote-set.js'
+import { heldMb, newId } from '../held-memory.js'
+import { Attack } from './attack.js'
+import { FAKE } from './small-cluster.js'
+
+const LIAR = 5
+const IDS = Array.from({ length: 8192 }, newId)
+const VIEW = { heights: new Map<string, number>(), pending: IDS }
+
+/** Votes that would take more than a third of a budget if their equal views were not shared. */
+function junkVotes(): VoteSet {
+  const entries = Array.from({ length: 13 }, () => ({ view: VIEW, signers: new Uint8Array([1]) }))
+  return { entries, signature: new Uint8Array(96) }
+}
+
+function junkCertificate(batchId: string, votes: VoteSet) {
+  return { type: 'fast', epoch: 0, batchId, votes } as const
+}
+
+function junkOrder({ cluster }: Attack, batchId: string, votes: VoteSet): Message {
+  const value = { base: new Map(), predecessors: [], tallies: null }
+  const link = cluster.keys[LIAR]?.link ?? new Uint8Array(32)
+  return {
+    type: 'order',
+    order: signOrder(FAKE, cluster.manifest, link, { batchId, ballot: 0, value, proof: { type: 'votes', votes } }),
+  }
+}
+
+function ownBatch(story: Attack, i: number): string {
+  const batch = story.batchWith(LIAR, i, story.cluster.transaction([`k${i}`]))
+  story.arrive(batch, [0])
+  return batch.id
+}
+
+/** Returns how many of six sets of junk votes are still in memory after `send` has sent each. */
+async function countRetained(send: (story: Attack, votes: VoteSet, i: number) => void): Promise<number> {
+  const story = new Attack({ n: 6, liars: [LIAR] })
+  const sent = Array.from({ length: 6 }, (_, i) => {
+    const votes = junkVotes()
+    send(story, votes, i)
+    return new WeakRef(votes)
+  })
+  story.cluster.run(50)
+  story.cluster.forget()
+  await new Promise((resolve) => setImmediate(resolve))
+  heldMb()
+  assert.ok(story.cluster.signers[0]?.wakeAt)
+  return sent.filter((votes) => votes.deref()).length
+}
+
+test('a sender displaces only its own oldest messages, and its newest one always stays', () => {
+  const dropped: string[] = []
+  const held = new HeldMessages<string>(2, (name) => dropped.push(name))
+  const third = new Uint8Array(LIMITS.heldBytesPerSender / 3 + 1)
+  held.hold(0, 'a', third, 'honest')
+  for (const name of ['a', 'b', 'c']) held.hold(1, name, third, name)
+  assert.equal(dropped, ['a'])
+  held.hold(1, 'd', [third, third, third, third], 'large')
+  assert.equal(held.takeAll(), ['honest', 'large'])
+  for (const name of ['x', 'y', 'z']) held.hold(1, 'a', third.subarray(0, 1), name)
+  assert.equal(held.take('a'), ['y', 'z'])
+})
+
+test('ORDER messages for unknown batches stay within the budget', async () => {
+  const send = (story: Attack, votes: VoteSet) => story.cluster.inject(LIAR, 0, junkOrder(story, newId(), votes))
+  assert.is(await countRetained(send), 2)
+})
+
+test('invalid ORDER messages for a root signer’s own batches stay within the budget', async () => {
+  const send = (story: Attack, votes: VoteSet, i: number) =>
+    story.cluster.inject(LIAR, 0, junkOrder(story, ownBatch(story, i), votes))
+  assert.is(await countRetained(send), 2)
+})
+
+test('deferred certificates stay within the budget', async () => {
+  const send = ({ cluster }: Attack, votes: VoteSet) => {
+    const certificate = junkCertificate(newId(), votes)
+    cluster.signers[0]?.components.attestations.defer(LIAR, certificate, () => assert.ok(certificate))
+  }
+  assert.ok((await countRetained(send)) <= 2)
+})
+
+test('responses with invalid justifications stay within the budget', async () => {
+  const send = (story: Attack, votes: VoteSet, i: number) => {
+    const [batchId, blockerId] = [ownBatch(story, i), newId()]
+    story.cluster.signers[0]?.components.justifications.request(LIAR, batchId, 1, [blockerId], () => {})
+    const backings: Justification[] = [{ type: 'certificate', certificate: junkCertificate(blockerId, votes) }]
+    story.cluster.inject(LIAR, 0, { type: 'justifications', batchId, backings })
+  }
+  assert.is(await countRetained(send), 2)
+})
+
+test('an accepted ORDER is stored without large justifications', () => {
+  const story = new Attack({ n: 6, liars: [4, LIAR] })
+  const batch = story.batch(4, [LIAR])
+  story.arrive(batch, story.honest)
+  story.prepare(batch, 1, story.honest)
+  const order = story.orderOfPromises(batch, 1, [])
+  assert.ok(order.proof.type === 'promises')
+  const backings: Justification[] = [{ type: 'certificate', certificate: junkCertificate(newId(), junkVotes()) }]
+  story.order({ ...order, proof: { type: 'promises', promises: { ...order.proof.promises, backings } } }, [0])
+  const stored = story.cluster
+    .recordsOf(0, 'accept')
+    .map(({ order: { proof } }) => proof.type === 'promises' && proof.promises.backings.length)
+  assert.equal(stored, [0])
+})
+
+test('a flood of messages about a missing batch does not displace the ORDER of another signer', () => {
+  const story = new Attack({ n: 6, liars: [4, LIAR] })
+  const { cluster } = story
+  const batch = story.batch(4)
+  story.arrive(batch, [1, 2, 3])
+  const order = story.orderOfVotes(batch, story.votes(batch, [1, 2, 3, 4, LIAR]))
+  const timeout = { type: 'timeout', batchId: batch.id, ballot: 1, signature: new Uint8Array(96) } as const
+  for (let i = 0; i < 100; i++) cluster.inject(LIAR, 0, timeout)
+  cluster.inject(4, 0, { type: 'order', order })
+  for (let i = 0; i < 100; i++) cluster.inject(LIAR, 0, timeout)
+  story.arrive(batch, [0])
+  assert.is(cluster.recordsOf(0, 'accept').length, 1)
+})
+
+test.run()
