@@ -22,8 +22,8 @@ export type StandingValues = (other: KnownBatch) => readonly StandingValue[]
 type FindUnordered = (known: KnownBatch, value: Value, standingValuesOf: StandingValues) => ReadonlyMap<Id, unknown>
 
 export class Concessions {
-  /** For each undecided batch, the highest ORDER with a forced value that ACCEPT-6 has refused. */
-  readonly #refused = new Map<Id, Order>()
+  /** For each undecided batch, the highest valid ORDER whose value counts as forced. */
+  readonly #kept = new Map<Id, Order>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -32,26 +32,27 @@ export class Concessions {
     private readonly justifications: Justifications,
   ) {}
 
-  onRefused(order: Order): void {
-    if (this.#isForced(order) && order.ballot > (this.#refused.get(order.batchId)?.ballot ?? 0))
-      this.#refused.set(order.batchId, stripOrder(order))
+  /** Keeps a validated ORDER, which this signer may refuse or be unable to accept for now. */
+  keep(order: Order): void {
+    if (this.#countsAsForced(order) && order.ballot > (this.#kept.get(order.batchId)?.ballot ?? 0))
+      this.#kept.set(order.batchId, stripOrder(order))
   }
 
   discard(batchId: Id): void {
-    this.#refused.delete(batchId)
+    this.#kept.delete(batchId)
   }
 
   /**
-   * Returns the refused ORDER messages that this signer must concede in order to accept a validated
+   * Returns the kept ORDER messages that this signer must concede in order to accept a validated
    * ORDER (NACK-5). Returns undefined if its value is not forced, or some pair would stay unordered.
    */
   neededFor(proposed: Order, findUnordered: FindUnordered): Order[] | undefined {
-    if (!this.ctx.rules.refusalsConceded || !this.#isForced(proposed)) return undefined
+    if (!this.ctx.rules.refusalsConceded || !this.#countsAsForced(proposed)) return undefined
     const planned = new Map([[proposed.batchId, proposed]])
     const standingValuesOf: StandingValues = (other) => {
       const order = planned.get(other.batch.id)
       if (order) return [{ value: order.value, justification: { type: 'order', order } }]
-      const isLastForced = other.accepted && this.#isForced(other.accepted)
+      const isLastForced = other.accepted && this.#countsAsForced(other.accepted)
       return this.justifications.standingValuesOf(isLastForced ? { ...other, superseded: [] } : other)
     }
     // The loop also visits the entries that it adds.
@@ -66,22 +67,25 @@ export class Concessions {
     return [...planned.values()].slice(1)
   }
 
-  #isForced({ proof }: Order): boolean {
+  #countsAsForced({ batchId, proof }: Order): boolean {
     if (proof.type === 'votes') return false
+    // A fence may wait for the very batch that its outdated accept blocks (EPOCH-43), so too few
+    // signers would ever accept a new value to force it.
+    if (this.ctx.isGuarded && this.ctx.journal.fences.includes(batchId)) return true
     return forcedValue(this.ctx, proof.promises, countSigners(proof.promises.statements)) !== undefined
   }
 
-  /** Returns the refused ORDER that may take the place of this signer's last accept (NACK-6). */
+  /** Returns the kept ORDER that may take the place of this signer's last accept (NACK-6). */
   #replacementFor(batchId: Id): Order | undefined {
     const known = this.ctx.journal.get(batchId)
-    const refused = this.#refused.get(batchId)
-    if (!known?.accepted || !refused || refused.ballot <= known.accepted.ballot) return undefined
+    const kept = this.#kept.get(batchId)
+    if (!known?.accepted || !kept || kept.ballot <= known.accepted.ballot) return undefined
     if (known.committed || known.lock || !this.ctx.maySign(known)) return undefined
     // With more than f_a Byzantine signers, only the guard shows that the old value is not final.
     const mayBeFinal =
       this.ctx.isGuarded &&
       (!this.guard.hasWaitedAbove(batchId, known.accepted.ballot) ||
         this.certificates.unevaluatedVotesOf(batchId).length > 0)
-    return mayBeFinal ? undefined : refused
+    return mayBeFinal ? undefined : kept
   }
 }
