@@ -13,6 +13,8 @@ import type { Verification } from './verify-results.js'
 
 /** Whether enough signers report the same result. */
 export async function confirmPrunedResult({ nodes, verifier }: Verification, result: StreamedResult): Promise<boolean> {
+  // The transaction id covers `keys`, whereas the server could leave a key out of the position.
+  if (result.keys?.some((key) => !Object.hasOwn(result.position, key))) return false
   const keys = keysOf(result)
   // A node that has pruned the batch reports the heights of all keys of the batch.
   const replyOf = ({ batchId, index, position, receipt }: TransactionResult) =>
