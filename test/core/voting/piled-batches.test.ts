@@ -285,4 +285,15 @@ test('a signer supplies its first fence before another, and takes only one of ea
   )
 })
 
+test('only one of the fences that wait for a lower sequence number counts as the first', () => {
+  const story = withShortVotes('1/3')
+  const { cluster } = story
+  const { transaction } = change(cluster, { type: 'renew', time: 1 }, cluster.manifest, 2)
+  story.isHeld = () => true
+  fill(story, 0)
+  for (let i = 0; i < undecidedPerInitiator; i++) story.arrive(story.batchWith(LIAR, 1000 + i, transaction), [0])
+  cluster.run(2 * cluster.manifest.timing.sequenceWaitMs)
+  assert.is(cluster.signers[0]?.journal.fences.length, 1)
+})
+
 test.run()

@@ -118,12 +118,17 @@ export class ChainLimiter {
 
   /** Whether this signer holds too many unexecuted batches of the root signer (PROPOSE-14). */
   #exceedsPile({ id, keys, initiator }: Batch, { from, isHeld, outOfSequence }: Delivery): boolean {
-    const { journal, manifest, isGuarded } = this.ctx
+    const { journal, isGuarded } = this.ctx
     // Each honest signer may have begun with another fence, and one must reach them all.
     if (isFence(keys) && isHeld && getOrAdd(this.#firstFenceFrom, from, () => id) === id) return false
     // With the guard, an accept of the fence may wait for any batch of an honest signer (EPOCH-43).
     if (isGuarded && !isFence(keys) && journal.fences.length > 0) return false
-    return holdsUnexecuted(journal, initiator, maxUnexecutedPerRoot(manifest) - outOfSequence)
+    return this.isAtLimit(initiator, outOfSequence)
+  }
+
+  /** Whether a root signer has reached the limit of PROPOSE-14, with its batches out of sequence. */
+  isAtLimit(root: number, outOfSequence: number): boolean {
+    return holdsUnexecuted(this.ctx.journal, root, maxUnexecutedPerRoot(this.ctx.manifest) - outOfSequence)
   }
 
   /**
