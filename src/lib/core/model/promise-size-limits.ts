@@ -44,7 +44,7 @@ const MIN_JUSTIFICATION_BYTES = LIMITS.promisesBytes / LIMITS.signers
  * send the same justifications and the message stores each only once.
  */
 export function justificationBudget(n: number): number {
-  return Math.max(LIMITS.backingBytes, Math.floor(ORDER_JUSTIFICATION_BYTES / n))
+  return Math.max(LIMITS.backingBytes, Math.floor(LIMITS.promisesBytes / 2 / n))
 }
 
 /**

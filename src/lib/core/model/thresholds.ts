@@ -45,4 +45,9 @@ export const THRESHOLDS = {
    * rebuilt when the stale entries outnumber the active timers by more than this number.
    */
   staleTimers: 1024,
+  /**
+   * How many of the latest batches are searched too if the recorded ones do not explain a cursor. An
+   * earlier release recorded none, and another node may have stopped tracking other gaps.
+   */
+  batchesSearchedForCursor: 64,
 } as const

@@ -7,12 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import { historyBits } from '../../contract/cursor.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
-
-/**
- * How many of the latest batches are searched too if the recorded ones do not explain a cursor. An
- * earlier release recorded none, and another node may have stopped tracking other gaps.
- */
-const LATEST_BATCHES = 64
+import { THRESHOLDS } from '../../core/model/thresholds.js'
 
 /** What a node knows about a cursor. Positions count batches in its order of execution. */
 export interface CursorFacts {
@@ -41,7 +36,8 @@ export function findHiddenPositions(journal: Journal, facts: CursorFacts): numbe
   const hidden = explain(ambiguous.filter((position) => position >= pruned))
   if (hidden) return hidden
   const latest: number[] = []
-  for (let at = next - 1; at >= logs.first && latest.length < LATEST_BATCHES; at--) if (isCovered(at)) latest.push(at)
+  for (let at = next - 1; at >= logs.first && latest.length < THRESHOLDS.batchesSearchedForCursor; at--)
+    if (isCovered(at)) latest.push(at)
   return explain([...ambiguous, ...latest])
 }
 
