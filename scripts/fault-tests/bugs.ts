@@ -2,6 +2,7 @@
 
 /**
  * A bug replaces an expression in a file of `src/lib`. Neither expression may have side effects.
+ * The wrong one may call `validateCertificate` as `problemOf`, even if its file lacks that import.
  * Rows with the same name are one bug. `sweep` should find it, and is `general` by default.
  */
 export type Bug = [name: string, file: string, right: string, wrong: string, sweep?: string]
@@ -226,7 +227,7 @@ export const BUGS: readonly Bug[] = [
     '0.3.0: an invalid justification is passed on',
     'core/recovery/aggregate-promises-into-proof.ts',
     'justificationsWithin(justifications, ORDER_JUSTIFICATION_BYTES)',
-    'justificationsWithin([...justifications, ...[...promises.values()].flatMap((promise) => promise.backings).filter(({ certificate }) => certificate && !verified.some(({ blockerId }) => blockerId === certificate.batchId))], ORDER_JUSTIFICATION_BYTES)',
+    'justificationsWithin([...justifications, ...[...promises.values()].flatMap((promise) => promise.backings).filter(({ certificate }) => certificate && problemOf(crypto, manifest, certificate) && !verified.some(({ blockerId }) => blockerId === certificate.batchId))], ORDER_JUSTIFICATION_BYTES)',
   ],
   [
     '0.3.0: a justification that fits no promise is never shown',
@@ -328,7 +329,7 @@ export const BUGS: readonly Bug[] = [
     '0.3.0: a replaced certificate waits for log verification',
     'core/signer.ts',
     'this.components.certificates.replaced',
-    'this.#ctx.isVerifyingLog ? {} : this.components.certificates.replaced',
+    'this.#ctx.isVerifyingLog && this.components.certificates.replaced.rollback ? {} : this.components.certificates.replaced',
   ],
   [
     '0.3.0: a replaced certificate waits for log verification',

@@ -2,16 +2,18 @@
  * Plants the bugs of `bugs.ts` whose name contains one of the words, and reports how many seeds a
  * sweep needs to find each. Exits with 1 if it misses one, or if a seed fails without any bug.
  *
- *   npm run sweep:bugs -- [WORD…] [--sweep general] [--seeds 200] [--first SEED]
+ *   npm run sweep:bugs -- [WORD…] [--sweep general] [--seeds 200] [--minutes 15] [--first SEED]
  *
  * Each seed first runs with all remaining bugs together. A bug counts as found only if the seed
  * also fails with that bug alone, and passes without it.
  */
+import { isDeepStrictEqual } from 'node:util'
+import { validateCertificate } from '../../src/lib/core/model/certificate.js'
 import { SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { BUGS } from './bugs.js'
 import { loadSweep, parseMeasurement } from './sweep-bundle.js'
 
-const { words, sweep, first, seeds } = parseMeasurement()
+const { words, sweep, first, seeds, minutes } = parseMeasurement()
 const bugs = BUGS.filter(([name, , , , finder = 'general']) =>
   words.length === 0 ? finder === sweep : words.some((word) => name.includes(word)),
 )
@@ -22,12 +24,12 @@ let active: readonly string[] = []
 const effects = new Map<string, number>()
 
 function planted(name: string, right: unknown, wrong: unknown): unknown {
-  if (right === wrong || !active.includes(name)) return right
+  if (right === wrong || !active.includes(name) || isDeepStrictEqual(right, wrong)) return right
   effects.set(name, (effects.get(name) ?? 0) + 1)
   return wrong
 }
 
-Object.assign(globalThis, { planted })
+Object.assign(globalThis, { planted, problemOf: validateCertificate })
 const unplanted = new Set(bugs)
 const bundle = await loadSweep(sweep, (path, source) =>
   bugs.reduce((text, bug) => {
@@ -53,8 +55,10 @@ function timeSoFar(): string {
   return `${Math.round((user + system) / 1e6)} s of processor time`
 }
 
-for (let seed = first; seed < first + seeds && missed.size > 0; seed++) {
-  if ((await failureWith([...missed], seed)) === undefined) continue
+let seed = first
+for (; seed < first + seeds && missed.size > 0 && process.uptime() < 60 * minutes; seed++) {
+  const together = await failureWith([...missed], seed)
+  if (together === undefined) continue
   // A bug that has many effects in every run is the least likely cause.
   const suspects = [...effects].sort(([, a], [, b]) => a - b)
   const real = await failureWith([], seed)
@@ -64,7 +68,7 @@ for (let seed = first; seed < first + seeds && missed.size > 0; seed++) {
     continue
   }
   for (const [name] of suspects) {
-    const failure = await failureWith([name], seed)
+    const failure = suspects.length === 1 ? together : await failureWith([name], seed)
     if (failure === undefined) continue
     console.log(
       `found by run ${seed - first + 1}, after ${timeSoFar()}: ${name} (${SEED_VARIABLE}=${seed}, ${failure})`,
@@ -74,5 +78,5 @@ for (let seed = first; seed < first + seeds && missed.size > 0; seed++) {
   }
 }
 for (const name of missed)
-  console.log(`missed by ${seeds} runs from ${SEED_VARIABLE}=${first}, in ${timeSoFar()}: ${name}`)
+  console.log(`missed by ${seed - first} runs from ${SEED_VARIABLE}=${first}, in ${timeSoFar()}: ${name}`)
 if (missed.size > 0) process.exitCode = 1

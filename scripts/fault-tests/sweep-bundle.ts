@@ -65,16 +65,19 @@ export async function loadSweep(
   }
 }
 
-export function parseMeasurement(): { words: string[]; sweep: string; first: number; seeds: number } {
+export function parseMeasurement(): { words: string[]; sweep: string; first: number; seeds: number; minutes: number } {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       sweep: { type: 'string', default: 'general' },
       first: { type: 'string', default: String(chosenSeed()) },
       seeds: { type: 'string', default: '200' },
+      minutes: { type: 'string', default: 'Infinity' },
     },
   })
   if (!/^\d{1,15}$/.test(values.first) || !/^[1-9]\d{0,8}$/.test(values.seeds))
     throw new Error(`--first ${values.first} and --seeds ${values.seeds} must be whole numbers, with at least one seed`)
-  return { words: positionals, sweep: values.sweep, first: Number(values.first), seeds: Number(values.seeds) }
+  const minutes = Number(values.minutes)
+  if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes} must be a positive number`)
+  return { words: positionals, sweep: values.sweep, first: Number(values.first), seeds: Number(values.seeds), minutes }
 }

@@ -37,6 +37,8 @@ export interface Cluster {
   readonly absent: Set<number>
   kill(host: number): void
   start(host: number): void
+  /** Deletes a signer's store, and starts it again at once. Its operator accepts the loss. */
+  loseStore(host: number): void
   /** Cuts these links, and restores all others. */
   cut(links: readonly [number, number][]): void
   /** Delivers a message of a Byzantine signer at once. */

@@ -139,6 +139,12 @@ class CoreCluster implements Cluster {
     this.world.faultInjector.revive(host)
   }
 
+  loseStore(signer: number): void {
+    this.#disturbed.add(signer)
+    const loss = { signer, atMs: this.timeline.now, backAfterMs: 1, kept: 0, acceptedAfterMs: 0 }
+    this.world.faultInjector.plan([{ type: 'loss', ...loss }])
+  }
+
   cut(links: readonly [number, number][]): void {
     for (const [host] of links) this.#disturbed.add(host)
     this.world.faultInjector.heal()
@@ -232,7 +238,7 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?:
   const variation = { ...variationOf(scenario.seed, isOneThird), scenario, ...(moves && { moves }) }
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)
-    if (variation.moves.hasMutations) addMutators(cluster, scenario.seed, options.trace)
+    if (variation.moves.hasMutations) addMutators(cluster, scenario.seed, variation.focus, options.trace)
     let isOver = false
     function* whole(): Script {
       yield* course(cluster, variation, cluster.scheduler)

@@ -9,6 +9,7 @@ import { Dice } from './dice.js'
 import { Faults } from './faults.js'
 import { Monitor } from './monitor.js'
 import type { Scheduler } from './scheduler.js'
+import { Tangles } from './tangles.js'
 import type { Variation } from './variation.js'
 
 /** The time for each step of the liveness check, in recovery timeouts. Backoff reaches 16. */
@@ -16,7 +17,7 @@ const BOUND_TIMEOUTS = 40
 const HOT_KEY = 'hot:0'
 
 export function* course(cluster: Cluster, variation: Variation, scheduler: Scheduler): Script {
-  const { scenario, faultsMs, step } = variation
+  const { scenario, faultsMs, step, focus } = variation
   const { timeline } = cluster
   const diceFor = (purpose: string) => new Dice(`${purpose}/${scenario.seed}`)
   const dice = diceFor('course')
@@ -36,11 +37,22 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   if (scenario.retentionSeconds > 0) yield* until(() => cluster.manifest.epoch > 0, 2500, 50)
   yield 500
   if (variation.hasReplays) spawn(cluster, adversary.replay())
-  for (let i = 0; i < variation.contests && adversary.forger; i++)
-    yield* new Contest(adversary.forger, faults, scheduler, variation.moves.hasFollowers).run()
+  const attackedKeys: string[][] = []
+  for (let i = 0; i < variation.contests && adversary.forger; i++) {
+    const contest = new Contest(adversary.forger, faults, scheduler, variation.moves.hasFollowers, focus !== undefined)
+    yield* contest.run()
+    if (focus) attackedKeys.push(contest.keys)
+  }
+  if (attackedKeys.length > 0) yield* adversary.proposeAgain(attackedKeys)
+  if (focus) attackedKeys.push(...(yield* new Tangles(cluster, adversary, scheduler, focus, diceFor('tangles')).run()))
   yield Math.max(0, faultsMs - timeline.now)
   scheduler.heal()
   const dead = faults.end()
+  if (focus?.attackersStop) for (const host of cluster.byzantine) cluster.kill(host)
+  // Whatever the attackers have left on a key, a client must be able to write to it.
+  if (variation.isLive)
+    for (const keys of attackedKeys)
+      cluster.submit(dice.pick(honestHosts(cluster).filter((host) => !dead.includes(host))), keys)
   if (variation.hasEndlessChain) {
     yield* until(() => cluster.pending().length === 0, faultsMs, 200)
     spawn(cluster, adversary.endlessChain(HOT_KEY))

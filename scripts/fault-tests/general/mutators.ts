@@ -4,8 +4,14 @@ import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js
 import { Mutator, type Stage } from '../mutator/mutator.js'
 import type { Cluster } from './cluster.js'
 import { Dice } from './dice.js'
+import type { Focus } from './focus.js'
 
-export function addMutators(cluster: Cluster, seed: number, trace?: (line: TraceLine) => void): void {
+export function addMutators(
+  cluster: Cluster,
+  seed: number,
+  focus: Focus | undefined,
+  trace?: (line: TraceLine) => void,
+): void {
   const { timeline } = cluster
   for (const host of cluster.byzantine) {
     const manifest = () => cluster.journalOf(host)?.manifest ?? cluster.manifest
@@ -20,7 +26,12 @@ export function addMutators(cluster: Cluster, seed: number, trace?: (line: Trace
       onMutation: ({ path, operator }) =>
         trace?.({ at: timeline.now, signer: host, what: `mutates ${path.join('.')}: ${operator}`, data: undefined }),
     }
-    const mutator = new Mutator(cluster.manifest.clusterId, stage, new Dice(`mutator/${seed}/${host}`))
+    const mutator = new Mutator(
+      cluster.manifest.clusterId,
+      stage,
+      new Dice(`mutator/${seed}/${host}`),
+      focus?.attackedTypes,
+    )
     cluster.observers.add({
       onSent: (_from, _to, message) => mutator.observe(message),
       intercept: (from, to, message) => from === host && mutator.intercept(to, message),

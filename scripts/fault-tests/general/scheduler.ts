@@ -25,6 +25,8 @@ export class Scheduler {
   isStalling = false
   /** The batches of the running contest, about which the attackers are always silent. */
   #contested: readonly Id[] = []
+  /** The batches about which the attackers are silent for the rest of the run. */
+  readonly abandoned = new Set<Id>()
   readonly #dice: Dice
   readonly #delays = new Map<string, number>()
   #lateShare = 0
@@ -69,7 +71,8 @@ export class Scheduler {
   /** Returns undefined for a message that is dropped. */
   delayMs(from: number, to: number, message: Message): number | undefined {
     const batchId = batchIdOf(message)
-    const isSilenced = this.areAttackersSilent || this.#contested.includes(batchId ?? '')
+    const isSilenced =
+      this.areAttackersSilent || this.#contested.includes(batchId ?? '') || this.abandoned.has(batchId ?? '')
     if (isSilenced && this.byzantine.has(from) && !LOG_RESPONSES.has(message.type)) return undefined
     if (isSilenced && this.byzantine.has(to) && IGNORED.has(message.type)) return undefined
     if (this.isStalling || (this.#lateShare === 1 && this.#heldShare === 0)) return LATE_MS

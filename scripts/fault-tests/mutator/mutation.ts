@@ -66,6 +66,23 @@ export class Mutations {
     return { path, operator: isOmitted ? 'omit' : dice.pick<Operator>(OPERATORS[field.shape.type]) }
   }
 
+  /**
+   * Chooses a field, and returns all its mutations in a random order. In half of the cases, each
+   * field that the value has or could add is equally likely, however deep it lies.
+   */
+  chooseField(codec: Codec<unknown>, json: unknown): Mutation[] {
+    const { dice } = this
+    const root = rootOf(codec)
+    const paths = dice.chance(0.5) ? pathsIn(root, json) : []
+    const path = paths.length > 0 ? dice.pick(paths) : this.choose(codec, json).path
+    const field = path.reduce((parent, step) => childrenOf(parent).find((one) => one.step === step) ?? parent, root)
+    const operators: Operator[] = [
+      ...OPERATORS[field.shape.type],
+      ...field.absences.flatMap(() => ['omit', 'omit'] as const),
+    ]
+    return [...new Set(dice.shuffled(operators))].map((operator) => ({ path, operator }))
+  }
+
   /** Returns the mutated value, or undefined if nothing changed or the codec rejects the result. */
   apply<T>(codec: Codec<T>, value: T, mutation: Mutation): T | undefined {
     const plain = toJson(codec, value)
@@ -154,6 +171,16 @@ export class Mutations {
     )
     return sortedLike(items, [...items, ...padding])
   }
+}
+
+/** Lists the paths of the fields that a value has, and of those that could be added to them. */
+function pathsIn(field: Field, value: unknown): string[][] {
+  const content = opened(field, value)
+  return childrenOf(field).flatMap((child) => {
+    const [held] = valuesOf(child, content).slice(-1)
+    const below = held === undefined ? [] : pathsIn(child, held)
+    return (child.step.startsWith(':') ? below : [[], ...below]).map((path) => [child.step, ...path])
+  })
 }
 
 const depths = new WeakMap<Shape, number>()

@@ -1,7 +1,9 @@
 /**
  * A Byzantine signer that runs an honest core and changes some of what it sends. It also repeats
  * the messages of others, and proposes copies of their batches. Each seed enables a few of these
- * moves, and a *habit* treats every message of one type in the same way for the whole run.
+ * moves, and a *habit* treats every message of one type in the same way for the whole run. A
+ * *focused* attacker leaves most types alone, so that it stays in the protocol, and attacks the
+ * others often.
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import { type Codec, toJson } from '../../../src/lib/base/codec.js'
@@ -50,6 +52,8 @@ const ALL = -1
 const FIRST_MESSAGES = 3
 const LEAST_SAMPLED_SHARE = 0.02
 const ATTEMPTS = 4
+/** A focused attacker offers this many mutations of a copied fence, because most are invalid. */
+const VARIANTS_OF_FENCE = 8
 
 export class Mutator {
   readonly mutations: Mutations
@@ -66,11 +70,16 @@ export class Mutator {
   /** The latest batch that is no reconfiguration. */
   #ordinary: Batch | undefined
   readonly #copiesLeft: { atFences: number; others: number }
+  /** The shares of the types that are attacked, and of the copies that repeat a sequence number. */
+  readonly #focus: Record<'attacked' | 'repeatedNumber', number> | undefined
+  readonly #isAttacked = new Map<string, boolean>()
 
   constructor(
     clusterId: Id,
     private readonly stage: Stage,
     private readonly dice: Dice,
+    /** Makes the attacker focused. It always attacks these types. */
+    preferredTypes?: readonly Message['type'][],
   ) {
     this.#codec = messageCodec(clusterId)
     this.mutations = new Mutations(dice)
@@ -82,6 +91,16 @@ export class Mutator {
       copy: dice.pick([0, 0.3, 0.8]),
     }
     this.#copiesLeft = { atFences: 6, others: dice.pick([4, 4, 12, 30]) }
+    if (!preferredTypes) return
+    for (const type of preferredTypes) this.#isAttacked.set(type, true)
+    this.#focus = { attacked: dice.pick([0.1, 0.3, 0.6]), repeatedNumber: dice.pick([0, 0.5, 1, 1]) }
+    Object.assign(this.#shares, {
+      habit: dice.pick([0.25, 0.7]),
+      once: dice.pick([0.5, 0.9]),
+      repeat: dice.pick([0, 0, 0.3]),
+      invent: 0,
+    })
+    this.#copiesLeft = { atFences: 12, others: dice.pick([4, 12, 30]) }
   }
 
   /** Shows the attacker a message that any node sends. */
@@ -115,7 +134,12 @@ export class Mutator {
   respond<T>(kind: string, document: T): T | undefined {
     const [{ mutations }, codec] = [this, codecOfJson(document)]
     mutations.samples.add(rootOf(codec), document)
-    const treatment = this.#treatmentFor(kind, () => mutations.choose(codec, document))
+    // No response takes the attacker out of the protocol. A habit covers all messages of a stream.
+    const group = this.#focus ? kind.replace(/ .*/, '') : kind
+    this.#isAttacked.set(group, true)
+    const treatment = this.#treatmentFor(group, () =>
+      this.#focus ? this.dice.pick(mutations.chooseField(codec, document)) : mutations.choose(codec, document),
+    )
     if (!treatment?.mutation) return treatment ? undefined : document
     this.stage.onMutation?.({ ...treatment.mutation, path: [kind, ...treatment.mutation.path] })
     return mutations.applyToJson(codec, document, treatment.mutation) as T
@@ -148,6 +172,8 @@ export class Mutator {
 
   #treatmentFor(kind: string, choose: () => Mutation): Treatment | undefined {
     const { dice } = this
+    const focus = this.#focus
+    if (focus && !getOrAdd(this.#isAttacked, kind, () => dice.chance(focus.attacked))) return undefined
     const draw = (): Treatment => {
       const mutation = dice.chance(0.85) ? choose() : undefined
       return {
@@ -166,8 +192,12 @@ export class Mutator {
   #chooseMutation(message: Message): Mutation {
     const { mutations } = this
     for (let attempt = 1; ; attempt++) {
-      const mutation = mutations.choose(this.#codec, toJson(this.#codec, message))
-      if (attempt === ATTEMPTS || mutations.apply(this.#codec, message, mutation)) return mutation
+      const plain = toJson(this.#codec, message)
+      const candidates = this.#focus
+        ? mutations.chooseField(this.#codec, plain)
+        : [mutations.choose(this.#codec, plain)]
+      for (const mutation of candidates)
+        if (attempt === ATTEMPTS || mutations.apply(this.#codec, message, mutation)) return mutation
     }
   }
 
@@ -202,13 +232,27 @@ export class Mutator {
     if (batch.initiator === stage.ownKeys()?.self) this.#next = { epoch: batch.epoch, sequence: batch.sequence + 1 }
     const isFence = isReconfiguration(batch.keys)
     if (!isFence) this.#ordinary = batch
+    if (this.#focus && isFence && this.#copiesLeft.atFences > 0 && dice.chance(0.7)) this.#overtake(batch)
     for (const model of new Set([batch, this.#ordinary ?? batch]))
       if (dice.chance(this.#shares.copy) && this.#copiesLeft[isFence ? 'atFences' : 'others']-- > 0)
         this.#broadcastAfter(dice.pick([0, 0, 0, 60, 3000]), () => this.#copy(model), false)
   }
 
+  /** Offers mutated copies of a batch at once, so that a valid one may be ordered before it. */
+  #overtake(batch: Batch): void {
+    const { stage } = this
+    this.#copiesLeft.atFences--
+    stage.after(0, () => {
+      const copy = this.#copy(batch, false)
+      for (let i = 0; copy && i < VARIANTS_OF_FENCE; i++) {
+        const variant = this.mutate(copy, this.#chooseMutation(copy))
+        if (variant) for (const to of stage.links()) stage.send(to, variant)
+      }
+    })
+  }
+
   /** Offers the transactions of a batch again, or new ones on the same keys. */
-  #copy(batch: Batch): Message | undefined {
+  #copy(batch: Batch, mayMutate = true): Message | undefined {
     const { dice, stage } = this
     const own = stage.ownKeys()
     if (!own) return undefined
@@ -219,11 +263,14 @@ export class Mutator {
     // With fair order, a batch is valid only with the arrival reports for its root signer.
     if (isFence || order !== 'fair') {
       if (this.#next.epoch !== epoch) this.#next = { epoch, sequence: 0 }
-      const header = { epoch, initiator: own.self, sequence: this.#next.sequence++ }
+      const repeatsNumber = this.#focus && this.#next.sequence > 0 && dice.chance(this.#focus.repeatedNumber)
+      const sequence = repeatsNumber ? dice.upTo(this.#next.sequence - 1) : this.#next.sequence++
+      const header = { epoch, initiator: own.self, sequence }
       const signed = signBatch(own, batch, { ...header, ...timestampAt(own.manifest, stage.unixMs()), transactions })
       this.mutations.samples.addBatchId(signed.id)
       message = { type: 'have', batch: signed, certificate: null }
     }
+    if (!mayMutate) return message
     const mutation = this.#treatmentFor(`copy ${isFence}`, () => this.#chooseMutation(message))?.mutation
     return (mutation && this.mutate(message, mutation)) ?? message
   }

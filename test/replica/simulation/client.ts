@@ -81,7 +81,7 @@ export class Client {
           [`own:${this.writes.length}`],
         ])
       const burst = Array.from({ length: dice.pick([1, 1, 4]) }, () =>
-        this.newWrite(keys(), dice.chance(0.1) ? 2 : undefined),
+        this.newWrite(keys(), dice.chance(0.1) ? 2 : this.usualLifetimeSeconds),
       )
       if (dice.chance(0.3)) burst.push(dice.pick(this.writes))
       cluster.spawn(this.write(dice.pick(cluster.members), burst))
@@ -93,9 +93,15 @@ export class Client {
     }
   }
 
-  newWrite(deps: string[], lifetimeSeconds = LIFETIME_SECONDS): Write {
+  /** Without retention, the library gives a transaction no expiry. Runs with a focus do the same. */
+  get usualLifetimeSeconds(): number | null {
+    const { variation, manifest } = this.cluster
+    return variation.isFocused && manifest.retentionSeconds === undefined ? null : LIFETIME_SECONDS
+  }
+
+  newWrite(deps: string[], lifetimeSeconds: number | null = LIFETIME_SECONDS): Write {
     const { time, genesis } = this.cluster
-    const expiry = Math.ceil(time.newClock().wallMs() / 1000) + lifetimeSeconds
+    const expiry = lifetimeSeconds === null ? null : Math.ceil(time.newClock().wallMs() / 1000) + lifetimeSeconds
     const transaction = {
       deps,
       expiry,
@@ -105,7 +111,8 @@ export class Client {
       signature: null,
     }
     const txId = transactionId(genesis.clusterId, transaction)
-    const write = { txId, transaction, expiresAt: time.now + 1000 * lifetimeSeconds, acceptedBy: [] }
+    // A transaction without an expiry may be dropped at any time, if the cluster adopts retention.
+    const write = { txId, transaction, expiresAt: time.now + 1000 * (lifetimeSeconds ?? 0), acceptedBy: [] }
     this.writes.push(write)
     return write
   }

@@ -160,14 +160,15 @@ export class Cluster implements World {
   #newPeer(index: number): Host {
     const { dice, genesis } = this
     const publicKey = dice.bytes(32)
-    const { seed, isSynchronous } = this.variation
+    const { seed, isSynchronous, isFocused } = this.variation
+    const attacker = isFocused && dice.chance(0.8) && this.signers.findIndex(({ identity }) => identity.isByzantine)
     const confirm = (index + seed) % 2 === 0 && !isSynchronous ? 0 : genesis.syncByzantineBound + 1
     const roleOf = (_: unknown, { starts, fromSnapshot }: Host) =>
       following({
         publicKey,
         confirm,
         fromSnapshot: fromSnapshot ?? (starts > 0 && dice.chance(0.5)),
-        firstSource: dice.upTo(genesis.n - 1),
+        firstSource: attacker === false ? dice.upTo(genesis.n - 1) : attacker,
       })
     return new Host({ name: `peer ${index}`, publicKey, isSigner: false, isByzantine: false, roleOf }, this)
   }

@@ -17,6 +17,8 @@ import { contestedBatches, needsWithheldReport } from './withheld-report.js'
 
 /** The time for each step. One silent source of a snapshot costs 90 s. */
 const BOUND_MS = 200_000
+/** In a run with a focus, no signer needs a snapshot before a write succeeds. */
+const FOCUSED_WRITE_MS = 60_000
 /** The time for an accepted transaction once the cluster serves. One that expires sooner may lapse. */
 const ACCEPTED_MS = 30_000
 /** The time for each batch of relayed transactions that fair order must execute first. */
@@ -56,7 +58,7 @@ export class Liveness {
     await this.#serve('after the faults')
     await this.#executeAccepted()
     const missing = cluster.members.find((host) => this.#dead.includes(host) || host.identity.isByzantine)
-    if (missing) {
+    if (missing && !cluster.variation.isFocused) {
       await this.#expect(`${missing.name} is not replaced`, operator.reconfigure('replace', missing))
       await this.#serve('after the replacement')
     }
@@ -89,7 +91,8 @@ export class Liveness {
   }
 
   async #serve(when: string): Promise<void> {
-    await this.#expect(`${when}, no write succeeds`, this.#write())
+    const boundMs = this.cluster.variation.isFocused ? FOCUSED_WRITE_MS : BOUND_MS
+    await this.#expect(`${when}, no write succeeds`, this.#write(), boundMs)
     await this.#expect(
       `${when}, a reconfiguration does not succeed`,
       this.#until(() => !this.operator.isBusy),
@@ -137,8 +140,8 @@ export class Liveness {
     return this.cluster.within(Number.POSITIVE_INFINITY, holds)
   }
 
-  async #expect(failure: string, work: Promise<unknown>): Promise<void> {
-    while (!(await Promise.race([work.then(() => true), this.cluster.sleep(BOUND_MS)]))) {
+  async #expect(failure: string, work: Promise<unknown>, boundMs = BOUND_MS): Promise<void> {
+    while (!(await Promise.race([work.then(() => true), this.cluster.sleep(boundMs)]))) {
       const exception = this.#takeWayOut() ?? this.#restoreMissingLimit() ?? this.#restorePartSize()
       if (!exception) throw new Stuck(failure)
       this.cluster.log({ name: 'operator' }, `${failure}: ${exception}`)

@@ -46,7 +46,7 @@ export class MutatingSigner implements Interceptor {
         cluster.log(host, `MUTATES ${path.join('.')}: ${operator}`)
       },
     }
-    this.mutator = new Mutator(genesis.clusterId, this.#stage, this.#dice)
+    this.mutator = new Mutator(genesis.clusterId, this.#stage, this.#dice, variation.isFocused ? [] : undefined)
   }
 
   observe(message: Message): void {
@@ -68,14 +68,17 @@ export class MutatingSigner implements Interceptor {
     const [history, size] = [{ entries: frames.map(decodeEntry) }, concat(...frames.map(framed)).length]
     const plain = toJson(historyCodec, history)
     mutations.samples.add(rootOf(historyCodec), plain)
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const mutation = mutations.choose(historyCodec, plain)
-      const mutated = mutations.apply(historyCodec, history, mutation)
-      const bytes = mutated && concat(...mutated.entries.map(encodeEntry).map(framed))
-      if (bytes?.length !== size) continue
-      this.#stage.onMutation?.(mutation)
-      return { ...part, bytes: concat(bytes, part.bytes.subarray(size)) }
-    }
+    const { isFocused } = this.cluster.variation
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++)
+      for (const mutation of isFocused
+        ? mutations.chooseField(historyCodec, plain)
+        : [mutations.choose(historyCodec, plain)]) {
+        const mutated = mutations.apply(historyCodec, history, mutation)
+        const bytes = mutated && concat(...mutated.entries.map(encodeEntry).map(framed))
+        if (bytes?.length !== size) continue
+        this.#stage.onMutation?.(mutation)
+        return { ...part, bytes: concat(bytes, part.bytes.subarray(size)) }
+      }
     return undefined
   }
 

@@ -29,9 +29,9 @@ export class Operator {
   constructor(private readonly cluster: Cluster) {}
 
   /** Repeats a step until it has taken effect, and starts the signer that it adds. */
-  async reconfigure(type: StepType, leaving: Host): Promise<void> {
+  async reconfigure(type: StepType, leaving: Host, retentionSeconds?: number): Promise<void> {
     const { cluster } = this
-    const [step, base] = [this.#stepOf(type, leaving), operatorBaseOf(cluster.manifest)]
+    const [step, base] = [this.#stepOf(type, leaving, retentionSeconds), operatorBaseOf(cluster.manifest)]
     cluster.log({ name: 'operator' }, `${type} (${leaving.name})`)
     this.isBusy = true
     do this.#submit(step)
@@ -40,11 +40,11 @@ export class Operator {
     this.isBusy = false
   }
 
-  #stepOf(type: StepType, { identity: { publicKey } }: Host): ReconfigurationStep {
+  #stepOf(type: StepType, { identity: { publicKey } }: Host, seconds?: number): ReconfigurationStep {
     const { manifest, keys, signers } = this.cluster
     if (type === 'evict') return { type, publicKey }
     if (type === 'upgrade') return { type, machine: machineName(versionOf(manifest.machine) + 1) }
-    if (type === 'retention') return { type, seconds: manifest.retentionSeconds === 2 ? 3 : 2 }
+    if (type === 'retention') return { type, seconds: seconds ?? (manifest.retentionSeconds === 2 ? 3 : 2) }
     const spare = signers.findIndex(({ starts }) => starts === 0)
     const { bls, link } = keys[spare] as SecretKeys
     const signer = signerEntry(FAKE, bls, link, `signer-${spare}`)

@@ -11,6 +11,7 @@ import {
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { Client } from './client.js'
 import { Cluster } from './cluster.js'
+import { runComingsAndGoings } from './comings-and-goings.js'
 import { Faults } from './faults.js'
 import type { Host } from './host.js'
 import { checkJoining, checkStores } from './last-checks.js'
@@ -18,7 +19,15 @@ import { Liveness, QuorumLost, Stuck } from './liveness.js'
 import { Operator } from './operator.js'
 import { runSingleFaults } from './single-faults.js'
 import { Subscriber } from './subscriber.js'
-import { applyOverrides, type Variation, variationOf, withMoves, withMutations, withOneThird } from './variation.js'
+import {
+  applyOverrides,
+  type Variation,
+  variationOf,
+  withFocus,
+  withMoves,
+  withMutations,
+  withOneThird,
+} from './variation.js'
 
 const RUN_LIMIT_MS = 3_600_000
 
@@ -27,21 +36,25 @@ export const replicaSweep: Sweep = {
   goal: 'executed transactions',
   run(seed, { trace, without, isOneThird = drawsOneThird(seed) }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
-    const variation = withMutations(withMoves(variationOf(seed)))
+    const variation = withFocus(withMutations(withMoves(variationOf(seed))))
     return simulateReplicas(isOneThird ? withOneThird(variation) : variation, { trace })
   },
 }
 
 async function generalCourse(cluster: Cluster, client: Client): Promise<void> {
-  const { isSynchronous, hasSubscriber, hasLastChecks, attack } = cluster.variation
+  const { isSynchronous, isFocused, hasSubscriber, hasLastChecks, attack } = cluster.variation
   const subscriber = hasSubscriber ? new Subscriber(cluster, client) : undefined
   const operator = new Operator(cluster)
   const faults = new Faults(cluster, operator)
   cluster.spawn(operator.attend())
   cluster.spawn(client.load())
-  const lastVictim = await (isSynchronous ? runSingleFaults(cluster, operator) : faults.run())
+  const lastVictim = await (isFocused
+    ? runComingsAndGoings(cluster, client, operator, subscriber)
+    : isSynchronous
+      ? runSingleFaults(cluster, operator)
+      : faults.run())
   // This peer can get its snapshot from the attacker, and must then follow its replacement.
-  if (attack === 'mutate') cluster.addPeer()
+  if (attack === 'mutate' && !isFocused) cluster.addPeer()
   void cluster.sleep(cluster.dice.pick([0, 3_000])).then(() => {
     client.isLoading = false
   })
@@ -49,9 +62,8 @@ async function generalCourse(cluster: Cluster, client: Client): Promise<void> {
   await client.checkCommitted()
   await subscriber?.check()
   cluster.votes.check()
-  if (!hasLastChecks) return
-  await checkStores(cluster)
-  await checkJoining(cluster)
+  if (hasLastChecks) await checkStores(cluster)
+  if (hasLastChecks || isFocused) await checkJoining(cluster)
 }
 
 export async function simulateReplicas(
@@ -117,6 +129,7 @@ function summarize({
       'the synchrony guard': variation.deltaMs > 0,
       [BYZANTINE]: variation.attack !== undefined,
       'more than f_a Byzantine signers': variation.isSynchronous,
+      'a focus': variation.isFocused,
       'a subscriber': variation.hasSubscriber,
       // A run without an honest quorum is inconclusive.
       [PROGRESS_REQUIRED]: true,

@@ -11,6 +11,7 @@ import type { NodeConnections } from '../../../src/lib/client/node-connections.j
 import { platform } from '../../../src/lib/client/platform/node.js'
 import { ResultVerifier } from '../../../src/lib/client/result-verifier.js'
 import { type ReceivedTransaction, Subscription } from '../../../src/lib/client/subscription.js'
+import { readCursor } from '../../../src/lib/contract/cursor.js'
 import { EPOCH_KEY } from '../../../src/lib/core/model/dependency-keys.js'
 import { type Client, ignoreRefusal } from './client.js'
 import type { Cluster } from './cluster.js'
@@ -53,6 +54,12 @@ export class Subscriber {
     cluster.spawn(this.#subscribe())
   }
 
+  async stayAway(delayMs: number): Promise<void> {
+    this.#api.isCutOff = true
+    await this.cluster.sleep(delayMs)
+    this.#api.isCutOff = false
+  }
+
   /** Waits until the latest stretch is complete, and compares all stretches with the history. */
   async check(): Promise<void> {
     const { cluster, client } = this
@@ -88,6 +95,9 @@ export class Subscriber {
       },
     }
     const deliver = (result: ReceivedTransaction) => {
+      // Every node reports a history. Without one, a cursor cannot show what it lacks.
+      if (result.cursor && readCursor(result.cursor).history === undefined)
+        cluster.fail(new Error(`the subscriber's cursor ${result.cursor} has no history`))
       cluster.totals['streamed transactions']++
       this.#stretches.at(-1)?.received.push(result)
     }

@@ -1,5 +1,6 @@
 /** Derives from a seed the cluster of a run: its size, features, timers and thresholds. */
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
+import { FIRST_FOCUSED_SEED } from '../../../scripts/fault-tests/general/focus.js'
 import { ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
 import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import { FAIR_ORDER_ATTACKS, RANDOM_ATTACKS, type SoloAttackName } from '../../../src/lib/byzantine/attack-catalog.js'
@@ -54,6 +55,8 @@ export function variationOf(seed: number) {
     moves: { maxCommitDelayMs: 0, keylessReadShare: 0, hasDeceiver: false },
     /** `withMutations` chooses these. `isSynchronous` means more than f_a Byzantine signers. */
     ...{ isSynchronous: false, hasSubscriber: false, hasLastChecks: false },
+    /** `withFocus` chooses this. */
+    isFocused: false,
     /** Tables of the product, each with the entries that this run replaces. */
     overrides: [
       shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
@@ -105,6 +108,27 @@ export function withMutations(variation: Variation): Variation {
     ...{ attack, isSynchronous, moves: { ...moves, keylessReadShare: 0 } },
     ...(isSynchronous ? { n: 5, stallShare: 0 } : { n: Math.max(6, n) }),
     ...(attack === 'mutate' && { hasSubscriber: dice.chance(0.6), hasLastChecks: true }),
+  }
+}
+
+/** Gives two thirds of the random seeds a mutating attacker, and the course of `comings-and-goings.ts`. */
+export function withFocus(variation: Variation): Variation {
+  const dice = new Dice(`focus/${variation.seed}`)
+  if (variation.seed < FIRST_FOCUSED_SEED || dice.chance(1 / 3)) return variation
+  return {
+    ...variation,
+    ...{ isFocused: true, attack: 'mutate', n: 6, isSynchronous: false, hasSubscriber: dice.chance(0.7) },
+    ...{ isFair: dice.chance(0.3), timeBoundMs: 10_000, hopTimeoutMs: 400, batchSize: 100, stallShare: 0 },
+    ...{ retentionSeconds: dice.pick([0, 0, 0, 3600]), snapshotEvery: 0, peers: 0, hasLastChecks: false },
+    moves: { maxCommitDelayMs: 0, keylessReadShare: 0, hasDeceiver: false },
+    checkpointWork: [undefined],
+    // Small buffers and parts cost time, and matter mainly for crashes.
+    overrides: [
+      ...variation.overrides.filter(([table]) => table !== BUFFER_SIZES),
+      [LIMITS, { partBytes: LIMITS.partBytes }],
+      [CACHE_PAGES, { min: 256, max: 256 }],
+      [THRESHOLDS, { batchesSearchedForCursor: 1 }],
+    ],
   }
 }
 

@@ -25,6 +25,8 @@ const CHECK_MS = 500
 export class VirtualApi {
   /** The signers' addresses, with a Byzantine signer first. */
   readonly endpoints: Endpoint[]
+  /** Whether the subscriber has no network. */
+  isCutOff = false
   readonly #hosts = new Map<string, Host>()
 
   constructor(private readonly cluster: Cluster) {
@@ -62,7 +64,7 @@ export class VirtualApi {
   async #reach({ hostname }: URL): Promise<{ host: Host; replica: Replica }> {
     await this.cluster.sleep(DELAY_MS)
     const host = this.#hosts.get(hostname)
-    if (host?.replica?.hasState && !host.isFrozen && isServing(host, host.replica))
+    if (!this.isCutOff && host?.replica?.hasState && !host.isFrozen && isServing(host, host.replica))
       return { host, replica: host.replica }
     throw new MusigError('UNREACHABLE', `${hostname} does not respond`)
   }
@@ -70,6 +72,7 @@ export class VirtualApi {
   #openSocket(url: URL, events: SocketEvents): Socket {
     const { cluster } = this
     let isOpen = true
+    const isCutOff = () => this.isCutOff
     const later = (event: () => void) => void cluster.sleep(DELAY_MS).then(event)
     const end = (reason: string) => {
       isOpen = false
@@ -83,7 +86,7 @@ export class VirtualApi {
       const point = await findResumePoint(state, cursor, (keys, limitMs) => replica.readBarrier(keys, limitMs))
       const channel: SubscriberChannel = {
         get isOpen() {
-          return isOpen && isServing(host, replica)
+          return isOpen && !isCutOff() && isServing(host, replica)
         },
         bufferedBytes: 0,
         send: ({ type, text }) => {

@@ -1,0 +1,95 @@
+/**
+ * Gives most random seeds a *focus*: a short run that spends its time in a phase which a broad run
+ * seldom reaches, such as recovery, a new epoch or a rollback.
+ */
+import type { Message } from '../../../src/lib/core/model/message.js'
+import { Dice } from './dice.js'
+import type { Variation } from './variation.js'
+
+/** Random seeds begin here. Lower ones have no focus, so that their runs stay the same. */
+export const FIRST_FOCUSED_SEED = 2_000_000_000
+
+export interface Focus {
+  /** The number of tangles on each key, and the most batches in one. */
+  tangles: number
+  maxTangled: number
+  /** The share of the rounds of tangles that an operator's renewal precedes. */
+  renewalShare: number
+  /** Whether a signer loses its store in a tangle. The rest are then no honest quorum. */
+  losesStore: boolean
+  /** Whether the Byzantine signers stop for good after the faults. */
+  attackersStop: boolean
+  /** The messages of this phase, which a mutating attacker always attacks. */
+  attackedTypes: Message['type'][]
+}
+
+const NO_FOCUS: Focus = {
+  tangles: 0,
+  maxTangled: 0,
+  renewalShare: 0,
+  losesStore: false,
+  attackersStop: false,
+  attackedTypes: [],
+}
+
+export function withFocus(broad: Variation, deltaMs: number): Variation {
+  const { seed, tolerance } = broad.scenario
+  const dice = new Dice(`focus/${seed}`)
+  if (seed < FIRST_FOCUSED_SEED || dice.chance(0.25)) return broad
+  const isOneThird = tolerance === '1/3'
+  const phase = dice.pick(
+    isOneThird ? ['recovery', 'recovery', 'epochs'] : ['recovery', 'epochs', 'rollbacks', 'rollbacks'],
+  )
+  const n = isOneThird ? dice.pick([4, 4, 5]) : phase === 'rollbacks' ? 5 : 6
+  const hasGuard = phase === 'rollbacks' || (!isOneThird && dice.chance(0.6))
+  const quiet: Variation = {
+    ...broad,
+    scenario: {
+      ...broad.scenario,
+      ...{ n, deltaMs: hasGuard ? deltaMs : 0, liars: 1, replaces: 2, lie: 'mislead-peers', order: 'default' },
+      ...{ retentionSeconds: 0, peers: 0, confirm: 0, bytes: false },
+    },
+    timing: { ...broad.timing, hopTimeoutMs: 400, recoveryTimeoutMs: 2000 },
+    ...{ isSynchronous: false, isLive: true, maxDown: 1, dead: 0, faultsMs: 1000, step: undefined },
+    ...{ transactions: 2, crashes: 0, partitions: 0, contests: 0, hasEndlessChain: false, hasReplays: false },
+    moves: { hasMutations: true, cutShare: 0, hasFollowers: true, checksStores: false },
+  }
+  if (phase === 'rollbacks')
+    return {
+      ...quiet,
+      ...{ isSynchronous: true, contests: 6, transactions: 0 },
+      timing: { ...broad.timing, hopTimeoutMs: 1000, recoveryTimeoutMs: 5000 },
+      moves: { ...quiet.moves, hasMutations: false, cutShare: dice.pick([0, 0.5, 1]) },
+      // A connected signer that withholds its reports may stop the others (protocol/waiting.md).
+      focus: { ...NO_FOCUS, attackersStop: true },
+    }
+  if (phase === 'epochs')
+    return {
+      ...quiet,
+      scenario: { ...quiet.scenario, snapshotEvery: dice.pick([2, 4]) },
+      moves: { ...quiet.moves, hasMutations: dice.chance(0.5), checksStores: true },
+      focus: { ...NO_FOCUS, tangles: 8, maxTangled: 1, renewalShare: 0.4 },
+    }
+  const losesStore = dice.chance(0.15)
+  return {
+    ...quiet,
+    isLive: !losesStore,
+    // A vote lists few batches, or a promise carries one justification or none.
+    limits: {
+      ...broad.limits,
+      ...dice.pick([
+        {},
+        { pendingPerView: dice.pick([2, 3]) },
+        ...[1000, 1000, 2000].map((bytes) => ({ backingBytes: 0, promisesBytes: 2 * n * bytes })),
+      ]),
+    },
+    focus: {
+      ...NO_FOCUS,
+      tangles: losesStore ? 1 : 3,
+      maxTangled: 5,
+      losesStore,
+      attackersStop: dice.chance(0.5),
+      attackedTypes: ['promise', 'blockers', 'order', 'refuse', 'justifications'],
+    },
+  }
+}

@@ -1,0 +1,33 @@
+// runs in CI
+/** Runs with a focus, which only random seeds have. Each seed fails with a bug of `bugs.ts`. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { FIRST_FOCUSED_SEED } from '../../scripts/fault-tests/general/focus.js'
+import { variationOf } from '../../scripts/fault-tests/general/variation.js'
+import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
+import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
+import { present } from '../../src/lib/base/errors.js'
+
+const RUNS = [
+  ['general', 14, 'new epochs'],
+  ['general', 15, 'recovery'],
+  ['general', 22, 'a lost store'],
+  ['general', 59, 'rollbacks'],
+  ['replicas', 2, 'operators and joining peers'],
+] as const
+
+for (const [name, offset, focus] of RUNS)
+  test(`a run of ${name} with a focus on ${focus} passes`, async () => {
+    const options = { first: FIRST_FOCUSED_SEED + offset, seeds: 1, priority: 'epoch' } as const
+    const { failures, verdicts } = await runSweep(present(SWEEPS[name], 'a sweep'), options)
+    assert.equal([failures, verdicts.ok], [[], 1])
+  })
+
+test('most random seeds have a focus, and no lower seed has one', () => {
+  const countFrom = (first: number) =>
+    Array.from({ length: 100 }, (_, i) => variationOf(first + i)).filter(({ focus }) => focus).length
+  assert.is(countFrom(FIRST_FOCUSED_SEED - 100), 0)
+  assert.ok(countFrom(FIRST_FOCUSED_SEED) > 50)
+})
+
+test.run()
