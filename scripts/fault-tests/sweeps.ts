@@ -6,6 +6,7 @@ import { replicaSweep } from '../../test/replica/simulation/run.js'
 import { coreSweep, type SweepPlan } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral } from './general/core-cluster.js'
+import { withFocus } from './general/focus.js'
 import { variationOf } from './general/variation.js'
 import { drawsOneThird } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
@@ -95,7 +96,10 @@ const results: SweepPlan = {
 
 const general: SweepPlan = {
   description: 'Varied features and thresholds, an adversarial scheduler, and only a quorum healed',
-  runOf: (seed, isOneThird = drawsOneThird(seed)) => ({ scenario: variationOf(seed, isOneThird).scenario, rules: {} }),
+  runOf: (seed, isOneThird = drawsOneThird(seed)) => ({
+    scenario: withFocus(variationOf(seed, isOneThird)).scenario,
+    rules: {},
+  }),
   simulate: simulateGeneral,
   goal: 'executed batches',
   evaluate: (_, history) => ({ count: executedBatches(history).size }),

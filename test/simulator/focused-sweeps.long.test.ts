@@ -2,7 +2,7 @@
 /** Runs with a focus, which only random seeds have. Each seed fails with a bug of `bugs.ts`. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { FIRST_FOCUSED_SEED } from '../../scripts/fault-tests/general/focus.js'
+import { FIRST_FOCUSED_SEED, withFocus } from '../../scripts/fault-tests/general/focus.js'
 import { variationOf } from '../../scripts/fault-tests/general/variation.js'
 import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
 import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
@@ -25,7 +25,7 @@ for (const [name, offset, focus] of RUNS)
 
 test('most random seeds have a focus, and no lower seed has one', () => {
   const countFrom = (first: number) =>
-    Array.from({ length: 100 }, (_, i) => variationOf(first + i)).filter(({ focus }) => focus).length
+    Array.from({ length: 100 }, (_, i) => withFocus(variationOf(first + i))).filter(({ focus }) => focus).length
   assert.is(countFrom(FIRST_FOCUSED_SEED - 100), 0)
   assert.ok(countFrom(FIRST_FOCUSED_SEED) > 50)
 })

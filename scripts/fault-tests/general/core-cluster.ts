@@ -30,6 +30,7 @@ import { unlessRejected } from '../mutator/mutation.js'
 import { type Cluster, honestHosts, type Observer, type Script, spawn } from './cluster.js'
 import { course } from './course.js'
 import { Dice } from './dice.js'
+import { withFocus } from './focus.js'
 import { addMutators } from './mutators.js'
 import { Scheduler } from './scheduler.js'
 import { type Moves, type Variation, variationOf, withThresholds } from './variation.js'
@@ -235,7 +236,7 @@ class CoreCluster implements Cluster {
 
 export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?: Moves): SweptRun {
   const isOneThird = scenario.tolerance === '1/3'
-  const variation = { ...variationOf(scenario.seed, isOneThird), scenario, ...(moves && { moves }) }
+  const variation = { ...withFocus(variationOf(scenario.seed, isOneThird)), scenario, ...(moves && { moves }) }
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)
     if (variation.moves.hasMutations) addMutators(cluster, scenario.seed, variation.focus, options.trace)

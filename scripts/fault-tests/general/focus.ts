@@ -2,26 +2,11 @@
  * Gives most random seeds a *focus*: a short run that spends its time in a phase which a broad run
  * seldom reaches, such as recovery, a new epoch or a rollback.
  */
-import type { Message } from '../../../src/lib/core/model/message.js'
 import { Dice } from './dice.js'
-import type { Variation } from './variation.js'
+import { DELTA_MS, type Focus, type Variation } from './variation.js'
 
 /** Random seeds begin here. Lower ones have no focus, so that their runs stay the same. */
 export const FIRST_FOCUSED_SEED = 2_000_000_000
-
-export interface Focus {
-  /** The number of tangles on each key, and the most batches in one. */
-  tangles: number
-  maxTangled: number
-  /** The share of the rounds of tangles that an operator's renewal precedes. */
-  renewalShare: number
-  /** Whether a signer loses its store in a tangle. The rest are then no honest quorum. */
-  losesStore: boolean
-  /** Whether the Byzantine signers stop for good after the faults. */
-  attackersStop: boolean
-  /** The messages of this phase, which a mutating attacker always attacks. */
-  attackedTypes: Message['type'][]
-}
 
 const NO_FOCUS: Focus = {
   tangles: 0,
@@ -32,7 +17,7 @@ const NO_FOCUS: Focus = {
   attackedTypes: [],
 }
 
-export function withFocus(broad: Variation, deltaMs: number): Variation {
+export function withFocus(broad: Variation): Variation {
   const { seed, tolerance } = broad.scenario
   const dice = new Dice(`focus/${seed}`)
   if (seed < FIRST_FOCUSED_SEED || dice.chance(0.25)) return broad
@@ -46,7 +31,7 @@ export function withFocus(broad: Variation, deltaMs: number): Variation {
     ...broad,
     scenario: {
       ...broad.scenario,
-      ...{ n, deltaMs: hasGuard ? deltaMs : 0, liars: 1, replaces: 2, lie: 'mislead-peers', order: 'default' },
+      ...{ n, deltaMs: hasGuard ? DELTA_MS : 0, liars: 1, replaces: 2, lie: 'mislead-peers', order: 'default' },
       ...{ retentionSeconds: 0, peers: 0, confirm: 0, bytes: false },
     },
     timing: { ...broad.timing, hopTimeoutMs: 400, recoveryTimeoutMs: 2000 },

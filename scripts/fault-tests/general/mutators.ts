@@ -4,7 +4,7 @@ import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js
 import { Mutator, type Stage } from '../mutator/mutator.js'
 import type { Cluster } from './cluster.js'
 import { Dice } from './dice.js'
-import type { Focus } from './focus.js'
+import type { Focus } from './variation.js'
 
 export function addMutators(
   cluster: Cluster,

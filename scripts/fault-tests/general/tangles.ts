@@ -11,11 +11,10 @@ import { Mutations, rootOf } from '../mutator/mutation.js'
 import type { Adversary } from './adversary.js'
 import { type Cluster, type Script, spawn, until } from './cluster.js'
 import type { Dice } from './dice.js'
-import type { Focus } from './focus.js'
 import type { Forger } from './forger.js'
 import { Rigger } from './rigger.js'
 import type { Scheduler } from './scheduler.js'
-import { DELTA_MS } from './variation.js'
+import { DELTA_MS, type Focus } from './variation.js'
 
 /** Each round has one tangle on each of these keys. */
 const KEYS = ['tangle:0', 'tangle:1', 'tangle:2']

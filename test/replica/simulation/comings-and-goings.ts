@@ -41,7 +41,7 @@ export async function runComingsAndGoings(
     await cluster.sleep(dice.upTo(1_000))
     for (let i = 0; i < PEERS_PER_ROUND; i++) await replacePeer(cluster)
   }
-  if (cluster.manifest.retentionSeconds === undefined) return host
+  if ((cluster.manifest.retentionSeconds ?? LONG_RETENTION_SECONDS) === LONG_RETENTION_SECONDS) return host
   // Long waits cost less once epochs are rare. The signers collect their garbage first.
   await cluster.within(2 * STEP_MS, () => cluster.honestMembers.every(({ replica }) => replica?.journal.logs.first))
   if (!operator.isBusy) cluster.spawn(operator.reconfigure('retention', host, LONG_RETENTION_SECONDS))
