@@ -244,7 +244,7 @@ export const BUGS: readonly Bug[] = [
   [
     '0.3.0: a pile of batches keeps signers from voting',
     'core/voting/chain-limiter.ts',
-    'holdsUnexecuted(journal, initiator, maxUnexecutedPerRoot(manifest) - outOfSequence)',
+    'holdsUnexecuted(this.ctx.journal, root, maxUnexecutedPerRoot(this.ctx.manifest) - outOfSequence)',
     'false',
   ],
   [
