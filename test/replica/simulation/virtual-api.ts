@@ -8,6 +8,7 @@ import { CAPABILITIES_HEADER, OWN_CAPABILITIES } from '../../../src/lib/contract
 import { readCursor } from '../../../src/lib/contract/cursor.js'
 import { formatWatermark } from '../../../src/lib/contract/session-token.js'
 import { BatchProofs } from '../../../src/lib/node/api/prove-batches-for-subscribers.js'
+import { ReadConsistency } from '../../../src/lib/node/api/read-consistency.js'
 import { errorResponse } from '../../../src/lib/node/api/request-validation.js'
 import { reconfigurationsResponse } from '../../../src/lib/node/api/serve-chain-of-reconfigurations.js'
 import type { SubscriberChannel } from '../../../src/lib/node/api/subscriber-channel.js'
@@ -83,7 +84,8 @@ export class VirtualApi {
       const [state, query] = [stateOf(replica), url.searchParams]
       const [after, history] = [query.get('after'), query.get('history')]
       const cursor = after ? readCursor(history ? `${after}~${history}` : after) : undefined
-      const point = await findResumePoint(state, cursor, (keys, limitMs) => replica.readBarrier(keys, limitMs))
+      const reads = new ReadConsistency(replica.executor, (keys, limitMs) => replica.readBarrier(keys, limitMs))
+      const point = await findResumePoint(state, cursor, (keys, limitMs) => reads.awaitCommitted(keys, limitMs))
       const channel: SubscriberChannel = {
         get isOpen() {
           return isOpen && !isCutOff() && isServing(host, replica)
