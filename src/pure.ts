@@ -13,6 +13,7 @@ export type { EvidenceKind } from './lib/core/model/evidence.js'
 export {
   type Bounds,
   type Manifest,
+  type ManifestArgument,
   type ManifestContent,
   manifestToJson,
   readManifest,
@@ -83,6 +84,7 @@ export {
   type Manifests,
   nobleCrypto,
   type ProvedManifest,
+  type ProvedManifestArgument,
   readBatch,
   type SignatureClaim,
   type SignatureOptions,

@@ -1,7 +1,7 @@
 /** The options of a client, and what follows from them: the nodes, and the manifest to trust. */
 import { toHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
-import type { Manifest } from '../core/model/manifest.js'
+import { type Manifest, type ManifestArgument, withThresholds } from '../core/model/manifest.js'
 import type { Culprit } from './culprits.js'
 import type { NodeConnectionsOptions, NodeRef } from './node-connections.js'
 import { platform } from './platform/node.js'
@@ -31,7 +31,7 @@ export type ClientOptions = (
 ) & {
   token?: string | undefined
   connections?: number | undefined
-  manifest?: Manifest | undefined
+  manifest?: ManifestArgument | undefined
   verify?: boolean | undefined
   onCulprit?: ((culprit: Culprit) => void) | undefined
 }
@@ -58,7 +58,8 @@ interface ResolvedOptions {
 
 /** Reads the cluster file, if there is one. Throws the errors of the `Client` constructor. */
 export function resolveOptions(options: ClientOptions): ResolvedOptions {
-  const { token, connections, manifest, verify, onCulprit } = options
+  const { token, connections, verify, onCulprit } = options
+  const manifest = options.manifest && withThresholds(options.manifest)
   const file = 'clusterFile' in options ? platform.watchCluster(options.clusterFile) : undefined
   const nodes = file
     ? { ...file.content, connections, onCulprit, ...(token !== undefined && { token }), latest: () => file.content }

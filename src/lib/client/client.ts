@@ -6,7 +6,7 @@
 import type { Id } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import type { TransactionPage, TransactionResult } from '../contract/transactions.js'
-import { type Manifest, readManifest } from '../core/model/manifest.js'
+import { type Manifest, type ManifestArgument, readManifest, withThresholds } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
 import type { ProofFile } from '../protocols/results/proof-file.js'
@@ -292,8 +292,8 @@ export class Client extends InspectionClient {
    * manifest of epoch 0. Throws `NOT_FOUND` if no signer knows the transaction, and `CHECK_FAILED`
    * if none can prove it, for example because its batch was pruned.
    */
-  proveTransaction(genesis: Manifest, id: string, options: ReadOptions = {}): Promise<ProofFile> {
-    return new ProofFileFetcher(this.#nodes, this.#verifier, genesis, options).ofTransaction(id)
+  proveTransaction(genesis: ManifestArgument, id: string, options: ReadOptions = {}): Promise<ProofFile> {
+    return new ProofFileFetcher(this.#nodes, this.#verifier, withThresholds(genesis), options).ofTransaction(id)
   }
 
   /**
@@ -301,8 +301,8 @@ export class Client extends InspectionClient {
    * `from`, the values include everything that was committed before the call, although the file
    * itself shows only that each key had its value at some height.
    */
-  proveValues(genesis: Manifest, keys: readonly string[], options: ReadOptions = {}): Promise<ProofFile> {
-    return new ProofFileFetcher(this.#nodes, this.#verifier, genesis, options).ofValues(keys)
+  proveValues(genesis: ManifestArgument, keys: readonly string[], options: ReadOptions = {}): Promise<ProofFile> {
+    return new ProofFileFetcher(this.#nodes, this.#verifier, withThresholds(genesis), options).ofValues(keys)
   }
 
   /**

@@ -10,7 +10,12 @@ import type { Crypto } from '../bls/backend.js'
 import type { MultiSignature } from '../bls/multi-signature.js'
 import { noble, nobleEd25519 } from '../bls/noble-backend.js'
 import type { Certificate } from '../core/model/certificate.js'
-import { loadManifest as loadProved, type Manifest } from '../core/model/manifest.js'
+import {
+  loadManifest as loadProved,
+  type Manifest,
+  type ManifestArgument,
+  withThresholds,
+} from '../core/model/manifest.js'
 import { readOrderFile } from '../core/model/order-file.js'
 import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import { acceptDigest, valueDigest } from '../core/model/signed-statement-digests.js'
@@ -35,13 +40,18 @@ export interface ProvedManifest extends Manifest {
   readonly proved: true
 }
 
+/** A `ProvedManifest` of this or an earlier release. */
+export interface ProvedManifestArgument extends ManifestArgument {
+  readonly proved: true
+}
+
 /**
  * One manifest, or the manifests of several epochs. Each certificate or piece of evidence is
  * verified against the manifest of its own epoch. Every reconfiguration starts a new epoch with a
  * new manifest. The folder of a local cluster holds them all: `manifest.json` for epoch 0, and
  * `manifest-N.json` for each later epoch.
  */
-export type Manifests = ProvedManifest | readonly ProvedManifest[]
+export type Manifests = ProvedManifestArgument | readonly ProvedManifestArgument[]
 
 /** Selects the cryptography backend. */
 export interface CryptoOptions {
@@ -56,7 +66,7 @@ export interface CryptoOptions {
  * The options of `verifySignature`. If `manifest` is given, all keys must belong to its signers.
  */
 export interface SignatureOptions extends CryptoOptions {
-  manifest?: ProvedManifest | undefined
+  manifest?: ProvedManifestArgument | undefined
 }
 
 /**
@@ -105,23 +115,23 @@ export function loadManifest(json: unknown, { crypto = nobleCrypto }: CryptoOpti
  * Returns the manifests as a list, and throws unless all came from `loadManifest`. Without proofs
  * of possession, a signer could derive a rogue key from the others' keys and sign for all of them.
  */
-function requireProved(manifests: Manifests): readonly [ProvedManifest, ...ProvedManifest[]] {
+function requireProved(manifests: Manifests): readonly [Manifest, ...Manifest[]] {
   const [first, ...others] = Array.isArray(manifests)
-    ? (manifests as readonly ProvedManifest[])
-    : [manifests as ProvedManifest]
+    ? (manifests as readonly ProvedManifestArgument[])
+    : [manifests as ProvedManifestArgument]
   if (!first) throw new MusigError('BAD_INPUT', 'cannot verify without a manifest: the list of manifests is empty')
   return [copyProved(first), ...others.map(copyProved)]
 }
 
 /** Returns a copy, because the core caches by object, and the caller may change its manifest. */
-function copyProved(manifest: ProvedManifest): ProvedManifest {
+function copyProved(manifest: ProvedManifestArgument): Manifest {
   const { proved, name } = manifest
   if (proved !== true)
     throw new MusigError(
       'BAD_INPUT',
       `cannot verify with the manifest of “${name}”, because its proofs of possession were not checked: use loadManifest`,
     )
-  return { ...manifest }
+  return withThresholds(manifest)
 }
 
 /**
@@ -138,7 +148,7 @@ function copyProved(manifest: ProvedManifest): ProvedManifest {
  * if (verdict.valid && verdict.type === 'receipt') receipts.set(verdict.txId, verdict.receipt)
  */
 export function verifyProof(
-  genesis: ProvedManifest,
+  genesis: ProvedManifestArgument,
   proofFile: unknown,
   { crypto = nobleCrypto }: CryptoOptions = {},
 ): ProofVerdict {
@@ -158,7 +168,7 @@ export function verifyProof(
  * const transactions = verdict.valid ? verdict.batches.flatMap((batch) => batch.transactions) : []
  */
 export function verifyOrder(
-  genesis: ProvedManifest,
+  genesis: ProvedManifestArgument,
   orderFile: unknown,
   { crypto = nobleCrypto }: CryptoOptions = {},
 ): OrderVerdict {
@@ -236,9 +246,9 @@ export function verifySignature(
  * @example
  * verifySignature(signatureClaim(manifest, certificate), { manifest }).reachesQuorum
  */
-export function signatureClaim(manifest: Manifest, certificate: unknown): SignatureClaim {
+export function signatureClaim(manifest: ManifestArgument, certificate: unknown): SignatureClaim {
   const read = readCertificateFile(certificate, 'the document')
-  const { entries, signature } = multiSignatureIn(manifest, read.certificate)
+  const { entries, signature } = multiSignatureIn(withThresholds(manifest), read.certificate)
   const signed = entries.flatMap(({ message, signers }) =>
     setBitsOf(signers).map((signer) => ({ message: `0x${toHex(message)}`, signer })),
   )
