@@ -165,7 +165,7 @@ export interface Wait {
 /**
  * Whether a signer can commit now, and if not, why.
  *
- * - `ready`: the signer can commit, and is level with the others.
+ * - `ready`: the signer can commit, and has caught up with the others.
  * - `behind`: the signer votes, but is still catching up with the others.
  * - `halted`: the signer votes, but has stopped executing and accepts only reconfigurations.
  * - `diverged`: the signer votes, but serves no results, because its own differ from certified
