@@ -23,6 +23,7 @@ const MOMENTS = {
   return: ['state verifying-log', 'state state-sync', 'state running', 'state stopped', 'send part', 'send state'],
 }
 const LOCK_MOMENTS = ['record endorse', 'record accept-lock', 'send endorse', 'send lock', 'send accept']
+const DISTURBANCES = ['crash', 'crash', 'crash', 'clean stop', 'partition', 'partition', 'lost store', 'pause'] as const
 const AIM_MS = 4_000
 /** A node is far behind if it lacks this many batches, or one that is pruned. */
 const FAR_BATCHES = 12
@@ -44,7 +45,7 @@ export class Faults {
     const [{ cluster }, dice] = [this, this.#dice]
     for (let round = 1; ; round++) {
       await cluster.sleep(500 + dice.upTo(2_000))
-      await this.#disturb()
+      await this.#disturb(round === 1 && cluster.variation.losesStore)
       const isReturning = dice.chance(0.3)
       if (isReturning) this.heal([])
       const victim = await this.#crash(isReturning ? [MOMENTS.return, MOMENTS.disk] : undefined)
@@ -69,19 +70,10 @@ export class Faults {
     return [...this.cluster.honestMembers, ...this.cluster.peers].filter(({ starts }) => starts > 0)
   }
 
-  async #disturb(): Promise<void> {
+  async #disturb(losesStore: boolean): Promise<void> {
     const [{ cluster }, dice] = [this, this.#dice]
-    const kind = dice.pick([
-      'crash',
-      'crash',
-      'crash',
-      'clean stop',
-      'partition',
-      'partition',
-      'lost store',
-      'pause',
-    ] as const)
-    const host = dice.pick(this.#targets)
+    const kind = losesStore ? 'lost store' : dice.pick(DISTURBANCES)
+    const host = dice.pick(losesStore ? cluster.honestMembers : this.#targets)
     if (kind === 'lost store' && !this.#mayLoseStore) return
     if (kind !== 'pause') cluster.traits[`a ${kind}`] = true
     if (kind === 'crash') await this.#crash()

@@ -21,9 +21,11 @@ import { runSingleFaults } from './single-faults.js'
 import { Subscriber } from './subscriber.js'
 import {
   applyOverrides,
+  drawsLostStore,
   type Variation,
   variationOf,
   withFocus,
+  withLostStore,
   withMoves,
   withMutations,
   withOneThird,
@@ -36,8 +38,11 @@ export const replicaSweep: Sweep = {
   goal: 'executed transactions',
   run(seed, { trace, without, isOneThird = drawsOneThird(seed) }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
-    const variation = withFocus(withMutations(withMoves(variationOf(seed))))
-    return simulateReplicas(isOneThird ? withOneThird(variation) : variation, { trace })
+    const losesStore = drawsLostStore(seed)
+    let variation = withMutations(withMoves(variationOf(seed)))
+    if (!losesStore) variation = withFocus(variation)
+    if (isOneThird) variation = withOneThird(variation)
+    return simulateReplicas(losesStore ? withLostStore(variation) : variation, { trace })
   },
 }
 
@@ -125,6 +130,7 @@ function summarize({
     totals: { transactions: history.results.size, epochs: manifest.epoch, restarts, ...totals },
     traits: {
       ...traits,
+      [`${variation.n} signers`]: true,
       'the tolerance 1/3': manifest.hasLockRound,
       'the synchrony guard': variation.deltaMs > 0,
       [BYZANTINE]: variation.attack !== undefined,

@@ -57,6 +57,8 @@ export function variationOf(seed: number) {
     ...{ isSynchronous: false, hasSubscriber: false, hasLastChecks: false },
     /** `withFocus` chooses this. */
     isFocused: false,
+    /** `withLostStore` chooses this. */
+    losesStore: false,
     /** Tables of the product, each with the entries that this run replaces. */
     overrides: [
       shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
@@ -136,6 +138,20 @@ export function withFocus(variation: Variation): Variation {
 export function withOneThird(variation: Variation): Variation {
   const n = new Dice(`one third/${variation.seed}`).pick(ONE_THIRD_SIZES)
   return { ...variation, n, tolerance: '1/3', deltaMs: 0, isSynchronous: false }
+}
+
+/** Lower seeds rarely lose a store, so that their runs stay the same. */
+const FIRST_SEED_WITH_LOST_STORE = 3_000_000_000
+
+export function drawsLostStore(seed: number): boolean {
+  return seed >= FIRST_SEED_WITH_LOST_STORE && new Dice(`lost store/${seed}`).chance(1 / 3)
+}
+
+/** Begins the faults with a lost store. An attacker stays only if the cluster tolerates both. */
+export function withLostStore(variation: Variation): Variation {
+  if (variation.tolerance === '1/3' && variation.n >= 7) return { ...variation, losesStore: true }
+  const moves = { ...variation.moves, hasDeceiver: false }
+  return { ...variation, moves, losesStore: true, attack: undefined, isSynchronous: false }
 }
 
 /** Applies the overrides, and returns a function that undoes this. */
