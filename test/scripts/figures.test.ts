@@ -10,15 +10,15 @@ const page = readFileSync(new URL('../../docs/performance.md', import.meta.url),
 const loads = loadsOf(METHOD)
 const runsOf = (...figures: number[]) => figures.map((figure) => ({ figure, nodesCpuMs: 0.08 }))
 const result: Result = [
-  { side: 'etcd', runs: runsOf(1000, 4000, 500), hasFailed: false },
-  { side: 'musig', runs: runsOf(3000, 1000, 2000), hasFailed: false },
-  { side: 'fair order', runs: [{ figure: 1500, unsuccessful: 7 }], hasFailed: true },
+  { label: 'musig', runs: runsOf(3000, 1000, 2000), hasFailed: false },
+  { label: 'etcd', runs: runsOf(1000, 4000, 500), hasFailed: false },
+  { label: 'fair order', runs: [{ figure: 1500, unsuccessful: 7 }], hasFailed: true },
 ]
 const written = withFigures(page, 'first setup', loads, new Map([['append', result]]))
 
-test('a row has the median, the range, and the ratios within each turn', () => {
+test('a row has the median, the range, and the ratio of the medians', () => {
   assert.match(written, '| **musig** | 2,000 (1,000–3,000) |  | 80 |')
-  assert.match(written, '| etcd | 1,000 (500–4,000) | 3.00 (0.25–4.00) | 80 |')
+  assert.match(written, '| etcd | 1,000 (500–4,000) | 2.00 | 80 |')
 })
 
 test('the page shows failures and missing loads', () => {

@@ -2,14 +2,14 @@
 
 export const METHOD = {
   turns: 5,
-  /** For the variants of this build, and for the conflicts, which need a new cluster each time. */
+  /** For the variants of this build, and for the conflicts. */
   fewerTurns: 3,
-  /** Node compiles a signer's code while it runs, so a new cluster first gets a run this long. */
-  firstRunSeconds: 20,
-  warmUpSeconds: 3,
-  seconds: 4,
-  /** A medium cluster decides few batches a second, so its runs are longer. */
-  mediumSeconds: 8,
+  /** Node compiles a signer's code while it runs. */
+  warmUpSeconds: 8,
+  /** Signers postpone some hashing, so a short run hides a part of their work. */
+  sustainedSeconds: 60,
+  seconds: 8,
+  latencySeconds: 3,
   callers: 1000,
   mediumSigners: 31,
   largeSigners: 127,
@@ -18,87 +18,109 @@ export const METHOD = {
 export type Method = typeof METHOD
 
 export const TRIAL_METHOD: Method = {
-  turns: 2,
+  turns: 1,
   fewerTurns: 1,
-  firstRunSeconds: 0.1,
-  warmUpSeconds: 0.1,
-  seconds: 0.2,
-  mediumSeconds: 0.2,
+  warmUpSeconds: 0.5,
+  sustainedSeconds: 0.5,
+  seconds: 0.5,
+  latencySeconds: 0.5,
   callers: 50,
   mediumSigners: 9,
   largeSigners: 9,
 }
 
-/** What takes turns: this build, two baselines, and two variants of this build. */
-export type Side = 'musig' | 'earlier release' | 'etcd' | 'not verified' | 'fair order'
+/** One row of a table. */
+export interface Side {
+  label: string
+  system: 'musig' | 'earlier release' | 'etcd'
+  /** The flags of `cluster up`, besides those of the load. */
+  cluster: string
+  /** Further flags of `bench`. */
+  bench?: string
+  hasSignerDown?: true
+  /** Whether the row takes fewer turns. */
+  isVariant?: true
+}
 
 export interface Load {
   /** What `--only` matches. */
   name: string
   title: string
   type: 'throughput' | 'latency' | 'conflicts'
-  /** The flags of `cluster up`. */
+  /** The flags of `cluster up` that all sides share. */
   cluster: string
+  /** The others are compared with the first. */
   sides: readonly Side[]
-  /** Replaces the method's duration of a run. */
-  seconds?: number
-  /** Whether the one caller is the command `tx submit`, whose start-up then counts. */
-  isCommand?: true
+  /** The duration of a benchmark, or the command to time instead. Conflicts have neither. */
+  measure?: number | 'cluster up' | 'tx submit'
 }
 
-const RELEASES: readonly Side[] = ['musig', 'earlier release']
-/** This build is in the middle, so that it runs close in time to every other side. */
-const ALL_SIDES: readonly Side[] = ['not verified', 'etcd', ...RELEASES, 'fair order']
+const ONE_THIRD = '--tolerance 1/3'
+const FOUR: Side = { label: 'musig', system: 'musig', cluster: `-n 4 ${ONE_THIRD}` }
+const SIX: Side = { label: 'six signers', system: 'musig', cluster: '-n 6', isVariant: true }
+const EARLIER_FOUR: Side = { label: 'earlier release', system: 'earlier release', cluster: '-n 4' }
+const ETCD: Side = { label: 'etcd', system: 'etcd', cluster: '' }
+const RELEASES: readonly Side[] = [
+  { label: 'musig', system: 'musig', cluster: '' },
+  { label: 'earlier release', system: 'earlier release', cluster: '' },
+]
 
-export function loadsOf({ mediumSigners, mediumSeconds, largeSigners }: Method): Load[] {
-  const four = '-n 4 --pack 1 --machine'
-  const medium = `-n ${mediumSigners} --machine append`
+const variantOf = (side: Side, label: string, changes: Partial<Side> = {}): Side => ({
+  ...side,
+  ...changes,
+  label,
+  isVariant: true,
+})
+
+export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigners, largeSigners }: Method): Load[] {
+  const append = '--pack 1 --machine append'
+  const medium = { cluster: `-n ${mediumSigners} --machine append`, sides: RELEASES }
   return [
-    { name: 'append', title: '`append`, n = 4', type: 'throughput', cluster: `${four} append`, sides: ALL_SIDES },
     {
-      name: 'documents',
-      title: '`documents`, n = 4',
-      type: 'throughput',
-      cluster: `${four} documents`,
-      sides: RELEASES,
+      ...{ name: 'append', title: '`append`, sustained', type: 'throughput', cluster: append },
+      measure: sustainedSeconds,
+      sides: [
+        FOUR,
+        ETCD,
+        EARLIER_FOUR,
+        variantOf(FOUR, 'one signer down', { hasSignerDown: true }),
+        SIX,
+        variantOf(SIX, 'six signers, one down', { hasSignerDown: true }),
+      ],
     },
     {
-      name: 'deployed',
-      title: '`documents` with retention, n = 5',
-      type: 'throughput',
-      cluster: '-n 5 --pack 1 --machine documents --retention 1d',
-      sides: RELEASES,
+      ...{ name: 'options', title: '`append`', type: 'throughput', cluster: append, measure: seconds },
+      sides: [
+        variantOf(FOUR, 'musig'),
+        variantOf(FOUR, 'default tolerance', { cluster: '-n 4' }),
+        variantOf(FOUR, 'not verified', { bench: '--no-verify' }),
+        variantOf(FOUR, 'fair order', { cluster: `${FOUR.cluster} --order fair` }),
+      ],
     },
     {
-      name: 'transfers',
-      title: 'Signed ledger transfers, n = 4',
-      type: 'throughput',
-      cluster: `${four} ledger`,
-      sides: RELEASES,
+      ...{ name: 'deployed', title: '`documents` with retention', type: 'throughput', measure: seconds },
+      cluster: '--pack 1 --machine documents --retention 1d',
+      sides: [FOUR, { ...EARLIER_FOUR, label: 'earlier release, six signers', cluster: '-n 6 --delta 0' }],
     },
     {
-      name: 'medium',
-      title: `\`append\`, n = ${mediumSigners}`,
-      type: 'throughput',
-      cluster: medium,
-      sides: RELEASES,
-      seconds: mediumSeconds,
+      ...{ name: 'transfers', title: 'Signed ledger transfers', type: 'throughput', measure: seconds },
+      cluster: '--pack 1 --machine ledger',
+      sides: [FOUR, EARLIER_FOUR].map((side) => variantOf(side, side.label)),
     },
-    { name: 'lone', title: 'A lone transaction, n = 4', type: 'latency', cluster: `${four} append`, sides: ALL_SIDES },
+    { name: 'medium', title: `\`append\`, n = ${mediumSigners}`, type: 'throughput', ...medium, measure: seconds },
     {
-      name: 'command',
-      title: `The command \`tx submit\`, n = ${mediumSigners}`,
-      type: 'latency',
-      cluster: medium,
-      sides: RELEASES,
-      isCommand: true,
+      ...{ name: 'lone', title: 'A lone transaction', type: 'latency', cluster: append, measure: latencySeconds },
+      sides: [FOUR, EARLIER_FOUR, variantOf(ETCD, 'etcd'), variantOf(FOUR, 'one signer down', { hasSignerDown: true })],
     },
+    { name: 'start', title: `\`cluster up\`, n = ${mediumSigners}`, type: 'latency', ...medium, measure: 'cluster up' },
+    { name: 'command', title: `\`tx submit\`, n = ${mediumSigners}`, type: 'latency', ...medium, measure: 'tx submit' },
     {
-      name: 'conflicts',
-      title: `Four conflicts, n = ${largeSigners}`,
-      type: 'conflicts',
+      ...{ name: 'conflicts', title: `Four conflicts, n = ${largeSigners}`, type: 'conflicts' },
       cluster: `-n ${largeSigners} --machine append`,
-      sides: RELEASES,
+      sides: [
+        variantOf(FOUR, 'musig', { cluster: ONE_THIRD }),
+        variantOf(FOUR, 'default tolerance, with the guard', { cluster: '' }),
+      ],
     },
   ]
 }

@@ -37,7 +37,7 @@ export function describeSetup(method: Method, etcd: string, earlier: string | un
   return [
     `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, Node ${process.versions.node} and etcd ${etcd}.${earlier ? describeRelease(earlier) : ''}`,
     `- **Machine.** ${type()} on ${availableParallelism()} cores (${cpus()[0]?.model.trim()}), with ${Math.round(totalmem() / 2 ** 30)} GiB of memory.`,
-    `- **Turns.** The systems take ${method.turns} turns, in alternating order. The rows “not verified” and “fair order”, and the conflicts, have ${method.fewerTurns}.`,
-    `- **Runs.** A run has a new client, warms up for ${method.warmUpSeconds} s, and measures for ${method.seconds} s, or ${method.mediumSeconds} s at n = ${method.mediumSigners}. A musig cluster first gets a run of ${method.firstRunSeconds} s that does not count, because Node compiles the code while it runs.`,
+    `- **Turns.** The systems take ${method.turns} turns, in alternating order. The transfers, the conflicts and the variants of musig have ${method.fewerTurns}, and so does etcd's latency.`,
+    `- **Runs.** Each run has new nodes and a new client, and warms up for ${method.warmUpSeconds} s. It then measures for ${method.sustainedSeconds} s if the load is sustained, ${method.seconds} s for another throughput, and ${method.latencySeconds} s for a latency.`,
   ].join('\n')
 }

@@ -1,23 +1,21 @@
 /** Formats the results as the tables of docs/performance.md. */
 import { quantile } from '../../../src/lib/simulator/quantile.js'
 import { withSection } from '../markdown.js'
-import type { Load, Side } from './loads.js'
+import type { Load } from './loads.js'
 import type { Result, Run, Series } from './turns.js'
 
 type Results = ReadonlyMap<string, Result>
 
 interface Column {
   head: string
-  /** `own` is the run of this build in the same turn, unless the row is that of this build. */
-  value: (run: Run, own: Run | undefined) => number | undefined
-  hasRange?: true
+  value: (run: Run) => number | undefined
+  /** A cell has the median of the values, by default alone. A ratio divides the first row's by it. */
+  form?: 'with range' | 'ratio'
 }
 
-const ROW_ORDER: readonly Side[] = ['musig', 'earlier release', 'etcd', 'not verified', 'fair order']
-
 const figure = (head: string): Column[] => [
-  { head, value: (run) => run.figure, hasRange: true },
-  { head: 'musig ÷ this row', value: (run, own) => own && own.figure / run.figure, hasRange: true },
+  { head, value: (run) => run.figure, form: 'with range' },
+  { head: 'musig ÷ this row', value: (run) => run.figure, form: 'ratio' },
 ]
 
 const processorTime = (unit: string, perMs: number): Column[] => [
@@ -34,25 +32,27 @@ const COLUMNS: Record<Load['type'], Column[]> = {
   latency: [...figure('Latency, ms'), ...processorTime('ms', 1)],
   conflicts: [
     ...figure('Slowest round, ms'),
-    { head: 'Lone transaction, ms', value: (run) => run.loneMs, hasRange: true },
-    { head: 'Slowest round ÷ lone transaction', value: (run) => run.loneMs && run.figure / run.loneMs, hasRange: true },
+    { head: 'Lone transaction, ms', value: (run) => run.loneMs, form: 'with range' },
   ],
 }
 
 const format = (value: number) =>
   value < 10 ? value.toFixed(2) : value.toLocaleString('en-US', { maximumSignificantDigits: 3 })
 
-function cellOf({ value, hasRange }: Column, { runs }: Series, own: Series | undefined): string {
-  const values = runs.flatMap((run, turn) => value(run, own?.runs[turn]) ?? [])
+/** `first` is the first row of the load, unless the cell is in that row. */
+function cellOf({ value, form }: Column, series: Series, first: Series | undefined): string {
+  const valuesOf = (one: Series | undefined) => one?.runs.flatMap((run) => value(run) ?? []) ?? []
+  const [values, compared] = [valuesOf(series), valuesOf(first)]
   if (values.length === 0) return ''
-  const median = format(quantile(values, 0.5))
-  return hasRange ? `${median} (${format(Math.min(...values))}–${format(Math.max(...values))})` : median
+  const median = quantile(values, 0.5)
+  if (form === 'ratio') return compared.length === 0 ? '' : format(quantile(compared, 0.5) / median)
+  return format(median) + (form ? ` (${format(Math.min(...values))}–${format(Math.max(...values))})` : '')
 }
 
-function labelOf({ side, runs, hasFailed }: Series): string {
+function labelOf({ label, runs, hasFailed }: Series): string {
   const unsuccessful = runs.reduce((sum, run) => sum + (run.unsuccessful ?? 0), 0)
   return [
-    side === 'musig' ? '**musig**' : side,
+    label === 'musig' ? '**musig**' : label,
     ...(hasFailed ? [`failed in turn ${runs.length + 1}`] : []),
     ...(unsuccessful > 0 ? [`unsuccessful transactions: ${unsuccessful}`] : []),
   ].join('; ')
@@ -60,11 +60,10 @@ function labelOf({ side, runs, hasFailed }: Series): string {
 
 function rowsOf({ title, type }: Load, result: Result | undefined): string[][] {
   if (!result) return [[title, 'not measured', ...COLUMNS[type].map(() => '')]]
-  const sorted = ROW_ORDER.flatMap((side) => result.filter((series) => series.side === side))
-  return sorted.map((series, row) => [
+  return result.map((series, row) => [
     row === 0 ? title : '',
     labelOf(series),
-    ...COLUMNS[type].map((column) => cellOf(column, series, row === 0 ? undefined : sorted[0])),
+    ...COLUMNS[type].map((column) => cellOf(column, series, row === 0 ? undefined : result[0])),
   ])
 }
 

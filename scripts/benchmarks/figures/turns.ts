@@ -10,6 +10,7 @@ import { etcd } from './etcd.js'
 import type { Load, Method, Side } from './loads.js'
 
 const COMMANDS_PER_RUN = 3
+const KILLED_SIGNER = 1
 
 export interface Run {
   /** Transactions per second for a throughput, and otherwise milliseconds. */
@@ -27,7 +28,7 @@ export interface Run {
 
 /** The runs of one side, by turn. A side takes no more turns after a failure. */
 export interface Series {
-  side: Side
+  label: string
   runs: Run[]
   hasFailed: boolean
 }
@@ -51,89 +52,72 @@ async function timeCommands(cluster: TemporaryCluster): Promise<Run> {
   return { figure: quantile(times, 0.5) }
 }
 
-/** The systems under one load. */
-class Systems {
-  readonly #clusters = new Map<Side, TemporaryCluster>()
+const wordsOf = (flags: string): string[] => flags.split(' ').filter(Boolean)
 
-  constructor(
-    private readonly load: Load,
-    private readonly settings: Settings,
-  ) {}
-
-  /** Starts and warms up the side's cluster, if it keeps one of its own between runs. */
-  async start(side: Side): Promise<void> {
-    if (side === 'etcd' || side === 'not verified' || this.load.type === 'conflicts') return
-    const cluster = new TemporaryCluster(join(this.#folderOf(side), 'bin', 'run.js'))
-    this.#clusters.set(side, cluster)
-    await cluster.up([...this.load.cluster.split(' '), ...(side === 'fair order' ? ['--order', 'fair'] : [])])
-    this.settings.signal.throwIfAborted()
-    await this.run(side, this.settings.method.firstRunSeconds)
-  }
-
-  async run(side: Side, seconds: number): Promise<Run> {
-    const { method, signal } = this.settings
-    if (this.load.type === 'conflicts') {
-      const { slowestMs, loneMs } = await measureConflicts(this.#folderOf(side), this.load.cluster.split(' '), signal)
-      return { figure: slowestMs, loneMs }
-    }
-    const isLatency = this.load.type === 'latency'
-    const [clients, warmUp] = [isLatency ? 1 : method.callers, method.warmUpSeconds]
-    if (side === 'etcd') {
-      const { p50, perSecond, ...cpu } = await etcd(
-        { clients, payload: BENCH_DEFAULTS.payload, seconds, warmUp },
-        signal,
-      )
-      return { figure: isLatency ? p50 : perSecond, ...cpu }
-    }
-    const cluster = present(this.#clusters.get(side === 'not verified' ? 'musig' : side), `the cluster of ${side}`)
-    if (this.load.isCommand) return timeCommands(cluster)
-    const flags = `--clients ${clients} --seconds ${seconds} --warm-up ${warmUp}`.split(' ')
-    const result = await cluster.bench(side === 'not verified' ? [...flags, '--no-verify'] : flags)
-    if (result.executed === 0) throw new Error(`no transaction was executed: ${JSON.stringify(result.errors)}`)
-    return {
-      figure: isLatency ? result.latencyMs.p50 : result.perSecond,
-      nodesCpuMs: result.perSigner ? result.n * result.perSigner.cpuMsPerTransaction : undefined,
-      clientCpuMs: result.clientCpuMsPerTransaction,
-      memoryBytes: result.memoryBytes ?? undefined,
-      unsuccessful: Object.values(result.errors).reduce((sum, count) => sum + count, result.refused),
-    }
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all([...this.#clusters.values()].map((cluster) => cluster.end(false).catch(console.error)))
-  }
-
-  #folderOf(side: Side): string {
-    return side === 'earlier release' ? present(this.settings.earlier, 'the earlier release') : packageFolder
+async function bench(cluster: TemporaryCluster, flags: string, isLatency: boolean): Promise<Run> {
+  const result = await cluster.bench(wordsOf(flags))
+  if (result.executed === 0) throw new Error(`no transaction was executed: ${JSON.stringify(result.errors)}`)
+  // Releases up to 0.3.0 have no field `down`.
+  const running = result.n - (result.down?.length ?? 0)
+  return {
+    figure: isLatency ? result.latencyMs.p50 : result.perSecond,
+    nodesCpuMs: result.perSigner ? running * result.perSigner.cpuMsPerTransaction : undefined,
+    clientCpuMs: result.clientCpuMsPerTransaction,
+    memoryBytes: result.memoryBytes ?? undefined,
+    unsuccessful: Object.values(result.errors).reduce((sum, count) => sum + count, result.refused),
   }
 }
 
-/** Prints each run. After an abort, it stops all processes and returns the runs so far. */
+/** Starts new nodes, measures them and removes them, so that no other side runs meanwhile. */
+async function runOnce(load: Load, side: Side, { method, earlier, signal }: Settings): Promise<Run> {
+  const { measure } = load
+  const isLatency = load.type === 'latency'
+  const [clients, warmUp] = [isLatency ? 1 : method.callers, method.warmUpSeconds]
+  if (side.system === 'etcd') {
+    const settings = { clients, payload: BENCH_DEFAULTS.payload, seconds: Number(measure), warmUp }
+    const { p50, perSecond, ...cpu } = await etcd(settings, signal)
+    return { figure: isLatency ? p50 : perSecond, ...cpu }
+  }
+  const folder = side.system === 'musig' ? packageFolder : present(earlier, 'the earlier release')
+  const flags = wordsOf(`${load.cluster} ${side.cluster}`)
+  if (measure === undefined) {
+    const { slowestMs, loneMs } = await measureConflicts(folder, flags, signal)
+    return { figure: slowestMs, loneMs }
+  }
+  const cluster = new TemporaryCluster(join(folder, 'bin', 'run.js'))
+  try {
+    const startedAt = performance.now()
+    await cluster.up(flags)
+    if (measure === 'cluster up') return { figure: performance.now() - startedAt }
+    if (measure === 'tx submit') return await timeCommands(cluster)
+    if (side.hasSignerDown) await cluster.kill(KILLED_SIGNER)
+    signal.throwIfAborted()
+    const duration = `--seconds ${measure} --warm-up ${warmUp}`
+    return await bench(cluster, `--clients ${clients} ${duration} ${side.bench ?? ''}`, isLatency)
+  } finally {
+    await cluster.end(false)
+  }
+}
+
+/** Prints each run. After an abort, it returns the runs so far. */
 export async function measureInTurns(load: Load, settings: Settings): Promise<Result> {
   const { method, earlier, signal } = settings
-  const sides = load.sides.filter((side) => side !== 'earlier release' || earlier !== undefined)
-  const result: Result = sides.map((side) => ({ side, runs: [], hasFailed: false }))
-  const turnsOf = ({ side }: Series) =>
-    side === 'not verified' || side === 'fair order' || load.type === 'conflicts' ? method.fewerTurns : method.turns
-  const attempt = async (series: Series, step: () => Promise<void>) => {
-    if (series.hasFailed || signal.aborted) return
-    await step().catch((error: unknown) => {
-      series.hasFailed = true
-      console.error(`  ${series.side} failed: ${error}`)
-    })
-  }
-  const systems = new Systems(load, settings)
-  for (const series of result) await attempt(series, () => systems.start(series.side))
+  const sides = load.sides.filter(({ system }) => system !== 'earlier release' || earlier !== undefined)
+  const rows = sides.map((side): [Side, Series] => [side, { label: side.label, runs: [], hasFailed: false }])
   for (let turn = 0; turn < method.turns; turn++) {
-    const due = result.filter((series) => turn < turnsOf(series))
+    const due = rows.filter(([{ isVariant }]) => !isVariant || turn < method.fewerTurns)
     // The order alternates, so that a machine whose speed drifts favours no side.
-    for (const series of turn % 2 === 0 ? due : due.toReversed())
-      await attempt(series, async () => {
-        const run = await systems.run(series.side, load.seconds ?? method.seconds)
+    for (const [side, series] of turn % 2 === 0 ? due : due.toReversed()) {
+      if (series.hasFailed || signal.aborted) continue
+      try {
+        const run = await runOnce(load, side, settings)
         series.runs.push(run)
-        console.log(`  ${series.side}: ${run.figure.toFixed(1)} ${load.type === 'throughput' ? 'per second' : 'ms'}`)
-      })
+        console.log(`  ${side.label}: ${run.figure.toFixed(1)} ${load.type === 'throughput' ? 'per second' : 'ms'}`)
+      } catch (error) {
+        series.hasFailed = true
+        console.error(`  ${side.label} failed: ${error}`)
+      }
+    }
   }
-  await systems.stop()
-  return result
+  return rows.map(([, series]) => series)
 }
