@@ -154,6 +154,28 @@ test('a signer keeps a queued transaction that another signer’s untimely batch
   assert.is(appliedAt(cluster, 1, txId).length, 1)
 })
 
+for (const [n, tolerance] of [
+  [7, '1/2'],
+  [4, '1/3'],
+] as const)
+  test(`one of ${n} signers cannot hold a transaction back by putting it into one untimely batch after another`, () => {
+    const attack = new Attack({ n, tolerance, liars: [0], timeBoundMs: BOUND_MS })
+    const { cluster, honest } = attack
+    const transaction = cluster.transaction(['k'])
+    let batch = attack.batchWith(0, 0, transaction)
+    attack.arrive(batch, honest)
+    cluster.run(300)
+    const txId = cluster.submit(1, transaction)
+    // The next batch arrives before the others can finish the previous one.
+    while (cluster.now < 7000 && appliedAt(cluster, 1, txId).length === 0) {
+      cluster.forget()
+      batch = attack.batchWith(0, batch.sequence + 1, transaction)
+      attack.arrive(batch, honest)
+      cluster.runUntil(() => cluster.sentOf('prepare', batch.id).length > 0)
+    }
+    assert.is(appliedAt(cluster, 1, txId).length, 1)
+  })
+
 test('time never decreases on a key, after a restart, pruning and state sync, unless the rule is removed', () => {
   for (const timeNeverDecreases of [true, false]) {
     const cluster = bounded({ n: 4, rules: { timeNeverDecreases }, snapshotEvery: (signer) => (signer === 1 ? 1 : 0) })
