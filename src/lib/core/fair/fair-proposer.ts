@@ -130,7 +130,10 @@ export class FairProposer {
       for (const name of ['fair turn', 'overdue']) timers.clear(name)
       return
     }
-    timers.setIfEarlier('overdue', now + this.#relayAfterMs, () => this.#relayOverdue())
+    timers.setIfEarlier('overdue', now + this.#relayAfterMs, () => {
+      this.#dropBeyondRetention()
+      this.#relayOverdue()
+    })
     if (this.collector.isActive || !this.proposer.mayPropose || connected.size + 1 < manifest.quorum) return
     const dueAt = Math.max(this.#retry.at, this.#turns.proposesAt(self, oldest.since))
     if (now < dueAt) timers.setIfEarlier('fair turn', Math.min(dueAt, this.#turns.nextTurnAt), () => this.poll())
@@ -150,14 +153,25 @@ export class FairProposer {
     })
   }
 
-  /** Relays the transactions that later ones have overtaken, or all if nothing is executed. */
+  /** Drops the transactions that only a wrong clock has let in, once that clock is corrected. */
+  #dropBeyondRetention(): void {
+    if (!this.proposer.awaitsRenewal) return
+    for (const { txId, transaction } of this.pool.arrivals)
+      if (!this.#fitsRetention(transaction)) this.pool.delete(txId)
+  }
+
+  /**
+   * Relays the transactions that later ones have overtaken, or all if nothing is executed. A
+   * Byzantine root can always have a batch undecided, so that delays a relay only for a while.
+   */
   #relayOverdue(): void {
-    const { now, journal } = this.ctx
+    const { now, journal, manifest } = this.ctx
     const waitMs = this.#relayAfterMs
     const isStalled = now >= this.#executedAt + waitMs && journal.undecided.size === 0
+    const patienceMs = isStalled ? waitMs : manifest.timing.recoveryTimeoutMs
     const overtakenUs = 1000 * ((this.#turns.latest?.timeMs ?? 0) - waitMs)
     for (const { txId, timeUs, since } of this.pool.arrivals) {
-      if (timeUs >= overtakenUs && !(isStalled && now >= since + waitMs)) break
+      if (timeUs >= overtakenUs && now < since + patienceMs) break
       this.#relay.add(txId)
     }
     this.#relay.flush()

@@ -158,7 +158,9 @@ export class AutomaticRenewal {
   get #isAwaited(): boolean {
     const { ctx, proposer } = this
     if (!proposer.awaitsRenewal) return false
-    return !ctx.isClockOnProbation || proposer.waiting.some(({ expiry }) => expiry !== null && expiry >= ctx.time)
+    if (!ctx.isClockOnProbation) return true
+    const pooled = Array.from(ctx.upcalls.pool?.arrivals ?? [], ({ transaction }) => transaction)
+    return [...proposer.waiting, ...pooled].some(({ expiry }) => expiry !== null && expiry >= ctx.time)
   }
 
   /** Whether the clock has run long enough since a jump or the start to set a cut-off time. */
