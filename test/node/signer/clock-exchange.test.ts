@@ -92,6 +92,15 @@ test('a Byzantine signer counts as one clock, whatever and however often it resp
       }
 })
 
+test('Byzantine signers that connect first do not set the time of a signer that starts', () => {
+  const clocks = new SimulatedClocks({ n: 7, quorum: 5, timeBoundMs: 10_000 }, [0, YEAR_MS, YEAR_MS])
+  for (const signer of [1, 2, 3, 4]) {
+    clocks.signer(0).recordStep({ type: 'connected', now: 0, signer })
+    assert.is(clocks.run(10).errorOf(0), 0)
+  }
+  assert.ok(clocks.signer(0).read().isConfirmed)
+})
+
 test('an idle link carries one request and one response in each direction in 30 s', () => {
   const clocks = linked(FIVE)
   clocks.sent = 0

@@ -124,7 +124,8 @@ export class ClusterTime {
       this.#isConfirmed = true
       this.#wasConfirmed = true
     } else if (this.#wasConfirmed) return
-    this.#offset = nearest(own, { low, high })
+    // Byzantine signers can be the majority of fewer clocks than a quorum.
+    this.#offset = offsets.length >= quorum ? nearest(own, { low, high }) : own
   }
 }
 
