@@ -264,7 +264,8 @@ export class Mutator {
     if (isFence || order !== 'fair') {
       if (this.#next.epoch !== epoch) this.#next = { epoch, sequence: 0 }
       const repeatsNumber = this.#focus && this.#next.sequence > 0 && dice.chance(this.#focus.repeatedNumber)
-      const sequence = repeatsNumber ? dice.upTo(this.#next.sequence - 1) : this.#next.sequence++
+      // A mutation may have raised the number beyond what the dice can draw.
+      const sequence = repeatsNumber ? dice.upTo(Math.min(this.#next.sequence, 2 ** 32) - 1) : this.#next.sequence++
       const header = { epoch, initiator: own.self, sequence }
       const signed = signBatch(own, batch, { ...header, ...timestampAt(own.manifest, stage.unixMs()), transactions })
       this.mutations.samples.addBatchId(signed.id)
