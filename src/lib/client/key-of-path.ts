@@ -6,7 +6,7 @@
 import { keyedBuiltIn } from '../machines/built-in-machines.js'
 import { defaultKeysOf, startDefaultQuery } from '../machines/default-keyed-queries.js'
 import { isKeyRange, type KeyedApplication, readEntries } from '../machines/keyed-application.js'
-import { isStorableKey } from '../machines/stored-values.js'
+import { isDependencyKey } from '../machines/stored-values.js'
 
 type Queries = Pick<KeyedApplication, 'keysOf' | 'startQuery'>
 
@@ -22,7 +22,7 @@ function codeOf(queries: string): Queries | undefined {
  */
 export function keyOfPath(queries: string, path: string): string | undefined {
   const reads = codeOf(queries)?.keysOf(path)
-  return reads && !isKeyRange(reads) && reads.length === 1 && isStorableKey(reads[0]) ? reads[0] : undefined
+  return reads && !isKeyRange(reads) && reads.length === 1 && isDependencyKey(reads[0]) ? reads[0] : undefined
 }
 
 /**

@@ -71,7 +71,15 @@ export function exceedsBytes(text: string, maxBytes: number): boolean {
   return text.length > maxBytes || (text.length * 3 > maxBytes && utf8Length(text) > maxBytes)
 }
 
-/** Whether a transaction could declare this key. */
+/**
+ * Whether a transaction could declare this key, and a message can carry it. A key with a leading
+ * byte order mark can only come from a migration or an import.
+ */
+export function isDependencyKey(key: unknown): key is string {
+  return isStorableKey(key) && !key.startsWith('\ufeff')
+}
+
+/** Whether a state can have this key. */
 export function isStorableKey(key: unknown): key is string {
   if (typeof key !== 'string' || key === '' || LONE_SURROGATE.test(key)) return false
   return !exceedsBytes(key, LIMITS.keyBytes) && isNfc(key)
