@@ -42,7 +42,7 @@ export const CALLS_TO_JSON = 4
 export const PORTABLE_RULES = 5
 /**
  * The version from which a call of a keyed module fails if it leaves asynchronous work unfinished,
- * and a sandboxed one runs in the engine `quickjs2`.
+ * a transaction without keys learns nothing of its batch, and the sandbox's engine is `quickjs2`.
  */
 export const SYNCHRONOUS_RULES = 6
 /**

@@ -56,6 +56,27 @@ export interface KeyedFunctions {
 
 /** Throws if the code of the thread is not a keyed state machine. */
 export async function keyedFunctionsOf(host: MachineHost): Promise<KeyedFunctions> {
+  const functions = await load(host)
+  if (host.version < SYNCHRONOUS_RULES) return functions
+  const apply = functions.apply.bind(functions)
+  functions.apply = (transaction, position, read) =>
+    transaction.deps.length > 0
+      ? apply(transaction, position, read)
+      : apply(...withoutBatch(transaction, position), read)
+  return functions
+}
+
+/**
+ * Nodes may execute a transaction without keys in different batches, so its receipt must not depend
+ * on anything that its id does not cover (EXEC-16).
+ */
+function withoutBatch(transaction: Transaction, { txId, timeMs }: Position): [Transaction, Position] {
+  const signature = transaction.signature && new Uint8Array(transaction.signature.length)
+  const position = { txId, batchId: '0'.repeat(txId.length), index: 0, heights: new Map() }
+  return [{ ...transaction, signature }, timeMs === undefined ? position : { ...position, timeMs: 0 }]
+}
+
+async function load(host: MachineHost): Promise<KeyedFunctions> {
   const onFailure: FailureListener = (call, error, txId) => host.failed(call, error, txId ?? undefined)
   // The first step of a thread has a longer time limit, which no transaction may get.
   host.begin('describe')
