@@ -4,7 +4,7 @@ import type { History } from '../../src/lib/simulator/history-of-simulated-run.j
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunOptions, simulate } from '../../src/lib/simulator/simulate.js'
 import type { SweptRun } from './general/core-cluster.js'
-import { BYZANTINE, type Outcome, PROGRESS_REQUIRED, type Sweep, type SweepOptions } from './sweep-runner.js'
+import { BYZANTINE, ONE_THIRD, type Outcome, PROGRESS_REQUIRED, type Sweep, type SweepOptions } from './sweep-runner.js'
 
 interface PlannedRun {
   scenario: Scenario
@@ -61,7 +61,7 @@ function faultTraitsOf(
 ): Record<string, boolean> {
   return {
     'more than 8 signers': scenario.n > 8,
-    'the tolerance 1/3': scenario.tolerance === '1/3',
+    [ONE_THIRD]: scenario.tolerance === '1/3',
     'the synchrony guard': scenario.deltaMs > 0,
     [BYZANTINE]: scenario.liars > 0,
     'evidence against a Byzantine signer': accusations.length > 0,

@@ -1,8 +1,8 @@
 /**
  * Runs the long tests, the model checks, the simulator sweeps and the chaos runs on the last commit,
- * and writes their results to one page (CONTRIBUTING.md, *Releases*). Each call continues where the
- * last one stopped. Exits with 0 if all selected steps passed, with 1 if one failed or the check
- * cannot run, and with 3 if steps remain.
+ * and writes their results to a log beside the archive (reference/release-check.md). Each call
+ * continues where the last one stopped. Exits with 0 if all selected steps passed, with 1 if one
+ * failed or the check cannot run, and with 3 if steps remain.
  *
  *   npm run release-check -- [WORD…] [--minutes 40] [--list]
  */
@@ -19,17 +19,20 @@ import { runSteps } from './run-steps.js'
 import { StepResults } from './step-results.js'
 import { listSteps } from './steps.js'
 
-const PAGE = 'docs/reference/release-check.md'
 const RESULTS = 'tmp/release-check.jsonl'
 
 const git = (...args: string[]): string => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trimEnd()
-const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string }
+const release = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { name: string; version: string }
+const { version } = release
+/** `npm pack` writes the archive to the same folder. */
+const LOG = `${release.name}-${version}.release-check.md`
 
 /** Returns a digest of the release's version and of these files and folders in the last commit. */
 function inputsOf(paths: readonly string[]): string {
   const files = git('ls-tree', '-r', 'HEAD', '--', ...paths).split('\n')
-  const lines = [version, ...files.filter((line) => !line.endsWith(PAGE))]
-  return createHash('sha256').update(lines.join('\n')).digest('hex')
+  return createHash('sha256')
+    .update([version, ...files].join('\n'))
+    .digest('hex')
 }
 
 await main(async () => {
@@ -40,7 +43,7 @@ await main(async () => {
   if (!(Number(values.minutes) > 0)) throw new Error(`--minutes ${values.minutes} is not a positive number`)
   const endsAt = Date.now() + Number(values.minutes) * 60_000
   const commit = git('rev-parse', '--short=8', 'HEAD')
-  const changes = git('status', '--porcelain', '--', '.', `:!${PAGE}`, `:!${FAILED_SEEDS}`)
+  const changes = git('status', '--porcelain', '--', '.', `:!${FAILED_SEEDS}`)
   if (changes) throw new Error(`the release check tests a commit; commit or remove these changes first:\n${changes}`)
   const { steps, omitted } = listSteps(inputsOf, version)
   const selected = steps.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
@@ -56,8 +59,8 @@ await main(async () => {
   const isTimeUp = (): boolean => Date.now() >= endsAt
   await runSteps(selected, results, { commit, machine, isTimeUp, print: console.log })
 
-  writeFileSync(join(root, PAGE), formatResultsPage(steps, results, version, omitted))
-  console.log(`wrote ${PAGE}; the steps have taken ${results.wallMinutes(steps)} minutes`)
+  writeFileSync(join(root, LOG), formatResultsPage(steps, results, version, omitted))
+  console.log(`wrote ${LOG}; the steps have taken ${results.wallMinutes(steps)} minutes`)
   const failed = selected.filter((step) => results.stateOf(step) === 'failed')
   const pending = selected.filter((step) => results.stateOf(step) === 'pending').length
   for (const { name } of failed) console.log(`failed: ${name}`)

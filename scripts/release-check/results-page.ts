@@ -1,4 +1,4 @@
-/** Writes the text of docs/reference/release-check.md from the results of the steps. */
+/** Writes the log of the release check from the results of the steps. */
 import { SWEEPS } from '../fault-tests/sweeps.js'
 import type { Section, Step, StepResult } from './step.js'
 import type { StepResults } from './step-results.js'
@@ -39,6 +39,7 @@ function sweepTable(rows: ReadonlyMap<string, Row>): string {
     count(row, 'inconclusive'),
     figure(row, 'byzantine'),
     figure(row, 'live'),
+    figure(row, 'oneThird'),
   ]
   const lines = [...rows].map(([name, row]) => [
     `\`${name}\``,
@@ -47,7 +48,8 @@ function sweepTable(rows: ReadonlyMap<string, Row>): string {
     `${figure(row, 'count')} ${SWEEPS[name]?.goal}`,
   ])
   const headings = ['Sweep', 'What it simulates', 'Runs', 'ok', 'Unsafe', 'Stuck', 'Inconclusive']
-  return table([...headings, 'ok with Byzantine signers', 'ok with required progress', 'Checked in the ok runs'], 2, [
+  const traits = ['ok with Byzantine signers', 'ok with required progress', 'ok with the tolerance 1/3']
+  return table([...headings, ...traits, 'Checked in the ok runs'], 2, [
     ...lines,
     ['**All**', '', ...verdicts([...rows.values()].flat()), ''],
   ])
@@ -94,13 +96,11 @@ export function formatResultsPage(
   const notRun = omitted.map((name) => `\`${name}\``)
   return `# Results of the release check
 
-\`npm run release-check\` generated this page for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. [Contributing](../../CONTRIBUTING.md#releases) says how to repeat the check.
+\`npm run release-check\` wrote this log for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. \`docs/reference/release-check.md\` in the archive describes the method, and how to read each section.
 
 The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. They took ${format(minutes)} minutes${minutes > TARGET_MINUTES ? `, **more than the target of ${TARGET_MINUTES}**` : ''}, and their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}. A later change repeated only the steps of its folders.`}
 ${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}
 ## Simulator sweeps
-
-Each [sweep](../simulator.md#sweeps) runs the seeds that have failed before, and then fresh ones. A run is *inconclusive* if it violated nothing, but a planned fault never occurred or the run did not reach what the last column counts. An inconclusive run is not evidence of correctness. Progress is required only if a quorum of honest signers is running at the end; the other runs test only safety.
 
 ${sweepTable(rowsOf('sweeps'))}
 
@@ -108,25 +108,17 @@ Totals of all runs: ${totals.join(', ')}.
 
 ## Formal models
 
-Spin checks every instance of the [formal models](../../spec/README.md). An instance passes if it has the expected verdict: safe with all rules, and a counterexample without a rule or with too many Byzantine signers. A search that reaches a limit fails.
-
 ${testTable('File', rowsOf('models'))}
 
 ## Chaos runs
-
-A [chaos run](../../CONTRIBUTING.md#chaos-runs) injects faults into real processes under load, and then checks the history that the clients saw. An inconclusive chaos run fails the check.
 
 ${chaosTable(rowsOf('chaos'))}
 
 ## Rolling upgrade
 
-These tests build the previous release, and run its signers with those of this release and with today's client.
-
 ${testTable('File', rowsOf('upgrade'))}
 
 ## Commands in the documentation
-
-These tests run the examples of the README and the manual as they are written, and install the package from an archive and from a git URL.
 
 ${testTable('File', rowsOf('documentation'))}
 

@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import { drawsOneThird } from '../../../scripts/fault-tests/one-third.js'
 import {
   BYZANTINE,
+  ONE_THIRD,
   type Outcome,
   PROGRESS_REQUIRED,
   type Sweep,
@@ -131,7 +132,7 @@ function summarize({
     traits: {
       ...traits,
       [`${variation.n} signers`]: true,
-      'the tolerance 1/3': manifest.hasLockRound,
+      [ONE_THIRD]: manifest.hasLockRound,
       'the synchrony guard': variation.deltaMs > 0,
       [BYZANTINE]: variation.attack !== undefined,
       'more than f_a Byzantine signers': variation.isSynchronous,
