@@ -1,5 +1,5 @@
 // time limit: 600 s
-/** The commands of docs/clients.md and docs/api.md do what the pages say. */
+/** The commands of the walk-through with curl and of docs/api.md do what the pages say. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,7 +21,7 @@ if (!succeeds('type curl jq xxd && openssl version | grep -q "^OpenSSL [3-9]"'))
   skipped(1, 'curl, jq, xxd or OpenSSL 3 is missing (apt-get install curl jq xxd openssl)')
 else
   test('curl submits a signed transaction, reads, follows a stream across a restart and gets a proof', () => {
-    const sections = (pageText('clients.md') + pageText('api.md')).split(/^## /m)
+    const sections = (pageText('reference/client-walk-throughs.md') + pageText('api.md')).split(/^## /m)
     const walkThrough = sections.find((section) => section.startsWith('Walk-through with curl')) ?? ''
     const others = sections.filter((section) => !section.startsWith('Walk-through'))
     const folder = mkdtempSync(join(tmpdir(), 'musig-api-'))

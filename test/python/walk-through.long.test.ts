@@ -1,5 +1,5 @@
 // time limit: 400 s
-/** The walk-through with Python in docs/clients.md prints what the page says. */
+/** The walk-through with Python prints what its page says. */
 import { chmodSync, mkdirSync, symlinkSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { test } from 'uvu'
@@ -15,7 +15,7 @@ else if (!succeeds('/usr/bin/python3 -c "import ensurepip"'))
   skipped(1, 'venv has no pip (apt-get install python3-venv)')
 else
   test('Python submits a signed transaction, reads, follows a stream across a restart and verifies a proof', () => {
-    const sections = pageText('clients.md').split(/^## /m)
+    const sections = pageText('reference/client-walk-throughs.md').split(/^## /m)
     const section = sections.find((one) => one.startsWith('Walk-through with Python')) ?? ''
     const project = new Project()
     const { folder } = project

@@ -131,7 +131,7 @@ export interface ResponseTypes {
   BudgetAmounts: BudgetAmounts
   /**
    * Digests of recent results, which [show where nodes
-   * diverge](docs/state-machines.md#detecting-divergence).
+   * diverge](docs/reference/outside-the-sandbox.md#detecting-divergence).
    */
   MachineHistory: HistoryResponse
   /**

@@ -28,8 +28,8 @@ test('the settings in the manual have the stated bounds, and get no warning', ()
   assert.ok(rows.length > 0)
   for (const row of rows) {
     const [n = 0, a = 0, b = 0, ...stated] = (row.match(/\d+/g) ?? []).map(Number)
-    const { quorum, crashBound, asyncByzantineBound, syncByzantineBound } = boundsOf(n, { a, b })
-    assert.equal(stated, [quorum, crashBound, asyncByzantineBound, syncByzantineBound], row)
+    const { quorum, crashBound, asyncByzantineBound } = boundsOf(n, { a, b })
+    assert.equal(stated, [quorum, crashBound, asyncByzantineBound], row)
     assert.is(adviceFor(n, a, b), '', row)
   }
 })

@@ -1,5 +1,5 @@
 // time limit: 900 s
-/** Recovers from a stray `print` in Python, as operating/application-upgrades.md describes. */
+/** Recovers from a stray `print` in Python, as reference/outside-the-sandbox.md describes. */
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
