@@ -111,4 +111,43 @@ test('a snapshot that is encoded in steps equals the snapshot at its start, alth
   }
 })
 
+test('parts show the table at their capture, and only changed parts are encoded again', () => {
+  const random = new SeededRandom('parts')
+  const codec = object({ count: uint() })
+  let encoded = 0
+  const counting: typeof codec = {
+    ...codec,
+    write(value, to) {
+      encoded++
+      codec.write(value, to)
+    },
+  }
+  const table = new Table('counts', text(128), counting)
+  const restored = (parts: Iterable<Uint8Array>) => {
+    const copy = newTable(false)
+    copy.restoreParts(parts)
+    return toHex(sha256(copy.snapshot()))
+  }
+  for (let i = 0; i < 2500; i++) table.set(`k${i}`, { count: 1 })
+  const changes = [
+    () => table.set(`k${random.upTo(2500)}`, { count: random.upTo(500) }),
+    () => table.set(`new${random.upTo(2500)}`, { count: 1 }),
+    () => Object.assign(table.change(`k${random.upTo(2500)}`) ?? {}, { count: random.upTo(500) }),
+    () => table.deleteWhere(({ count }) => count > 1),
+    () => table.restore(table.snapshot()),
+  ]
+  let earlier = { parts: table.parts(), expected: toHex(sha256(table.snapshot())) }
+  for (const change of [...changes, ...changes]) {
+    change()
+    const parts = table.parts()
+    assert.is(restored(earlier.parts), earlier.expected)
+    earlier = { parts, expected: toHex(sha256(table.snapshot())) }
+  }
+  assert.is(restored(earlier.parts), earlier.expected)
+  table.set('one more', { count: 1 })
+  encoded = 0
+  restored(table.parts())
+  assert.is(encoded, table.size % 1024)
+})
+
 test.run()

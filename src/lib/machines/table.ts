@@ -3,30 +3,29 @@
  * machine's version decides how the digest is computed.
  */
 import { type Codec, fromCbor, mapOf, object, oneOf, toCbor } from '../base/codec.js'
-import { inChunks } from '../base/collections.js'
 import { finishSteps, type Steps } from '../base/interruptible-computation.js'
 import { FixedBucketsDigest } from './bucket-digest.js'
 import { encodeTableInSteps } from './encode-snapshot-incrementally.js'
 import { SortedKeys } from './sorted-string-set.js'
 import type { StateMachine } from './state-machine.js'
 import { type Entry, type SlicedDigest, type TableDigest, valuesOf } from './table-digest-interface.js'
+import { copyEntries, type PartEntry, TableParts } from './table-parts.js'
 import { HashTreeDigest } from './tree-digest.js'
 
 /** The maximum number of entries, and of bytes, in a snapshot. They also limit the table. */
 const MAX_ENTRIES = 2 ** 24
 const MAX_BYTES = 2 ** 31
-/** The number of entries in each part that `parts` exports. */
-const PART = 4096
 
 /**
  * A key-value table with a digest. Callers must replace a value with `set`, or obtain it with
- * `change` before they mutate it; otherwise the digest is wrong.
+ * `change` before they mutate it; otherwise the digest and the parts are wrong.
  */
 export class Table<V extends object> {
   readonly #name: string
   readonly #value: Codec<V>
   readonly #snapshot: Codec<{ table: string; entries: Map<string, V> }>
-  readonly #table = new Map<string, Entry<V>>()
+  readonly #table = new Map<string, Entry<V> & PartEntry<V>>()
+  readonly #parts = new TableParts<V>((entries) => toCbor(this.#snapshot, { table: this.#name, entries }))
   readonly #sorted: SortedKeys | undefined
   readonly #newDigest: () => TableDigest<V>
   #digest: TableDigest<V>
@@ -60,32 +59,40 @@ export class Table<V extends object> {
    */
   change(key: string): V | undefined {
     const known = this.#table.get(key)
-    if (known) this.#digest.beforeChange(known)
+    if (known) this.#beforeChange(known)
     return known?.value
   }
 
   set(key: string, value: V): void {
     const known = this.#table.get(key)
     if (known) {
-      this.#digest.beforeChange(known)
+      this.#beforeChange(known)
       known.value = value
       return
     }
-    const entry = { key, value, group: undefined }
+    const entry = { key, value, group: undefined, part: undefined }
     this.#table.set(key, entry)
     this.#digest.add(entry)
+    this.#parts.add(entry)
     this.#sorted?.add(key)
+  }
+
+  #beforeChange(entry: Entry<V> & PartEntry<V>): void {
+    this.#digest.beforeChange(entry)
+    this.#parts.onChange(entry)
   }
 
   /** Deletes the entries whose values satisfy a predicate. */
   deleteWhere(predicate: (value: V) => boolean): void {
     const deleted = new Set<Entry<V>>()
     for (const entry of this.#table.values()) if (predicate(entry.value)) deleted.add(entry)
-    if (deleted.size > 0) this.#digest.remove(deleted)
+    if (deleted.size === 0) return
+    this.#digest.remove(deleted)
     for (const { key } of deleted) {
       this.#table.delete(key)
       this.#sorted?.delete(key)
     }
+    this.#parts.reset(this.#table.values())
   }
 
   /**
@@ -121,25 +128,12 @@ export class Table<V extends object> {
    * lazily, and are not affected by later changes to the table.
    */
   parts(): Iterable<Uint8Array> {
-    return this.#encoded(this.#copyEntries())
+    return this.#parts.capture()
   }
 
   /** Returns steps that encode the current `snapshot`, unaffected by later changes to the table. */
   captureSnapshot(): Steps<Uint8Array> {
-    return encodeTableInSteps(this.#name, this.#copyEntries(), this.#value)
-  }
-
-  #copyEntries(): [string, V][] {
-    const entries: [string, V][] = []
-    // A shallow copy is enough: callers may replace a value's fields in place, but do not mutate
-    // them.
-    for (const { key, value } of this.#table.values()) entries.push([key, { ...value }])
-    return entries
-  }
-
-  *#encoded(entries: readonly [string, V][]): Iterable<Uint8Array> {
-    for (const part of inChunks(entries, PART))
-      yield toCbor(this.#snapshot, { table: this.#name, entries: new Map(part) })
+    return encodeTableInSteps(this.#name, copyEntries(this.#table.values()), this.#value)
   }
 
   /**
@@ -162,6 +156,7 @@ export class Table<V extends object> {
   #replace(parts: Iterable<{ entries: Map<string, V> }>): void {
     this.#table.clear()
     this.#digest = this.#newDigest()
+    this.#parts.reset([])
     this.#sorted?.clear()
     for (const { entries } of parts) for (const [key, value] of entries) this.set(key, value)
   }

@@ -17,13 +17,24 @@ const PER_UNIT = { replayedBytes: 4096, writtenStateBytes: 30, directoryBytes: 5
  */
 const WORK_PER_UNFOLDED_KEY = 2
 
+/**
+ * The batches of a large cluster can be seconds apart under load. A node is therefore quiet only
+ * after twice the recent pauses between its batches. A longer pause than this was idleness.
+ */
+const MAX_BUSY_PAUSE_MS = 4_000
+/** The weight that an earlier pause keeps after each later one. */
+const PAUSE_DECAY = 0.8
+
 export class ReplayWork {
   /** The size of the state machine in the latest checkpoint. A large state is saved less often. */
   stateBytes = 0
   /** The same for the directory of the indexes, which every checkpoint writes whole. */
   directoryBytes = 0
   #work = 0
-  #lastPoll = { work: 0, quietFrom: 0 }
+  /** The number of applied batches, and its value at the last poll that found it changed. */
+  #applied = 0
+  #lastChange = { applied: -1, at: Number.NEGATIVE_INFINITY }
+  #recentPauseMs = 0
   /** The hashes that the key logs of the newest checkpoint lack. */
   #unhashed = 0
   #nextEstimateAt = 0
@@ -31,6 +42,7 @@ export class ReplayWork {
   constructor(private readonly limit = MAX_WORK) {}
 
   onBatchApplied({ txIds, bytes }: Batch): void {
+    this.#applied++
     this.#work += WORK_PER_BATCH + txIds.length + Math.floor(bytes.length / PER_UNIT.replayedBytes)
   }
 
@@ -57,14 +69,22 @@ export class ReplayWork {
 
   /** `unhashed` counts the hashes that the key logs lack now. */
   isDue(now: number, unhashed: number, unfoldedKeys: number): boolean {
-    if (this.#work !== this.#lastPoll.work) this.#lastPoll = { work: this.#work, quietFrom: now + QUIET_MS }
+    const isQuiet = this.#isQuiet(now)
     const limit = Math.max(
       this.limit,
       this.stateBytes / PER_UNIT.writtenStateBytes,
       this.directoryBytes / PER_UNIT.directoryBytes,
     )
     const busyLimit = limit + WORK_PER_UNFOLDED_KEY * Math.min(MAX_WORK, unfoldedKeys)
-    return this.#total(unhashed) >= (now < this.#lastPoll.quietFrom ? busyLimit : limit * IDLE_FRACTION)
+    return this.#total(unhashed) >= (isQuiet ? limit * IDLE_FRACTION : busyLimit)
+  }
+
+  #isQuiet(now: number): boolean {
+    const pauseMs = now - this.#lastChange.at
+    if (this.#applied === this.#lastChange.applied) return pauseMs >= Math.max(QUIET_MS, 2 * this.#recentPauseMs)
+    this.#recentPauseMs = pauseMs > MAX_BUSY_PAUSE_MS ? 0 : Math.max(pauseMs, PAUSE_DECAY * this.#recentPauseMs)
+    this.#lastChange = { applied: this.#applied, at: now }
+    return false
   }
 
   isDueAtShutdown(unhashed: number): boolean {
