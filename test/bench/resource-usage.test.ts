@@ -67,6 +67,14 @@ test('a signer that never responds is named after the timeout or an abort', asyn
   }
 })
 
+test('a signer that has ended is not waited for', async () => {
+  const { address } = await signer(0)
+  await new Promise((resolve) => servers.pop()?.close(resolve))
+  const endpoints = createEndpoints([address], 'signer', { connections: 1 })
+  const error = await readUsage(endpoints, { signal: NEVER, withinMs: 3_600_000 }).catch((reason: unknown) => reason)
+  assert.ok(error instanceof MusigError && error.code === 'UNREACHABLE', String(error))
+})
+
 test('the measured figures are returned even if the metrics are unavailable', () => {
   const latencies = build({
     lowestDiscernibleValue: 1,

@@ -53,8 +53,8 @@ export interface RetryOptions {
 }
 
 /**
- * Reads the metrics of every signer, with retries. Throws `UNREACHABLE` when the deadline passes or
- * the signal aborts.
+ * Reads the metrics of every signer, with retries. Throws `UNREACHABLE` if a signer is not running,
+ * the deadline passes, or the signal aborts.
  */
 export async function readUsage(signers: readonly Endpoint[], retryOptions: RetryOptions): Promise<Usage> {
   const all = (await Promise.all(signers.map((signer) => metricsText(signer, retryOptions)))).map(metricsIn)
@@ -112,7 +112,9 @@ async function metricsText(signer: Endpoint, { signal, withinMs = RETRY_DEADLINE
       if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}`)
       return await text(response)
     } catch (error) {
-      if (signal.aborted || performance.now() + PAUSE_MS >= deadline)
+      // A signer that refuses connections has ended, and its counters with it.
+      const hasEnded = (error as NodeJS.ErrnoException).code === 'ECONNREFUSED'
+      if (hasEnded || signal.aborted || performance.now() + PAUSE_MS >= deadline)
         throw new MusigError('UNREACHABLE', `the metrics of the signer at ${signer.url.origin} cannot be read`, {
           cause: error,
         })
