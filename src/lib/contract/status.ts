@@ -111,7 +111,7 @@ export interface NodeStatus {
   executed: number
   /** The number of executed transactions. */
   transactions: number
-  /** The size of the node's store on disk. */
+  /** The size of the node's store on disk, measured at most 5 s ago. */
   storeBytes: number
   /** How much of each limit the node has used. Nodes of earlier releases do not report it. */
   limits?: LimitUsage[]

@@ -8,6 +8,7 @@ import { entryCountOf } from '../../machines/table.js'
 import type { PruningBlocker } from '../../replica/checkpoints/pruning-blockers.js'
 import { compactKeyLogsOf } from '../../storage/indexes/key-logs.js'
 import { countOpenDescriptors, processLimits } from '../../system/process-limits.js'
+import { reuseResult } from '../../system/reuse-result.js'
 import type { LimitMeasure } from './capacity-limit-monitor.js'
 import { usageOf } from './capacity-limit-warnings.js'
 
@@ -15,6 +16,7 @@ import { usageOf } from './capacity-limit-warnings.js'
 export interface MeasuredNode {
   /** The folder of the store. */
   folder: string
+  storeBytes: () => number
   journal: () => Journal
   executor: Executor
   disk: { readonly medianMs: number }
@@ -33,6 +35,9 @@ const MAX_BLOCKED_SECONDS = 60
 /** A solid-state disk needs a few milliseconds for a durable write, and a hard disk some tens. */
 const MAX_WRITE_MS = 100
 
+/** All nodes of a process share this count, whose cost grows with their links. */
+const openDescriptors = reuseResult(1_000, countOpenDescriptors)
+
 /** Returns the measures that apply to every node. */
 export function nodeLimitMeasures({ folder, journal, executor, disk, checkpoints }: MeasuredNode): LimitMeasure[] {
   return [
@@ -46,7 +51,7 @@ export function nodeLimitMeasures({ folder, journal, executor, disk, checkpoints
       return [usageOf('heap', heap.used_heap_size, heap.heap_size_limit)]
     },
     () => [usageOf('memory', process.memoryUsage.rss(), processLimits().memoryBytes)],
-    () => [usageOf('file-descriptors', countOpenDescriptors(), processLimits().descriptors)],
+    () => [usageOf('file-descriptors', openDescriptors(), processLimits().descriptors)],
     () => {
       const { logs, epochs, manifest } = journal()
       const { hashed, unhashed } = compactKeyLogsOf(logs)

@@ -10,6 +10,7 @@ import { listMachineFiles } from '../../execution/machine-files.js'
 import type { Replica } from '../../replica/replica.js'
 import type { Role } from '../../replica/role.js'
 import { diskUsageOf } from '../../storage/store-folder.js'
+import { reuseResult } from '../../system/reuse-result.js'
 import { writePidFile } from './bind-server.js'
 import type { LimitMonitor } from './capacity-limit-monitor.js'
 import { DiskLatency } from './disk-latency.js'
@@ -19,12 +20,16 @@ import type { Metrics } from './metrics.js'
 import type { Incarnation } from './node-supervisor.js'
 import { reportCommits } from './report-commits.js'
 
+/** How long the size of the store is reused, because measuring it looks at every file. */
+const STORE_BYTES_MAX_AGE_MS = 5_000
+
 export abstract class RunningNode<R extends Role> implements Incarnation {
   protected abstract readonly kind: 'signer' | 'peer'
   protected abstract readonly api: { close(): void }
   protected abstract readonly servers: readonly Pick<Server, 'close' | 'closeAllConnections'>[]
   protected readonly services: { start(): void; stop(): void }[] = []
   readonly #disk = new DiskLatency()
+  readonly #storeBytes = reuseResult(STORE_BYTES_MAX_AGE_MS, () => diskUsageOf(this.replica.options.config.store))
 
   /** Creates and starts a node around an open replica. After a failure, nothing stays open. */
   protected static async launch<N extends RunningNode<Role>>(replica: Replica, create: () => N): Promise<N> {
@@ -63,6 +68,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
     const { executor, checkpoints, options } = this.replica
     return {
       folder: options.config.store,
+      storeBytes: this.#storeBytes,
       executor,
       checkpoints,
       disk: this.#disk,
@@ -79,7 +85,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
       results,
       lifeCycle: () => this.replica.state,
       sinks: () => sinks.status,
-      storeBytes: () => diskUsageOf(config.store),
+      storeBytes: this.#storeBytes,
       machineFiles: () => listMachineFiles(config.store).map(({ digest }) => digest),
       limits: () => limits.usage(),
       bls: crypto.bls.name,

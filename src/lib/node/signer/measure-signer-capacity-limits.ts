@@ -5,7 +5,6 @@ import type { Journal } from '../../core/journal/journal.js'
 import { nextRenewalAt } from '../../core/journal/next-garbage-collection-time.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Checkpointer } from '../../replica/checkpoints/checkpointer.js'
-import { diskUsageOf } from '../../storage/store-folder.js'
 import type { LimitMeasure } from '../process/capacity-limit-monitor.js'
 import { usageOf } from '../process/capacity-limit-warnings.js'
 import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
@@ -31,7 +30,7 @@ export function signerLimitMeasures(signer: MeasuredSigner): LimitMeasure[] {
     () => [usageOf('snapshot-size', checkpoints.wholeStateBytes, LIMITS.snapshotBytes)],
     () => {
       if (journal().manifest.retentionSeconds !== undefined) return []
-      const bytes = diskUsageOf(folder)
+      const bytes = signer.storeBytes()
       return [usageOf('unbounded-store', bytes, bytes + diskSpaceOf(folder).free)]
     },
     overdueEpochMeasure(journal),
