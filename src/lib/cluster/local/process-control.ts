@@ -9,6 +9,7 @@ import { readdir, readFile, readlink, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
+import { SHARED_PROCESS_FLAGS, SINGLE_SIGNER_FLAGS } from '../../system/node-flags.js'
 import { isFromSources, packageFolder } from '../../system/package-folder.js'
 import type { ClusterFolder } from '../cluster-folder.js'
 
@@ -39,18 +40,6 @@ const TERM_MS = 6_000
 const KILL_MS = 3_000
 const POLL_MS = 25
 
-/**
- * One helper thread for garbage collection and compilation, instead of Node's four: there are more
- * signers than cores, and their helpers would hinder each other.
- */
-const V8_POOL_FLAG = '--v8-pool-size=1'
-/** For processes with one signer: a young generation that outlasts a large batch. */
-const SINGLE_SIGNER_FLAGS = ['--max-semi-space-size=32', V8_POOL_FLAG]
-/**
- * For processes with several signers: a larger young generation. Thousands of transactions are in
- * flight at a time, and would otherwise survive several collections and be copied in each.
- */
-const SHARED_PROCESS_FLAGS = ['--max-semi-space-size=64', V8_POOL_FLAG]
 /** By default, glibc gives each thread a memory pool of its own, and each pool keeps its peak. */
 const MALLOC_ARENAS = '2'
 
