@@ -104,6 +104,27 @@ test('the start event is delivered first, and only once', async () => {
   )
 })
 
+test('inputs wait behind those whose signatures are being verified, and keep their order', async () => {
+  const finishers: (() => void)[] = []
+  const signing: Signing = { sign() {}, verify() {}, verifyAhead: (_, __, then) => finishers.push(then) > 0 }
+  const { driver, steppable, transport, receive } = await setUp([], undefined, signing)
+  const seen = () => steppable.events.slice(1).map((event) => (event.type === 'message' ? event.message : event).type)
+  transport.handlers?.message(2, encodeMessage(codec, { type: 'have', batch: BATCH, certificate: null }))
+  receive()
+  const submitted = driver.submit([TRANSACTION]).catch((error: unknown) => error)
+  transport.handlers?.disconnected(2)
+  finishers[1]?.()
+  assert.equal(seen(), [])
+  finishers[0]?.()
+  assert.equal(seen(), ['have', 'fetch', 'submit', 'disconnected'])
+
+  const held = driver.submit([TRANSACTION]).catch((error: unknown) => error)
+  await driver.stop()
+  finishers[2]?.()
+  assert.is(seen().length, 4)
+  for (const error of await Promise.all([submitted, held])) assert.match(String(error), 'was stopped')
+})
+
 test('outputs after a record wait until it is durable, earlier outputs leave at once, and the order is kept', async () => {
   const { store, executed, sent, receive } = await setUp()
   receive(send(1), promise(1), send(2), execute(7), promise(2), send(3, 0))

@@ -6,7 +6,7 @@ import { type Scenario, scenario } from './simulation/scenario.js'
 import { Subscriber } from './simulation/subscriber.js'
 import type { Variation } from './simulation/variation.js'
 
-const FOUR = { n: 4, tolerance: '1/3', hasSigningThread: true }
+const FOUR = { n: 4, tolerance: '1/3', hasSigningThread: true, verifyAheadMs: 5 }
 
 /** Plays a script while signer 3 is down. */
 const withOneDown = (settings: Partial<Variation>, script: (s: Scenario) => Promise<void>) =>

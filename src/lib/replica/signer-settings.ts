@@ -21,6 +21,8 @@ interface SignerSetting extends Setting {
 /** The maximum snapshot interval, in executed batches. */
 const MAX_SNAPSHOT_EVERY = 1_000_000_000
 
+const MAX_SIGNING_THREADS = 16
+
 const path = text(4096, 1)
 
 export const SIGNER_SETTINGS = {
@@ -271,6 +273,19 @@ export const SIGNER_SETTINGS = {
       min: 1,
       max: MAX_MACHINE_WORKERS,
       description: `The maximum number of workers in which a node runs a custom keyed state machine. Workers start when they are needed (default: the number of cores, but from ${DEFAULT_MACHINE_WORKERS.min} to ${DEFAULT_MACHINE_WORKERS.max}, and fewer if memory or file descriptors are short).`,
+    },
+  },
+  signingThreads: {
+    codec: uint(MAX_SIGNING_THREADS),
+    cluster: { helpGroup: 'node' },
+    flag: {
+      name: 'signing-threads',
+      type: 'integer',
+      helpValue: 'N',
+      min: 0,
+      max: MAX_SIGNING_THREADS,
+      description:
+        'The number of threads in which a signer’s process signs and verifies signatures; 0 leaves this to its main thread (default: up to 3, while the process is busy and the machine has idle cores).',
     },
   },
 } as const satisfies Record<string, SignerSetting>

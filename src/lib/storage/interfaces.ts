@@ -3,7 +3,9 @@
  * in the background. Every implementation must pass the port's compliance suite.
  */
 
+import type { Id } from '../base/bytes.js'
 import type { SignedBy } from '../bls/backend.js'
+import type { Transaction } from '../core/model/transaction.js'
 
 /** A durable, append-only list of records. The store treats records as opaque bytes. */
 export interface Store {
@@ -29,6 +31,11 @@ export interface Store {
 export interface Signing {
   sign(message: Uint8Array, then: (signature: Uint8Array) => void): void
   verify(parts: readonly SignedBy[], signature: Uint8Array, then: (holds: boolean) => void): void
+  /**
+   * Starts to put the verdicts on the transactions' signatures into the signer's verification
+   * cache. Returns false, and never calls `then`, if it leaves them all to the signer.
+   */
+  verifyAhead?(clusterId: Id, transactions: readonly Transaction[], then: () => void): boolean
 }
 
 /** The callbacks of a transport. Signers are identified by their index in the manifest. */

@@ -28,10 +28,14 @@ import { VirtualTime } from './virtual-time.js'
 
 const POLL_MS = 100
 
-function newSigningThread(secretKey: Uint8Array, clock: Clock): Signing {
+function newSigningThread(secretKey: Uint8Array, clock: Clock, { verifyAheadMs }: Variation): Signing {
   return {
     sign: (message, done) => void clock.setTimer(1, () => done(FAKE.bls.sign(secretKey, message))),
     verify: (parts, signature, done) => void clock.setTimer(1, () => done(FAKE.bls.verify(parts, signature))),
+    verifyAhead(_, __, done) {
+      if (verifyAheadMs > 0) clock.setTimer(verifyAheadMs, done)
+      return verifyAheadMs > 0
+    },
   }
 }
 
@@ -138,7 +142,7 @@ export class Cluster implements World {
         config: { ...config, ...own, acceptLostHistory, history: `${config.store}.history` },
         corrupt,
         findings,
-        signing: hasSigningThread ? newSigningThread(bls, clock) : undefined,
+        signing: hasSigningThread ? newSigningThread(bls, clock, this.variation) : undefined,
       })
     }
     return new Host({ name: `signer ${index}`, publicKey: key.publicKey, isSigner: true, isByzantine, roleOf }, this)

@@ -43,6 +43,8 @@ export function variationOf(seed: number) {
     hopTimeoutMs: dice.pick([400, 400, 1000]),
     batchSize: dice.pick([2, 100]),
     hasSigningThread: dice.chance(0.5),
+    /** How long the signing thread takes for the client signatures of an input; 0 if it leaves them. */
+    verifyAheadMs: 0,
     // Without retention, a peer that is left behind needs its operator.
     peers: snapshotEvery > 0 ? 0 : dice.pick([0, 1, 1]),
     rounds: dice.pick([1, 1, 2, 3]),

@@ -37,7 +37,7 @@ export interface SignerDiscoveryOptions {
   /** The secret of the node's own link key, which endorses the temporary key. */
   ownerSecretKey: Uint8Array
   /** Given if the node is a signer. A signer looks only for epochs that include or evict it. */
-  signer?: { publicKey: Uint8Array; linkKey: Uint8Array; mayBeEvicted: () => boolean }
+  signer?: { publicKey: Uint8Array; linkKey: Uint8Array; mayBeEvicted: () => boolean; linkCount: () => number }
   /**
    * Whether the node may need other signers than those of its epoch. `hasUnknownSigners` means that
    * the addresses file lists a key which no manifest of the node contains.
@@ -69,6 +69,8 @@ export class SignerDiscovery {
   #timer: NodeJS.Timeout | undefined
   #search: AbortController | undefined
   #isStopped = false
+  /** The highest number of links that a check has found. */
+  #maxLinks = 0
 
   constructor(options: SignerDiscoveryOptions) {
     this.#options = options
@@ -97,10 +99,16 @@ export class SignerDiscovery {
 
   async #searchIfNeeded(): Promise<void> {
     const { addresses, journal, isNeeded, signer, discovered, log, restart } = this.#options
-    if (!isNeeded(true) && !signer?.mayBeEvicted()) return
+    // A signer that has more links than ever is still connecting. In a large cluster that starts,
+    // searches by all signers would double the number of connections.
+    const links = signer?.linkCount() ?? 0
+    const isConnecting = links > this.#maxLinks
+    this.#maxLinks = Math.max(this.#maxLinks, links)
+    const mayBeEvicted = () => !isConnecting && signer?.mayBeEvicted()
+    if (!isNeeded(true) && !mayBeEvicted()) return
     const book = await addresses()
     const needsSigners = isNeeded(hasUnknownSigners(book, journal()))
-    if (this.#isStopped || !(needsSigners || signer?.mayBeEvicted())) return
+    if (this.#isStopped || !(needsSigners || mayBeEvicted())) return
     this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS)
     const found = await this.#findLaterEpoch(book)
     if (!found || this.#isStopped) return

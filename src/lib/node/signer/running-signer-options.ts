@@ -4,7 +4,7 @@ import type { MusigError } from '../../base/errors.js'
 import type { LoadedCrypto } from '../../crypto/load-crypto.js'
 import type { openRuntime } from '../../execution/open-runtime.js'
 import type { openStore } from '../../storage/leveldb-record-store.js'
-import type { SigningThread } from '../keys/signing-thread.js'
+import type { SigningPool } from '../keys/signing-pool.js'
 import type { LocalLinks } from '../links/in-process-links.js'
 import type { createTransport } from '../links/transport.js'
 import type { Discovered } from '../peer/signer-discovery.js'
@@ -20,8 +20,8 @@ export interface IoFactories {
 export interface RunningSignerOptions {
   config: LoadedConfig
   crypto: LoadedCrypto
-  /** The worker thread that signs and verifies for all signers of the process, if there is one. */
-  signingThread?: SigningThread | undefined
+  /** The threads that sign and verify for all signers of the process, if it may use any. */
+  signingPool?: SigningPool | undefined
   log: Logger
   /** The in-process links to other signers of the same cluster, if there are any. */
   local?: LocalLinks | undefined
