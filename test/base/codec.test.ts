@@ -277,4 +277,10 @@ test('a million hostile items are rejected before they are examined', () => {
   assert.is(examined, 0)
 })
 
+test('a large malformed input is rejected without building all its items', () => {
+  const emptyMaps = new Uint8Array(5 + 2 ** 20).fill(0xa0)
+  emptyMaps.set([0x9a, 0, 0x10, 0, 0])
+  assert.throws(() => fromCbor(list(bool, 2 ** 20), emptyMaps, emptyMaps.length), /too many items/)
+})
+
 test.run()

@@ -41,15 +41,15 @@ export function encodeCbor(value: Plain): Uint8Array {
 /**
  * Decodes one CBOR item of at most `maxBytes`. Unless `shares` is set, byte strings in the result
  * are copies, so that a small string does not keep the whole message in memory. Throws
- * `BAD_ENCODING`, and no other error, for invalid bytes.
+ * `BAD_ENCODING`, and no other error, for invalid bytes or more than `maxItems` nested items.
  */
-export function decodeCbor(bytes: Uint8Array, maxBytes: number, { shares = false } = {}): Plain {
+export function decodeCbor(bytes: Uint8Array, maxBytes: number, { shares = false, maxItems = maxBytes } = {}): Plain {
   if (bytes.length > maxBytes)
     throw new MusigError('BAD_ENCODING', `${bytes.length} bytes of CBOR, at most ${maxBytes} are taken`)
   const input = new Uncopied(bytes.buffer as ArrayBuffer, bytes.byteOffset, bytes.length)
   let value: unknown
   try {
-    value = cborDecode(input, { ...DECODE_OPTIONS, tokenizer: new Deterministic(input, shares) })
+    value = cborDecode(input, { ...DECODE_OPTIONS, tokenizer: new Deterministic(input, shares, maxItems) })
   } catch (error) {
     // Excessive nesting overflows the stack. That is treated like any other malformed input.
     throw new MusigError('BAD_ENCODING', `malformed CBOR: ${error instanceof Error ? error.message : String(error)}`)
@@ -75,14 +75,20 @@ class Uncopied extends Uint8Array {
  */
 class Deterministic extends Tokenizer {
   readonly #shares: boolean
+  readonly #maxItems: number
+  #items = 0
 
-  constructor(input: Uncopied, shares: boolean) {
+  constructor(input: Uncopied, shares: boolean, maxItems: number) {
     super(input, DECODE_OPTIONS)
     this.#shares = shares
+    this.#maxItems = maxItems
   }
 
   override next(): Token {
     const token = super.next()
+    // A number takes far less memory than a map, a list or a string.
+    this.#items += Type.equals(token.type, Type.uint) ? 1 / 8 : 1
+    if (this.#items > this.#maxItems) throw new Error(`too many items to find the reason, more than ${this.#maxItems}`)
     if (Type.equals(token.type, Type.bytes)) {
       if (!this.#shares) token.value = token.value.slice()
       return token
