@@ -332,4 +332,62 @@ test('pending TLS handshakes are capped and time out, the oldest are dropped, an
   await until('all to run out of time', () => closed === 60)
 })
 
+test('a signer cannot end a slow dial with a dial-back request in the name of another', async () => {
+  const [first, second] = [await listenTls(cluster, 0), await listenTls(cluster, 1)]
+  const dials: Socket[] = []
+  second.server.on('upgrade', (request) => dials.push(request.socket.on('error', () => {})))
+  const addresses = [`wss://127.0.0.1:${first.port}`, `wss://127.0.0.1:${second.port}`, nobody]
+  await startNode(cluster, 0, { server: first.server, addresses, timing: { ...timing, handshakeMs: 600_000 } })
+  await until('the dial', () => dials.length === 1)
+  await sleep(600)
+  const knockAs = async (signer: number) => {
+    const options = { port: first.port, host: '127.0.0.1', rejectUnauthorized: false }
+    const socket = connect({ ...options, ...linkCertificate(keyOf(signer)) }).on('error', () => {})
+    socket.write('GET /link?knock=1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n')
+    await new Promise((resolve) => socket.resume().on('close', resolve))
+  }
+  try {
+    await knockAs(2)
+    await sleep(300)
+    assert.is(dials.length, 1)
+    await knockAs(1)
+    await until('a new dial', () => dials.length === 2)
+  } finally {
+    for (const socket of dials) socket.destroy()
+  }
+})
+
+test('a flood of handshakes by one signer does not displace the handshake of another', async () => {
+  const { node, port } = await target()
+  const opened = async (signer: number) => {
+    const caller = dial(port, keyOf(signer))
+    await new Promise((resolve) => caller.webSocket.on('open', resolve))
+    return caller
+  }
+  await node.transport.stop()
+  const addresses = [nobody, nobody, `wss://127.0.0.1:${port}`]
+  const patient = { ...timing, handshakeMs: 600_000 }
+  await startNode(cluster, 2, { server: node.server, addresses, timing: patient, caps: { unauthenticated: 6 } })
+  const [honest, oldest] = [await opened(0), await opened(1)]
+  for (let i = 0; i < 6; i++) await opened(1)
+  await oldest.ended
+  assert.is(honest.webSocket.readyState, WebSocket.OPEN)
+})
+
+test('a flood of TLS connections from one address does not displace a connection from another', async () => {
+  if (process.platform !== 'linux') return skipped(1, 'only Linux has further loopback addresses by default')
+  const { port } = await target({ handshakes: 4, handshakeMs: 600_000 })
+  const sockets: Socket[] = []
+  for (const localAddress of ['127.0.0.1', ...Array.from({ length: 6 }, () => '127.0.0.2')]) {
+    const socket = tcpConnect({ port, host: '127.0.0.1', localAddress }).on('error', () => {})
+    sockets.push(socket.resume())
+    await new Promise((resolve) => socket.on('connect', resolve))
+  }
+  const closed = () => sockets.flatMap((socket, i) => (socket.destroyed ? [i] : []))
+  await until('three to be displaced', () => closed().length === 3)
+  const displaced = closed()
+  for (const socket of sockets) socket.destroy()
+  assert.equal(displaced, [1, 2, 3])
+})
+
 test.run()

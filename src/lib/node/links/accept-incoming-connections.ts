@@ -16,7 +16,7 @@ import { provedKey } from '../../crypto/link-agent.js'
 import { isLoopback } from '../../system/address-validation.js'
 import { ownerOf } from './endorsement.js'
 import { AcceptorHandshake, checkRelease, HANDSHAKE_BYTES, type HandshakeContext, type Identity } from './handshake.js'
-import { HandshakeGuard } from './handshake-limits.js'
+import { HandshakeGuard, selectDisplaced } from './handshake-limits.js'
 import { signerOfSocket } from './link-tls.js'
 import type { TransportLog } from './transport-options.js'
 import type { Connection, TransportMetrics } from './websocket-link.js'
@@ -66,20 +66,20 @@ export interface LinkAcceptorOptions {
 export class LinkAcceptor {
   readonly #options: LinkAcceptorOptions
   readonly #server: WebSocketServer
-  /** The handshakes in progress, oldest first. */
-  readonly #pending = new Set<HandshakeGuard>()
+  /** The handshakes in progress, oldest first, each with its signer if TLS proves one, or its address. */
+  readonly #pending = new Map<HandshakeGuard, number | string | undefined>()
   #stopped = false
 
   constructor(options: LinkAcceptorOptions) {
     this.#options = options
-    const { role, maxBytes: maxPayload } = options
-    // Pings from peers are not answered automatically, because they count against the rate limit.
+    const { maxBytes: maxPayload } = options
+    // The link responds to pings itself, because automatic pongs would pile up without a limit.
     this.#server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
       perMessageDeflate: false,
       maxPayload,
-      autoPong: role === 'signer',
+      autoPong: false,
     })
     this.#server.on('headers', (lines) => {
       for (const [name, value] of Object.entries(LINK_HEADERS)) lines.push(`${name}: ${value}`)
@@ -104,7 +104,12 @@ export class LinkAcceptor {
     const { onDialBackRequest: knocked } = this.#options
     if (dialBackRequest && knocked) {
       respondAndClose(socket, '204 No Content')
-      knocked(Number(dialBackRequest[1]))
+      // A request can end a slow dial, so no signer may send it in the name of another (LINK-2).
+      const signer =
+        socket instanceof TLSSocket
+          ? signerOfSocket(this.#options.context.manifest, socket)
+          : Number(dialBackRequest[1])
+      if (signer !== undefined) knocked(signer)
       return true
     }
     this.#server.handleUpgrade(request, socket, head, (webSocket) =>
@@ -115,7 +120,7 @@ export class LinkAcceptor {
 
   stop(): void {
     this.#stopped = true
-    for (const guard of [...this.#pending]) guard.abort('stopped')
+    for (const guard of [...this.#pending.keys()]) guard.abort('stopped')
   }
 
   /** Returns the HTTP status with which to reject an upgrade, or undefined to accept it. */
@@ -168,9 +173,9 @@ export class LinkAcceptor {
     })
     // `error` reports malformed WebSocket frames. A `close` event follows and does the cleanup.
     webSocket.on('error', (error) => log?.debug({ reason: error.message }, 'connection failed'))
-    this.#pending.add(guard)
-    const [oldest] = this.#pending
-    if (this.#pending.size > cap) oldest?.abort('too many unfinished handshakes')
+    this.#pending.set(guard, signer ?? socket.remoteAddress)
+    if (this.#pending.size > cap)
+      selectDisplaced([...this.#pending], ([, source]) => source)?.[0].abort('too many unfinished handshakes')
   }
 
   async #admit(

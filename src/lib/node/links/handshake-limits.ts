@@ -14,6 +14,17 @@ import { CLOSE_CODES, closeWithReason } from './websocket-link.js'
  */
 const OVERHEAD_BYTES = 256
 
+/**
+ * Selects the unfinished handshake that has to make room: the oldest one of the source that has the
+ * most, so that a flood displaces only itself. `pending` lists the oldest first.
+ */
+export function selectDisplaced<T>(pending: readonly T[], sourceOf: (one: T) => unknown): T | undefined {
+  const counts = new Map<unknown, number>()
+  for (const source of pending.map(sourceOf)) counts.set(source, (counts.get(source) ?? 0) + 1)
+  const most = Math.max(...counts.values())
+  return pending.find((one) => counts.get(sourceOf(one)) === most)
+}
+
 export interface GuardOptions {
   limitMs: number
   /**

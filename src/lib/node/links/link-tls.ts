@@ -15,6 +15,7 @@ import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { provedKey, tlsOptionsFor } from '../../crypto/link-agent.js'
 import { sharesOf } from '../../system/process-limits.js'
+import { selectDisplaced } from './handshake-limits.js'
 import { LINK_LIMITS, LINK_TIMING, type LinkServer } from './transport-options.js'
 
 export interface LinkServerOptions {
@@ -26,7 +27,7 @@ export interface LinkServerOptions {
   handshakeMs?: number
   /**
    * The maximum number of connections that have not yet requested a link. A further connection
-   * evicts the oldest.
+   * evicts the oldest of the address that has the most.
    */
   handshakes?: number
 }
@@ -63,8 +64,11 @@ export function createLinkServer(options: LinkServerOptions): LinkServer {
     socket.once('close', () => {
       if (pending.get(name) === socket) pending.delete(name)
     })
-    const [oldest] = pending.values()
-    if (pending.size > handshakes) oldest?.destroy()
+    if (pending.size <= handshakes) return
+    const displaced = selectDisplaced([...pending], ([, { remoteAddress }]) => remoteAddress)
+    if (!displaced) return
+    pending.delete(displaced[0])
+    displaced[1].destroy()
   })
   // Run before the HTTP listener, so that nothing is read from a rejected socket.
   server.prependListener('secureConnection', (socket: TLSSocket) => {

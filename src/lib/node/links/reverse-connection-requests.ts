@@ -1,8 +1,8 @@
 /**
  * Dial-back requests (`GET /link?knock=`). Of two signers, the one with the smaller public key
  * dials. While their link is missing, the other signer asks to be dialled. The request ends the
- * dialler's back-off, and its result tells the requester why the link is missing. It needs no
- * proof, because it only makes a signer dial a known address a little sooner.
+ * dialler's back-off, and its result tells the requester why the link is missing. Between hosts,
+ * TLS proves which signer sent it.
  */
 import { setMaxListeners } from 'node:events'
 import { request } from 'node:http'

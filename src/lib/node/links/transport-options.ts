@@ -34,8 +34,8 @@ export interface LinkLimits {
   /** The maximum total size of all send queues. A nearly empty queue may exceed both limits. */
   totalQueueBytes: number
   /**
-   * The maximum number of unfinished handshakes. A further connection evicts the oldest, because an
-   * honest dialler finishes quickly.
+   * The maximum number of unfinished handshakes. A further connection evicts the oldest of the source
+   * that has the most, because an honest dialler has few and finishes quickly.
    */
   unauthenticated: number
 }
