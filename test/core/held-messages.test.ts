@@ -3,13 +3,16 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { HeldMessages } from '../../src/lib/core/held-messages.js'
-import { type Justification, signOrder } from '../../src/lib/core/model/certificate.js'
+import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
+import { emptyView } from '../../src/lib/core/model/arrival-view.js'
+import { type Justification, type PromiseSet, signOrder } from '../../src/lib/core/model/certificate.js'
 import type { Message } from '../../src/lib/core/model/message.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
+import { makeBatch } from '../../src/lib/core/model/transaction.js'
 import type { VoteSet } from '../../src/lib/core/model/vote-set.js'
 import { heldMb, newId } from '../held-memory.js'
 import { Attack } from './attack.js'
-import { FAKE } from './small-cluster.js'
+import { FAKE, SmallCluster } from './small-cluster.js'
 
 const LIAR = 5
 const IDS = Array.from({ length: 8192 }, newId)
@@ -40,20 +43,27 @@ function ownBatch(story: Attack, i: number): string {
   return batch.id
 }
 
+/** Returns how many of the objects are still in memory. */
+async function countAlive({ cluster }: { cluster: SmallCluster }, sent: readonly WeakRef<object>[]): Promise<number> {
+  cluster.forget()
+  await new Promise((resolve) => setImmediate(resolve))
+  heldMb()
+  assert.ok(cluster.signers[0]?.wakeAt)
+  return sent.filter((one) => one.deref()).length
+}
+
 /** Returns how many of six sets of junk votes are still in memory after `send` has sent each. */
-async function countRetained(send: (story: Attack, votes: VoteSet, i: number) => void): Promise<number> {
-  const story = new Attack({ n: 6, liars: [LIAR] })
+async function countRetained(
+  send: (story: Attack, votes: VoteSet, i: number) => void,
+  story = new Attack({ n: 6, liars: [LIAR] }),
+): Promise<number> {
   const sent = Array.from({ length: 6 }, (_, i) => {
     const votes = junkVotes()
     send(story, votes, i)
     return new WeakRef(votes)
   })
   story.cluster.run(50)
-  story.cluster.forget()
-  await new Promise((resolve) => setImmediate(resolve))
-  heldMb()
-  assert.ok(story.cluster.signers[0]?.wakeAt)
-  return sent.filter((votes) => votes.deref()).length
+  return countAlive(story, sent)
 }
 
 test('a sender displaces only its own oldest messages, and its newest one always stays', () => {
@@ -125,6 +135,99 @@ test('a flood of messages about a missing batch does not displace the ORDER of a
   for (let i = 0; i < 100; i++) cluster.inject(LIAR, 0, timeout)
   story.arrive(batch, [0])
   assert.is(cluster.recordsOf(0, 'accept').length, 1)
+})
+
+test('batches that a signer rejects stay within the budget, also in the middle of a tree', async () => {
+  const cluster = new SmallCluster({ n: 7, fanout: 2 })
+  const { manifest } = cluster
+  cluster.delay = () => undefined
+  const payload = new Uint8Array(LIMITS.payloadBytes - 1024)
+  const transactions = [0, 1, 2, 3].map(() => cluster.transaction([], '', { payload }))
+  const sent: WeakRef<object>[] = []
+  const propose = (sequence: number) => {
+    const body = { epoch: 0, initiator: LIAR, sequence, time: 1, transactions }
+    const batch = makeBatch(FAKE.ed25519, manifest.clusterId, new Uint8Array(32), body)
+    if (treeOf(batch.id, LIAR, manifest).childrenOf(0).length === 0) return
+    cluster.inject(LIAR, 0, { type: 'propose', batch, reference: emptyView() })
+    sent.push(new WeakRef(batch))
+  }
+  for (let sequence = 0; sent.length < 24; sequence++) propose(sequence)
+  assert.ok((await countAlive({ cluster }, sent)) <= 17)
+})
+
+test('votes on rejected batches stay within the budget of their sender', async () => {
+  const cluster = new SmallCluster({ n: 7, fanout: 2 })
+  const { manifest } = cluster
+  cluster.delay = () => undefined
+  const sent: WeakRef<object>[] = []
+  const vote = (sequence: number) => {
+    const body = { epoch: 0, initiator: LIAR, sequence, time: 1, transactions: [cluster.transaction([])] }
+    const batch = makeBatch(FAKE.ed25519, manifest.clusterId, new Uint8Array(32), body)
+    if (!treeOf(batch.id, LIAR, manifest).isAncestor(0, 6)) return
+    cluster.inject(LIAR, 0, { type: 'propose', batch, reference: emptyView() })
+    const signers = Uint8Array.of(1 << 6)
+    const view = { heights: new Map(), pending: IDS.slice(0, LIMITS.pendingPerView) }
+    const votes = { entries: [{ view, signers }], signature: new Uint8Array(96).fill(1) }
+    cluster.inject(6, 0, { type: 'vote', batchId: batch.id, votes, postponed: new Uint8Array(1) })
+    sent.push(new WeakRef(view))
+  }
+  for (let sequence = 0; sent.length < 400; sequence++) vote(sequence)
+  assert.ok((await countAlive({ cluster }, sent)) < 320)
+})
+
+for (const isKnown of [false, true])
+  test(`RECALLED messages about ${isKnown ? 'known' : 'unknown'} batches stay within the budget`, async () => {
+    const story = new Attack({ n: 6, liars: [LIAR] })
+    const { cluster } = story
+    cluster.crash(0)
+    cluster.records[0] = [{ type: 'loss' }, { type: 'risk' }]
+    cluster.restart(0)
+    const asked = () => cluster.sentOf('recall').find(({ to }) => to === LIAR)?.message.question
+    assert.ok(cluster.runUntil(() => asked() !== undefined))
+    const response = { type: 'recalled', question: asked() ?? 0, needs: 0, batches: 100, hasRecords: true } as const
+    const send = (_: Attack, votes: VoteSet, i: number) => {
+      const batchId = isKnown ? ownBatch(story, i) : newId()
+      const junk = junkOrder(story, batchId, votes)
+      assert.ok(junk.type === 'order')
+      cluster.inject(LIAR, 0, { ...response, said: [{ batchId, halves: [], orders: [junk.order] }] })
+    }
+    assert.is(await countRetained(send, story), isKnown ? 0 : 2)
+  })
+
+test('restated views count towards the limit on observed statements', async () => {
+  const story = new Attack({ n: 6, liars: [LIAR] })
+  const sent = Array.from({ length: 40 }, () => {
+    const restated = { ...VIEW }
+    const statements = [{ voteDigest: newId(), accepted: null, blockers: [], restated, signers: Uint8Array.of(1) }]
+    const promises = { ballot: 1, statements, signature: new Uint8Array(96) }
+    story.cluster.inject(LIAR, 0, { type: 'halves', items: [{ type: 'promises', batchId: newId(), promises }] })
+    return new WeakRef(restated)
+  })
+  assert.ok((await countAlive(story, sent)) <= 21)
+})
+
+test('an ORDER is not accepted with a large value that is not forced, or a base for other keys', () => {
+  const isAccepted = (keyCount: number, padded: (heights: Map<string, number>) => Partial<PromiseSet> = () => ({})) => {
+    const story = new Attack({ n: 6, liars: [4, LIAR] })
+    const { manifest, keys } = story.cluster
+    const batch = story.batch(4, [LIAR])
+    story.arrive(batch, story.honest)
+    const first = story.orderOfVotes(batch, story.votes(batch, [0, 1, 2, 3, 4]))
+    const heights = new Map(IDS.slice(0, keyCount).map((key) => [key, 1]))
+    const isValuePadded = !padded(heights).base
+    if (!isValuePadded) story.order(first, story.honest)
+    story.prepare(batch, 1, story.honest)
+    const value = { ...first.value, base: heights }
+    const order = story.orderOfPromises(batch, 1, [], { accepted: isValuePadded ? { ...first, value } : first })
+    assert.ok(order.proof.type === 'promises')
+    const promises = { ...order.proof.promises, ...(isValuePadded && { values: [value] }), ...padded(heights) }
+    const link = keys[LIAR]?.link ?? new Uint8Array(32)
+    story.order(signOrder(FAKE, manifest, link, { ...order, proof: { type: 'promises', promises } }), [0])
+    return story.cluster.recordsOf(0, 'accept').some((record) => record.order.ballot === 1)
+  }
+  assert.equal([isAccepted(10), isAccepted(8192)], [true, false])
+  const withBase = (base: Map<string, number>) => ({ base })
+  assert.equal([isAccepted(0, withBase), isAccepted(8192, withBase)], [true, false])
 })
 
 test.run()

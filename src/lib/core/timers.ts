@@ -19,6 +19,7 @@ export class Timers {
 
   set(name: string, at: number, ring: () => void): void {
     const timer = { at, name, ring }
+    this.clear(name)
     this.#timers.set(name, timer)
     this.#queue.push(timer)
     if (this.#queue.length > 2 * this.#timers.size + THRESHOLDS.staleTimers)
@@ -35,6 +36,9 @@ export class Timers {
   }
 
   clear(name: string): void {
+    const timer = this.#timers.get(name)
+    // The entry stays in the queue for a while, and must not retain what its callback refers to.
+    if (timer) timer.ring = doNothing
     this.#timers.delete(name)
   }
 
@@ -57,6 +61,8 @@ export class Timers {
     }
   }
 }
+
+function doNothing(): void {}
 
 function queueOf(timers: Timer[]): TinyQueue<Timer> {
   return new TinyQueue(timers, (a, b) => a.at - b.at)

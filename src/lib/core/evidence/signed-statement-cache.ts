@@ -204,8 +204,9 @@ export function* observationsSignedBy(
 
 /** Estimates the memory used by the lists of batch ids and key heights in a signed statement. */
 function estimateListBytes(part: SignedStatement): number {
-  const views = part.type === 'votes' ? part.votes.entries.map(({ view }) => view) : []
   const promises = part.type === 'promises' ? part.promises.statements : []
+  const views =
+    part.type === 'votes' ? part.votes.entries.map(({ view }) => view) : promises.flatMap((one) => one.restated ?? [])
   return (
     views.reduce((sum, { pending, heights }) => sum + ID_BYTES * pending.length + HEIGHT_BYTES * heights.size, 0) +
     promises.reduce((sum, { blockers }) => sum + ID_BYTES * blockers.length, 0)

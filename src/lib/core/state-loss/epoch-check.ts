@@ -10,12 +10,10 @@ import { isReconfiguration } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { LogSync } from '../sync/log-sync.js'
-import { POLL_INTERVAL_MS, RETRY_HOPS, type StateRecoveryProgress } from './state-recovery.js'
+import { MAX_LISTED_BATCHES, POLL_INTERVAL_MS, RETRY_HOPS, type StateRecoveryProgress } from './state-recovery.js'
 
 /** A position beyond every log, so that a response lists only unexecuted batches. */
 const END_OF_LOG = 2 ** 48
-/** A response that lists more batches is discarded, and requested again. */
-const MAX_LISTED_BATCHES = 65_536
 
 /** One signer's response to RECALL, as far as it has arrived. */
 interface Response {

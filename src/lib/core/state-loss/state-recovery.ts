@@ -68,6 +68,8 @@ export const POLL_INTERVAL_MS = 100
 const SETTLE_HOPS = 2
 export const RETRY_HOPS = 4
 const MAX_WAIT_HOPS = 32
+/** A response that lists more batches is discarded, and requested again. */
+export const MAX_LISTED_BATCHES = 65_536
 /**
  * The size, in bytes, of the pseudo-random offset that a signer may add to its batch sequence
  * number after losing its records, to avoid reusing a number. Sequence numbers are large enough for
@@ -77,8 +79,9 @@ const SKIP_BYTES = 5
 
 export class StateRecovery {
   readonly #responses = new Map<number, ResponseState>()
-  /** The statements that each signer has returned, by batch. */
-  readonly #statementsBySigner = new Map<number, Map<Id, MessageOf<'recalled'>['said'][number]>>()
+  /** For each signer, the batches for which its statements have reached the rebuilder. */
+  readonly #answered = new Map<number, Set<Id>>()
+  #rebuilder: RecordRebuilder
   #lastRequestNumber = 0
   #lacking = 0
   #beganAt = 0
@@ -96,7 +99,9 @@ export class StateRecovery {
     private readonly logSync: LogSync,
     private readonly admission: BatchAdmission,
     private readonly onStateRecovered: () => void,
-  ) {}
+  ) {
+    this.#rebuilder = new RecordRebuilder(ctx)
+  }
 
   get isRunning(): boolean {
     return this.ctx.isRecoveringState && this.ctx.journal.acceptsForkRisk
@@ -188,7 +193,7 @@ export class StateRecovery {
       (batchId) => journal.hasArrived(batchId) && !journal.prunedBatchOf(batchId),
     )
     const unrequested = [...this.#responses.keys()].flatMap((signer) => {
-      const about = old.filter((batchId) => !this.#statementsBySigner.get(signer)?.has(batchId))
+      const about = old.filter((batchId) => !this.#answered.get(signer)?.has(batchId))
       return about.length > 0 ? [{ signer, about }] : []
     })
     for (const { signer, about } of unrequested) this.#sendRequest(signer, about)
@@ -233,18 +238,31 @@ export class StateRecovery {
   ): void {
     const response = this.#responses.get(from)
     if (response?.requestNumber !== requestNumber || !this.isRunning) return
-    const ofSigner = getOrAdd(this.#statementsBySigner, from, () => new Map())
+    if (batches > MAX_LISTED_BATCHES || this.#hasResponded(from)) return
+    const listed = statements.map(({ batchId }) => batchId)
+    this.certificates.missing.request(listed, [from])
     for (const one of statements) {
-      ofSigner.set(one.batchId, one)
+      if (response.batches.has(one.batchId)) continue
       response.batches.add(one.batchId)
+      this.#addStatements(from, one)
     }
     Object.assign(response, { count: batches, needs, hasRecords })
     if (!this.#hasResponded(from)) return
     // The response is complete. If it does not mention a requested batch, record that the responder
     // holds none of this signer's statements about that batch.
-    for (const batchId of response.about)
-      if (!ofSigner.has(batchId)) ofSigner.set(batchId, { batchId, halves: [], orders: [] })
-    this.certificates.missing.request([...response.batches], [from])
+    for (const batchId of response.about) getOrAdd(this.#answered, from, () => new Set()).add(batchId)
+  }
+
+  /**
+   * Keeps what is valid in a signer's statements about a batch, once the batch has arrived. If they
+   * are dropped before that, the signer is asked about the batch again (LOSS-10).
+   */
+  #addStatements(from: number, statements: MessageOf<'recalled'>['said'][number]): void {
+    if (!this.isRunning) return
+    const known = this.ctx.journal.get(statements.batchId)
+    if (!known) return this.certificates.holdUntilArrival(from, statements, () => this.#addStatements(from, statements))
+    this.#rebuilder.addResponse(known, statements)
+    getOrAdd(this.#answered, from, () => new Set()).add(statements.batchId)
   }
 
   /**
@@ -270,12 +288,7 @@ export class StateRecovery {
   #rebuildRecords(): NonExecutingRecord[] | undefined {
     const { journal, rules } = this.ctx
     if (!rules.saidAgain) return []
-    const rebuilder = new RecordRebuilder(this.ctx)
-    for (const statements of this.#statementsBySigner.values())
-      for (const [batchId, one] of statements) {
-        const known = journal.get(batchId)
-        if (known) rebuilder.addResponse(known, one)
-      }
+    const rebuilder = this.#rebuilder
     const records = journal.unexecutedBatches().map((known) => rebuilder.recordsOf(known))
     // Other signers may also need this signer's statements about executed batches. Those records
     // are rebuilt where possible, but do not block recovery.
@@ -294,8 +307,13 @@ export class StateRecovery {
   #restartLater(): void {
     const { now, manifest } = this.ctx
     this.#beganAt = now + MAX_WAIT_HOPS * manifest.timing.hopTimeoutMs
+    this.#discardResponses()
+  }
+
+  #discardResponses(): void {
     this.#responses.clear()
-    this.#statementsBySigner.clear()
+    this.#answered.clear()
+    this.#rebuilder = new RecordRebuilder(this.ctx)
     this.#preLossBatches = undefined
   }
 
@@ -307,6 +325,7 @@ export class StateRecovery {
     // signer has received.
     const next = journal.nextSequence(self) + manifest.window + this.#extraSequenceSkip()
     this.ctx.persist({ type: 'return', initiator: self, next })
+    this.#discardResponses()
     this.onStateRecovered()
   }
 

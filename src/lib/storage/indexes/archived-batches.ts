@@ -4,6 +4,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
+import { memoryOf } from '../../core/held-messages.js'
 import { applyToBatch, type Decision, type KnownBatch } from '../../core/journal/batch-state.js'
 import { KnownBatches, type KnownBatchesOptions } from '../../core/journal/batch-table.js'
 import type { Journal } from '../../core/journal/journal.js'
@@ -101,7 +102,9 @@ export class ArchivedBatches extends KnownBatches {
 
   /** Notes an executed batch, which moves to the archive once enough later batches are executed. */
   override onBatchExecuted(batch: Batch): void {
-    this.#batchCache.executed(batch)
+    const { committed, accepted, superseded, endorsed, acceptedLock, orders } = this.inMemory.get(batch.id) ?? {}
+    const statements = [committed?.certificate, accepted, superseded, endorsed, acceptedLock, orders]
+    this.#batchCache.executed(batch, memoryOf(statements))
   }
 
   #positionOf(batchId: Id): number | undefined {

@@ -19,11 +19,16 @@ export interface CacheCapacity {
 
 const DEFAULT_CAPACITY: CacheCapacity = { transactions: 2048, bytes: 4 * 1024 * 1024 }
 const OVERHEAD_BYTES = 4096
+/**
+ * Byzantine signers can pad the ORDER messages and certificates of a batch. Each such amount of
+ * their memory therefore takes the room of one transaction, and later of another `OVERHEAD_BYTES`.
+ */
+const UNIT_BYTES = 16 * 1024
 
 export class BatchCache {
-  readonly #decoded: { batch: Batch; count: number }[] = []
+  readonly #decoded: { batch: Batch; count: number; units: number }[] = []
   #transactions = 0
-  readonly #encoded: Batch[] = []
+  readonly #encoded: { batch: Batch; cost: number }[] = []
   #bytes = 0
   readonly #evict: (batch: Batch) => boolean
 
@@ -35,9 +40,11 @@ export class BatchCache {
     this.#capacity = room
   }
 
-  executed(batch: Batch): void {
-    const count = batch.transactions.length
-    this.#decoded.push({ batch, count })
+  /** `statementBytes` is the memory of the ORDER messages and certificates kept with the batch. */
+  executed(batch: Batch, statementBytes = 0): void {
+    const units = Math.floor(statementBytes / UNIT_BYTES)
+    const count = Math.max(batch.transactions.length, units)
+    this.#decoded.push({ batch, count, units })
     this.#transactions += count
     for (
       let [oldest] = this.#decoded;
@@ -47,26 +54,23 @@ export class BatchCache {
       oldest.batch.rest()
       this.#transactions -= oldest.count
       this.#decoded.shift()
-      this.addEncoded(oldest.batch)
+      this.addEncoded(oldest.batch, oldest.units)
     }
   }
 
   /** Adds a batch that is in memory without its decoded transactions. */
-  addEncoded(batch: Batch): void {
-    this.#encoded.push(batch)
-    this.#bytes += costOf(batch)
+  addEncoded(batch: Batch, units = 0): void {
+    const cost = batch.bytes.length + (1 + units) * OVERHEAD_BYTES
+    this.#encoded.push({ batch, cost })
+    this.#bytes += cost
     // The new batch is never evicted, because it is about to be used.
     for (
       let [oldest] = this.#encoded;
-      oldest && oldest !== batch && this.#bytes > this.#capacity.bytes && this.#evict(oldest);
+      oldest && oldest.batch !== batch && this.#bytes > this.#capacity.bytes && this.#evict(oldest.batch);
       [oldest] = this.#encoded
     ) {
-      this.#bytes -= costOf(oldest)
+      this.#bytes -= oldest.cost
       this.#encoded.shift()
     }
   }
-}
-
-function costOf({ bytes }: Batch): number {
-  return bytes.length + OVERHEAD_BYTES
 }
