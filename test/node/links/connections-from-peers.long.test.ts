@@ -6,6 +6,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -457,6 +458,22 @@ test('an honest peer is served during floods of pings, fragments and requests', 
     isOver = true
     await Promise.all(flooding)
   }
+})
+
+test('the pongs for a peer that pings without reading are limited', async () => {
+  const { node, address } = await target()
+  const upgraded = new Promise<Duplex>((resolve) => node.server.once('upgrade', (_request, socket) => resolve(socket)))
+  const { webSocket, welcomed } = stranger(address)
+  await welcomed
+  const socket = await upgraded
+  // Nothing leaves a corked socket, as if the buffers of the operating system were full.
+  socket.cork()
+  for (let i = 0; i < 1000; i++) webSocket.ping(new Uint8Array(125))
+  webSocket.send(pack([frame('done')], PEER_PACK)[0] ?? '')
+  await until('the frame behind the pings', () => texts(node).includes('done'))
+  const queued = socket.writableLength
+  socket.uncork()
+  assert.ok(queued < 200 * 127, `${queued} bytes`)
 })
 
 test.run()

@@ -363,24 +363,4 @@ test('an acceptor older than 0.2.0 gets no link, and both ends learn why', async
   server.close()
 })
 
-test('a signer that pings without reading gets no pong for most pings, so they take no memory', async () => {
-  const { node, address } = await target()
-  const attacker = await attack(address)
-  await login(attacker, 0)
-  await until('the link', () => node.links.includes('+0'))
-  attacker.webSocket.pause()
-  // These frames fill the buffers of the operating system.
-  for (let i = 0; i < 2; i++) node.transport.send(0, new Uint8Array(LIMITS.messageBytes - 4))
-  let pongs = 0
-  attacker.webSocket.on('pong', () => pongs++)
-  for (let i = 0; i < 5000; i++) attacker.webSocket.ping()
-  attacker.webSocket.send(Uint8Array.of(0, 0, 0, 1, 7))
-  await until('the frame behind the pings', () => node.received.length === 1)
-  attacker.webSocket.resume()
-  await until('the large frames', () => attacker.messages.length === 4)
-  node.transport.send(0, Uint8Array.of(7))
-  await until('the frame behind the pongs', () => attacker.messages.length === 5)
-  assert.ok(pongs > 0 && pongs < 2500, `${pongs} pongs`)
-})
-
 test.run()

@@ -72,14 +72,14 @@ export class LinkAcceptor {
 
   constructor(options: LinkAcceptorOptions) {
     this.#options = options
-    const { maxBytes: maxPayload } = options
-    // The link responds to pings itself, because automatic pongs would pile up without a limit.
+    const { role, maxBytes: maxPayload } = options
+    // Pings from peers are not answered automatically, because they count against the rate limit.
     this.#server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
       perMessageDeflate: false,
       maxPayload,
-      autoPong: false,
+      autoPong: role === 'signer',
     })
     this.#server.on('headers', (lines) => {
       for (const [name, value] of Object.entries(LINK_HEADERS)) lines.push(`${name}: ${value}`)

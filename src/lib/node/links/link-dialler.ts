@@ -82,7 +82,6 @@ export class LinkDialler {
       agent: this.#agent,
       headers: { ...LINK_HEADERS, ...this.#options.headers },
       perMessageDeflate: false,
-      autoPong: false,
       maxPayload: largePackedBytes(context.manifest.n),
       handshakeTimeout: timing.handshakeMs,
       // Use a zero mask. Masking protects HTTP proxies that could mistake a message for a request.

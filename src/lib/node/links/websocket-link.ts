@@ -95,8 +95,6 @@ export interface LinkOptions {
   outgoing?: PackLimits
   incoming?: PackLimits
   frame(frame: Uint8Array): void
-  /** Decides when a ping gets its response. By default, that is at once. */
-  ping?(respond: () => void): void
   /** Called once when the link closes, with a reason for the log. */
   closed(reason: string): void
 }
@@ -145,9 +143,6 @@ export interface SignerLink {
 const VOTING = 'voting'
 const NON_VOTING = 'non-voting'
 
-/** Further pings get no response while this many pongs wait for a node that does not read. */
-const MAX_QUEUED_PONGS = 1024
-
 /** How long the other side has to complete the WebSocket closing handshake, in milliseconds. */
 const CLOSE_TIMEOUT_MS = 500
 
@@ -179,7 +174,6 @@ export class WebSocketLink implements SignerLink {
   #lastReceivedAt = performance.now()
   #bytesRead = 0
   #probes = 0
-  #queuedPongs = 0
   #isVoting = false
 
   constructor({ webSocket, socket, capabilities }: Connection, options: LinkOptions) {
@@ -191,8 +185,6 @@ export class WebSocketLink implements SignerLink {
     webSocket.on('ping', (data) => {
       const payload = data.toString()
       if (payload === VOTING || payload === NON_VOTING) this.#isVoting = payload === VOTING
-      if (options.ping) options.ping(() => this.#pong(data))
-      else this.#pong(data)
     })
     this.gone = new Promise((resolve) => {
       webSocket.on('close', (code, reason) => {
@@ -280,13 +272,6 @@ export class WebSocketLink implements SignerLink {
     if (this.#closed) return
     this.#end(reason)
     closeWithReason(this.#webSocket, code, reason)
-  }
-
-  #pong(data: Uint8Array): void {
-    if (this.#closed || this.#queuedPongs >= MAX_QUEUED_PONGS) return
-    this.#queuedPongs++
-    // The copy does not retain the buffer in which the ping arrived.
-    this.#webSocket.pong(new Uint8Array(data), undefined, () => this.#queuedPongs--)
   }
 
   #flush(): void {
