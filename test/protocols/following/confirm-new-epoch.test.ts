@@ -1,6 +1,7 @@
 /** A node believes in a later epoch only with a valid chain and enough signers of that epoch. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { toHex } from '../../../src/lib/base/bytes.js'
 import { present } from '../../../src/lib/base/errors.js'
 import { fake } from '../../../src/lib/bls/fake-signatures.js'
 import {
@@ -37,6 +38,14 @@ test('a signer of the later epoch needs at most all the other signers, and a pee
   const { manifest, chain, linkKey } = evictionIn(3)
   assert.is(new EpochWitnesses(FAKE, manifest, linkKey(1)).report(linkKey(2), chain)?.epoch, 1)
   assert.is(new EpochWitnesses(FAKE, manifest).report(linkKey(2), chain), undefined)
+})
+
+test('a chain does not count if it comes with the link key of a signer at another address', () => {
+  const { manifest, chain, linkKey } = evictionIn(3)
+  const witnesses = new EpochWitnesses(FAKE, manifest, linkKey(1))
+  const [evicted, , other] = manifest.signers.map(({ publicKey }) => toHex(publicKey))
+  assert.is(witnesses.report(linkKey(2), chain, evicted), undefined)
+  assert.is(witnesses.report(linkKey(2), chain, other)?.epoch, 1)
 })
 
 test('a chain without the approval of a quorum is invalid, and an empty chain shows no later epoch', () => {

@@ -52,6 +52,8 @@ export class LinkDialler {
   #dialledAt = Number.NEGATIVE_INFINITY
   /** The WebSocket of the dial in progress. */
   #webSocket: WebSocket | undefined
+  /** Whether the other side of that dial has proved its key. */
+  #isAuthenticated = false
   /** Releases this dialler's slot in `dialSlots`, or cancels its wait for a slot. */
   #releaseSlot: (() => void) | undefined
   #linked = false
@@ -89,6 +91,7 @@ export class LinkDialler {
       generateMask: (mask) => mask.fill(0),
     })
     this.#webSocket = webSocket
+    this.#isAuthenticated = false
     let connection: Connection | undefined
     let problem = 'the connection closed before the WebSocket opened'
     // The `upgrade` event provides the socket; `open` follows once the WebSocket reads from it.
@@ -124,6 +127,7 @@ export class LinkDialler {
           checkRelease(`signer ${signer}`, connection.capabilities)
           webSocket.send(proof)
           proved = true
+          if (this.#webSocket === webSocket) this.#isAuthenticated = true
           guard.removeByteLimit()
           return
         }
@@ -171,7 +175,7 @@ export class LinkDialler {
     if (this.#webSocket !== webSocket || this.#stopped) return
     this.#endDial()
     const { signer, url, problems } = this.#options
-    problems.record(signer, url, reason)
+    problems.record(signer, url, reason, this.#isAuthenticated)
     this.#dialLater()
   }
 

@@ -27,8 +27,8 @@ interface Outage {
 }
 
 export class LinkProblems {
-  /** Called with the reason of each failed attempt. */
-  onRecorded: ((reason: string) => void) | undefined
+  /** Called with the reason of each attempt that failed after the signer had proved its key. */
+  onRefused: ((reason: string) => void) | undefined
   readonly #outages = new Map<number, Outage>()
 
   constructor(
@@ -37,7 +37,7 @@ export class LinkProblems {
   ) {}
 
   /** Records a failed attempt to link to the signer at `url`. */
-  record(signer: number, url: URL | undefined, text: string): void {
+  record(signer: number, url: URL | undefined, text: string, isAuthenticated = false): void {
     const now = this.now()
     const reason = safeReason(text)
     const outage = this.#outages.get(signer) ?? { startedAt: now, reason: '', periodStartedAt: now, warned: new Set() }
@@ -53,7 +53,7 @@ export class LinkProblems {
       this.log?.warn(fields, 'no link')
     } else if (reason !== outage.reason) this.log?.debug(fields, 'no link')
     outage.reason = reason
-    this.onRecorded?.(reason)
+    if (isAuthenticated) this.onRefused?.(reason)
   }
 
   /** Ends the outage of a signer, because its link is open. */

@@ -139,11 +139,14 @@ export class SignerDiscovery {
     const linkSecretKey = new Uint8Array(randomBytes(LINK_KEY_BYTES))
     let found: LaterEpoch | undefined
     const ask = async (publicKey: Id, address: string): Promise<void> => {
-      const linkKey = await claimedLinkKey(linkUrl(address), publicKey, linkSecretKey, search.signal)
+      const url = linkUrl(address)
+      const linkKey = await claimedLinkKey(url, publicKey, linkSecretKey, search.signal)
       if (!linkKey || search.signal.aborted) return
       const own = { manifest, crypto, linkSecretKey, ownerSecretKey }
       const response = await requestChanges(own, address, linkKey, search.signal)
-      found ??= response && judge(witnesses, linkKey, response, signer?.publicKey)
+      // Without TLS, the listener could have relayed the handshake of a signer at another address.
+      const responder = { linkKey, publicKey: url.protocol === 'wss:' ? undefined : publicKey }
+      found ??= response && judge(witnesses, responder, response, signer?.publicKey)
       if (found) search.abort()
     }
     await Promise.all(
@@ -166,13 +169,13 @@ type Response = MessageOf<'changes'> | { type: 'eviction'; epoch: number }
 /** Counts a response, and returns the later epoch once that is proved. Signers have `ownKey`. */
 function judge(
   witnesses: EpochWitnesses,
-  linkKey: Uint8Array,
+  { linkKey, publicKey }: { linkKey: Uint8Array; publicKey: Id | undefined },
   response: Response,
   ownKey?: Uint8Array,
 ): LaterEpoch | undefined {
   if (response.type === 'eviction')
-    return ownKey && witnesses.reportEviction(linkKey, response.epoch) ? response : undefined
-  const manifest = witnesses.report(linkKey, response)
+    return ownKey && witnesses.reportEviction(linkKey, response.epoch, publicKey) ? response : undefined
+  const manifest = witnesses.report(linkKey, response, publicKey)
   if (!manifest) return undefined
   if (!ownKey || signerIndexOf(manifest, ownKey) >= 0) return { type: 'manifest', manifest }
   // A signer whose admission is not executed yet is not in the manifest either.
@@ -207,7 +210,7 @@ async function requestChanges(
   try {
     return await new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => resolve(undefined), { once: true })
-      transport.problems.onRecorded = (reason) => {
+      transport.problems.onRefused = (reason) => {
         const epoch = evictionIn(reason)
         if (epoch !== undefined) resolve({ type: 'eviction', epoch })
       }

@@ -3,7 +3,7 @@
  * (protocol/epochs.md, *Finding the current signers*). A valid chain shows only that its steps were
  * approved, not that they were ordered, so enough signers of the resulting epoch must report it.
  */
-import { equalBytes, type Id } from '../../base/bytes.js'
+import { equalBytes, type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
@@ -11,6 +11,12 @@ import type { MessageOf } from '../../core/model/message.js'
 import { transactionId } from '../../core/model/transaction.js'
 import { exceedsByzantineBound } from '../../core/model/witnesses.js'
 import { ReconfigurationChain } from './chain-verification.js'
+
+/** Whether a signer of the manifest has this link key, and this public key if one is given. */
+function isSignerOf({ signers }: Manifest, linkKey: Uint8Array, publicKey?: Id): boolean {
+  const signer = signers.find((one) => equalBytes(one.linkKey, linkKey))
+  return signer !== undefined && (publicKey === undefined || toHex(signer.publicKey) === publicKey)
+}
 
 export class EpochWitnesses {
   /** The verified chains, so that equal chains are verified only once. */
@@ -30,9 +36,13 @@ export class EpochWitnesses {
   /**
    * Records the chain that the holder of `linkKey` has sent. Returns the manifest at its end once
    * enough signers of that manifest have reported it. Throws `BAD_ENCODING` if the chain is
-   * invalid.
+   * invalid. With `publicKey`, the response counts only if both keys belong to the same signer.
    */
-  report(linkKey: Uint8Array, { changes }: Pick<MessageOf<'changes'>, 'changes'>): Manifest | undefined {
+  report(
+    linkKey: Uint8Array,
+    { changes }: Pick<MessageOf<'changes'>, 'changes'>,
+    publicKey?: Id,
+  ): Manifest | undefined {
     const { crypto, trusted, ownLinkKey } = this
     const txIds = changes.map((transaction) => transactionId(trusted.clusterId, transaction))
     const verified = getOrAdd(this.#chains, txIds.join(), () => {
@@ -41,19 +51,20 @@ export class EpochWitnesses {
       return chain
     })
     const { manifest } = verified
-    const isSigner = (key: Uint8Array): boolean => manifest.signers.some((signer) => equalBytes(signer.linkKey, key))
-    if (manifest.epoch <= trusted.epoch || !isSigner(linkKey)) return undefined
+    if (manifest.epoch <= trusted.epoch || !isSignerOf(manifest, linkKey, publicKey)) return undefined
     const witnesses = getOrAdd(this.#witnesses, manifest.manifestId, () => [])
     if (!witnesses.some((key) => equalBytes(key, linkKey))) witnesses.push(linkKey)
-    const others = ownLinkKey && isSigner(ownLinkKey) ? manifest.n - 1 : manifest.n
+    const others = ownLinkKey && isSignerOf(manifest, ownLinkKey) ? manifest.n - 1 : manifest.n
     return verified.includesHonestSigner(witnesses) || witnesses.length >= others ? manifest : undefined
   }
 
   /**
    * Records that the holder of `linkKey` refuses this node because it was evicted in an epoch.
-   * Returns whether enough signers of the node's own manifest have said so.
+   * Returns whether enough signers of the node's own manifest have said so. `publicKey` is as in
+   * `report`.
    */
-  reportEviction(linkKey: Uint8Array, epoch: number): boolean {
+  reportEviction(linkKey: Uint8Array, epoch: number, publicKey?: Id): boolean {
+    if (!isSignerOf(this.trusted, linkKey, publicKey)) return false
     const witnesses = getOrAdd(this.#evictionWitnesses, epoch, () => [])
     witnesses.push(linkKey)
     return epoch > this.trusted.epoch && exceedsByzantineBound(this.trusted, witnesses)

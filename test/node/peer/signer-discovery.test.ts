@@ -1,0 +1,106 @@
+// runs in CI
+/** Without TLS, whoever listens at a signer's address must not be able to pose as a witness. */
+import type { Server } from 'node:http'
+import { pino } from 'pino'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { WebSocket, WebSocketServer } from 'ws'
+import { toHex } from '../../../src/lib/base/bytes.js'
+import { present } from '../../../src/lib/base/errors.js'
+import { fake } from '../../../src/lib/bls/fake-signatures.js'
+import { LINK_HEADERS } from '../../../src/lib/contract/capabilities.js'
+import { Journal } from '../../../src/lib/core/journal/journal.js'
+import { manifestToJson } from '../../../src/lib/core/model/manifest.js'
+import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
+import { type Discovered, SignerDiscovery } from '../../../src/lib/node/peer/signer-discovery.js'
+import { until } from '../../until.js'
+import { listen, startNode, stopAll, testCluster } from '../links/mesh.js'
+
+// Five signers without the guard tolerate no Byzantine one, so one witness is enough.
+const cluster = testCluster(5)
+const { manifest } = cluster
+const entryOf = (signer: number) => present(manifest.signers[signer], 'a signer')
+const noAddresses = manifest.signers.map(() => undefined)
+
+test.after.each(stopAll)
+
+/** Listens, and claims that signer 1 has the link key of the signer `claimed`. */
+async function listenAsSigner1(claimed = 1) {
+  const listening = await listen()
+  const [one, other] = [entryOf(1), entryOf(claimed)]
+  const swapped = (key: Uint8Array) => (key === one.linkKey ? other.linkKey : key === other.linkKey ? one.linkKey : key)
+  const signers = manifest.signers.map((signer) => ({ ...signer, linkKey: swapped(signer.linkKey) }))
+  listening.server.on('request', (_, response) =>
+    response
+      .writeHead(200, { 'content-type': 'application/json' })
+      .end(JSON.stringify(manifestToJson({ ...manifest, signers }))),
+  )
+  return listening
+}
+
+/** Starts a signer that refuses every peer as evicted. */
+function refuseAs(signer: number, server: Server) {
+  const peerList = { has: () => false, evictedIn: () => 1 }
+  return startNode(cluster, signer, { server, addresses: noAddresses, peerList })
+}
+
+/** Lets signer 0 ask at the address of signer 1, and returns the eviction that it then believes. */
+async function evictionBelievedAt({ server, port }: { server: Server; port: number }): Promise<number | undefined> {
+  const discovered: Discovered = {}
+  const journal = new Journal(manifest)
+  const signer = { ...entryOf(0), mayBeEvicted: () => true, linkCount: () => 0 }
+  const discovery = new SignerDiscovery({
+    crypto: { bls: fake, ed25519: nodeEd25519 },
+    log: pino({ level: 'silent' }),
+    addresses: async () => new Map([[toHex(entryOf(1).publicKey), `http://127.0.0.1:${port}`]]),
+    journal: () => journal,
+    discovered,
+    // The responders stay in epoch 0, where they would admit the real key of signer 0.
+    ownerSecretKey: new Uint8Array(32).fill(7),
+    signer,
+    isNeeded: () => false,
+    restart: () => {},
+  })
+  let dials = 0
+  server.on('upgrade', () => dials++)
+  discovery.start()
+  try {
+    await until('a refusal is believed, or the signer dials again', () => 'evictedIn' in discovered || dials > 1)
+    return discovered.evictedIn
+  } finally {
+    discovery.stop()
+  }
+}
+
+test('a signer believes the refusal of the signer whose address it has dialled', async () => {
+  const address = await listenAsSigner1()
+  await refuseAs(1, address.server)
+  assert.is(await evictionBelievedAt(address), 1)
+})
+
+test('a refusal without a handshake does not count', async () => {
+  const address = await listenAsSigner1()
+  new WebSocketServer({ server: address.server }).on('connection', (webSocket) =>
+    webSocket.close(4000, 'refused: not listed, and evicted in epoch 1'),
+  )
+  assert.is(await evictionBelievedAt(address), undefined)
+})
+
+test('a refusal after the relayed handshake of another signer does not count', async () => {
+  const [address, real] = [await listenAsSigner1(2), await listen()]
+  await startNode(cluster, 2, { server: real.server, addresses: noAddresses })
+  const links = new WebSocketServer({ server: address.server })
+  links.on('headers', (headers) => headers.push(...Object.entries(LINK_HEADERS).map((pair) => pair.join(': '))))
+  links.on('connection', (victim) =>
+    victim.once('message', (hello) => {
+      const relay = new WebSocket(`ws://127.0.0.1:${real.port}/peer`, { headers: LINK_HEADERS })
+      relay.on('error', () => {})
+      relay.once('open', () => relay.send(hello))
+      relay.once('message', (answer) => victim.send(answer))
+      victim.once('message', () => victim.close(4000, 'refused: not listed, and evicted in epoch 1'))
+    }),
+  )
+  assert.is(await evictionBelievedAt(address), undefined)
+})
+
+test.run()
