@@ -89,7 +89,7 @@ async function listenAt(server: Server | LinkServer, port: number, host: string)
 
 export type NodeOptions = Partial<Omit<TransportOptions, 'self' | 'server'>> & {
   server: Server | LinkServer
-  addresses: readonly string[]
+  addresses: readonly (string | undefined)[]
 }
 
 export type MeshOptions = Partial<NodeOptions> & { tlsHost?: string }
