@@ -145,6 +145,19 @@ test('a cursor resumes exactly, however many batches repeat a number or follow t
   }
 })
 
+test('a cursor resumes although it covers a batch but not an earlier twin on the same key', async () => {
+  const onSharedKey = (sequence: number) => newBatch(sequence, 1, ['shared'])
+  const [a, twin, b, twinOfB] = [onSharedKey(0), onSharedKey(0), onSharedKey(1), onSharedKey(1)]
+  for (const later of [[], [twinOfB]]) {
+    const cursor = await presentCursor(await honestNode([a, b]))
+    const node = await honestNode([a, twin, b, ...later])
+    const subscriber = await subscribe(node, cursor)
+    assert.is(subscriber.rejection, '')
+    await expectTransactions(subscriber, txIdsOf(twin, ...later))
+    assert.is(subscriber.resume, await presentCursor(node))
+  }
+})
+
 test('batches whose ids cancel each other in the history are not skipped', async () => {
   // Gaussian elimination finds such a set among any 129 ids.
   const rows: { bits: bigint; batches: Set<Batch> }[] = []

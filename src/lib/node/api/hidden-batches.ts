@@ -26,19 +26,23 @@ export function findHiddenPositions(journal: Journal, facts: CursorFacts): numbe
   const { logs, pruned } = journal
   const { lacking, next, difference } = facts
   const isCovered = (position: number) => position >= logs.first && position < next && !lacking.has(position)
-  const ambiguous = withoutReceived(journal, journal.ambiguousPositions(facts.reached).filter(isCovered), facts)
-  const explain = (positions: Iterable<number>) => {
+  const ambiguous = journal.ambiguousPositions(facts.reached).filter(isCovered)
+  const explain = (positions: Iterable<number>, isInKeyOrder: boolean) => {
     const sorted = [...new Set(positions)].sort((a, b) => a - b)
     const ids = sorted.map((position) => logs.idAt(position) ?? '')
-    const indexes = isChain(journal, ids) ? findSuffix(ids, difference) : findSubsets(ids, difference)
+    const indexes = isInKeyOrder && isChain(journal, ids) ? findSuffix(ids, difference) : findSubsets(ids, difference)
     return indexes && sorted.filter((_, index) => indexes.has(index))
   }
-  const hidden = explain(ambiguous.filter((position) => position >= pruned))
+  const isKept = (position: number) => position >= pruned
+  // A cursor usually covers the earlier batches on the keys of each of its batches. It need not,
+  // if it was built from proofs while the witnesses had not confirmed a batch with a reused number.
+  const hidden =
+    explain(withoutReceived(journal, ambiguous, facts).filter(isKept), true) ?? explain(ambiguous.filter(isKept), false)
   if (hidden) return hidden
   const latest: number[] = []
   for (let at = next - 1; at >= logs.first && latest.length < THRESHOLDS.batchesSearchedForCursor; at--)
     if (isCovered(at)) latest.push(at)
-  return explain([...ambiguous, ...latest])
+  return explain([...ambiguous, ...latest], false)
 }
 
 /** Leaves out each batch that precedes, on one of its keys, a batch that the subscriber has. */
