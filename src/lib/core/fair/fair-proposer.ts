@@ -144,12 +144,17 @@ export class FairProposer {
     return RELAY_AFTER * this.ctx.manifest.timing.recoveryTimeoutMs
   }
 
-  /** Whether an unexecuted batch is this signer's own, or has the transaction already. */
-  #awaitsBatch({ txId }: Arrival): boolean {
-    const { journal, self } = this.ctx
+  /**
+   * Whether an unexecuted batch is this signer's own, or has the transaction already. A Byzantine
+   * root's batch may never be decided, so it counts only for a while (REPORT-21).
+   */
+  #awaitsBatch({ txId, since }: Arrival): boolean {
+    const { journal, manifest, self, now } = this.ctx
+    const isOverdue = now >= Math.max(since, this.#executedAt) + manifest.timing.recoveryTimeoutMs
     return [...journal.undecided, ...journal.waiting.keys()].some((batchId) => {
       const batch = journal.get(batchId)?.batch
-      return batch?.initiator === self || batch?.txIds.includes(txId)
+      const mayBeStranded = isOverdue && journal.undecided.has(batchId)
+      return batch?.initiator === self || (!mayBeStranded && batch?.txIds.includes(txId))
     })
   }
 
