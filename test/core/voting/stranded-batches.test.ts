@@ -100,4 +100,14 @@ test('REPORT-21: with fair order, a transaction is executed although they contai
   assert.ok(story.runUntil(() => honest.every((signer) => story.signers[signer]?.journal.hasExecuted(txId))))
 })
 
+test('LOSS-29: a signer that has lost its records returns without admitting them all', () => {
+  const story = new Story({ n: 10, entersEpochs: true })
+  story.strand()
+  story.crash(0)
+  story.records[0]?.splice(0, Number.POSITIVE_INFINITY, { type: 'loss' })
+  story.restart(0)
+  const hasReturned = () => story.honest.every((signer) => story.signers[signer]?.journal.manifest.epoch === 1)
+  assert.ok(story.runUntil(hasReturned))
+})
+
 test.run()

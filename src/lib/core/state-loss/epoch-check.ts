@@ -8,6 +8,7 @@ import type { Id } from '../../base/bytes.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
+import type { Batch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { LogSync } from '../sync/log-sync.js'
 import { MAX_LISTED_BATCHES, POLL_INTERVAL_MS, RETRY_HOPS, type StateRecoveryProgress } from './state-recovery.js'
@@ -20,8 +21,11 @@ interface Response {
   readonly requestNumber: number
   retryAt: number
   readonly unexecuted: Id[]
-  /** What the signer states about itself, once all parts have arrived. */
-  whole?: { executed: number; hasRecords: boolean }
+  /**
+   * Set once all parts have arrived. `unchecked` has the listed batches, except the ordinary ones
+   * that a signer has supplied since.
+   */
+  whole?: { executed: number; hasRecords: boolean; unchecked: Set<Id> }
 }
 
 export class EpochCheck {
@@ -60,8 +64,13 @@ export class EpochCheck {
     if (response?.requestNumber !== question || response.whole || batches > MAX_LISTED_BATCHES) return
     response.unexecuted.push(...said.map(({ batchId }) => batchId))
     if (response.unexecuted.length < batches) return
-    response.whole = { executed: needs, hasRecords }
+    response.whole = { executed: needs, hasRecords, unchecked: new Set(response.unexecuted) }
     this.#fetch(from, response)
+  }
+
+  /** Notes a supplied batch, because this signer may have to turn it away (PROPOSE-14). */
+  onBatchSeen({ id, keys }: Batch): void {
+    if (!isReconfiguration(keys)) for (const { whole } of this.#responses.values()) whole?.unchecked.delete(id)
   }
 
   /** Repeats the requests that are due, and returns whether enough signers confirm the epoch. */
@@ -106,7 +115,7 @@ export class EpochCheck {
     const response = this.#responses.get(signer)
     if (!response?.whole?.hasRecords) return false
     if (Math.min(journal.logs.count, this.logSync.cursorOf(signer)) < response.whole.executed) return false
-    return response.unexecuted.every((batchId) => {
+    return [...response.whole.unchecked].every((batchId) => {
       const keys = journal.summaryOf(batchId)?.keys
       return keys !== undefined && !isReconfiguration(keys)
     })
