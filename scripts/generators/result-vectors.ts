@@ -9,11 +9,12 @@ import type { ResultMessage, ResultMessageOf, Subject } from '../../src/lib/core
 import type { Batch } from '../../src/lib/core/model/transaction.js'
 import { valueHash } from '../../src/lib/machines/keyed-state-digest.js'
 import { leavesOf } from '../../src/lib/protocols/results/fact-tree.js'
-import { leafHash, type ReceiptFact, type ValueFact } from '../../src/lib/protocols/results/facts.js'
+import { leafHash, OwnReceiptFact, type ReceiptFact, type ValueFact } from '../../src/lib/protocols/results/facts.js'
 import { resultsDigest, resultThreshold } from '../../src/lib/protocols/results/proof.js'
 import { ResultCertificate } from '../../src/lib/protocols/results/result-certificate.js'
 import {
   certifiedTree,
+  pagesSubtree,
   receiptsSubtree,
   requestId,
   valueSubtree,
@@ -35,6 +36,27 @@ function receiptFacts(batchId: Id): ReceiptFact[] {
   })
 }
 
+/** Returns the `pages` subject of those receipts, and of enough equal ones for a second page. */
+function pageVectors(batch: Parameters<typeof pagesSubtree>[0]) {
+  const { batchId } = batch
+  const facts = receiptFacts(batchId)
+  for (let index = 6; index < 35; index++) {
+    const txId = index.toString(16).padStart(64, '0')
+    facts.push({ type: 'receipt', batchId, index, txId, position: { bob: 7 }, receipt: { ok: true, result: 5 } })
+  }
+  const own = facts.map(({ index, txId, position, receipt }) => {
+    const heights = new Map(Object.entries(position))
+    return new OwnReceiptFact(batchId, index, txId, receipt, [...heights.keys()].sort(), heights)
+  })
+  const subtree = pagesSubtree(batch, own)
+  if (!subtree) throw new Error('a page of a test vector is too long')
+  return {
+    texts: subtree.facts.flatMap((fact) => (fact.type === 'page' ? [fact.text] : [])),
+    leaves: leavesOf(subtree.tree),
+    summary: { size: subtree.size, digest: subtree.digest },
+  }
+}
+
 /** A result certificate of four signers over five subjects, the last of which nobody retains. */
 export function resultVectors(
   { bls, ed25519 }: Crypto,
@@ -48,7 +70,8 @@ export function resultVectors(
     { key: 'alice', valueHash: present.valueHash },
     { key: 'bob', valueHash: null },
   ]
-  const receipts = receiptsSubtree({ batchId, epoch, rootSigner: initiator, sequence }, receiptFacts(batchId))
+  const batch = { batchId, epoch, rootSigner: initiator, sequence }
+  const receipts = receiptsSubtree(batch, receiptFacts(batchId))
   const subtrees = [receipts, writesSubtree(writes), valueSubtree(present), valueSubtree(absent), undefined]
   const subjects: Subject[] = [
     { type: 'receipts', batchId },
@@ -91,6 +114,7 @@ export function resultVectors(
     root,
     digest: toHex(digest),
     proofs: proved.map((facts) => ({ facts, proof: certificate.prove(facts) })),
+    pages: pageVectors(batch),
   }
   return { messages, json }
 }

@@ -18,7 +18,7 @@ import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { ManifestCache } from '../../src/lib/node/process/manifest-cache.js'
 import { loadConfig } from '../../src/lib/node/signer/signer-config.js'
 import { pairHash } from '../../src/lib/protocols/results/fact-tree.js'
-import { leafHash } from '../../src/lib/protocols/results/facts.js'
+import { type Fact, leafHash } from '../../src/lib/protocols/results/facts.js'
 import { resultsDigest } from '../../src/lib/protocols/results/proof.js'
 import { putDocument } from '../node/cluster-fixture.js'
 import { type Lies, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
@@ -26,12 +26,12 @@ import { until } from '../until.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
 type Part = StreamedResults & Partial<ReceiptProofFields>
-type Respond = NonNullable<Lies['respond']>
+export type Respond = NonNullable<Lies['respond']>
 
-const FORGED = { ok: true, result: 'forged' } as const
+export const FORGED = { ok: true, result: 'forged' } as const
 const PARTS = { 'content-type': 'application/x-ndjson' }
 const crypto = loadCrypto()
-let cluster: ProxiedCluster
+export let cluster: ProxiedCluster
 let secrets: Uint8Array[]
 let linkSecrets: Uint8Array[]
 let documents = 0
@@ -46,8 +46,8 @@ test.before(async () => {
 test.after.each(() => cluster.reset())
 test.after(() => cluster.stop())
 
-const put = () => putDocument(cluster.files.manifest, `d${documents++}`, {})
-const idOf = (transaction: Transaction) => transactionId(cluster.files.manifest.clusterId, transaction)
+export const put = () => putDocument(cluster.files.manifest, `d${documents++}`, {})
+export const idOf = (transaction: Transaction) => transactionId(cluster.files.manifest.clusterId, transaction)
 const covered = ({ txId, status, receipt, batchId, index, position }: ClientResult) =>
   JSON.stringify({ txId, status, receipt, batchId, index, position })
 const failure = (call: Promise<unknown>) =>
@@ -57,13 +57,13 @@ const failure = (call: Promise<unknown>) =>
   )
 
 /** Makes these proxies, by default that of signer 0, lie about transactions and nothing else. */
-function lie(respond: Respond, signers = [0]): void {
+export function lie(respond: Respond, signers = [0]): void {
   for (const proxy of cluster.proxies.filter((_, signer) => signers.includes(signer)))
     proxy.lies.respond = (url, forward) =>
       url.pathname.startsWith('/api/transactions') ? respond(url, forward) : forward()
 }
 
-function stream(parts: readonly unknown[]): ProxiedResponse {
+export function stream(parts: readonly unknown[]): ProxiedResponse {
   return { status: 200, headers: PARTS, body: parts.map((part) => `${JSON.stringify(part)}\n`).join('') }
 }
 
@@ -87,6 +87,30 @@ const withoutProofs: Respond = (url, forward) => {
   return forward(url)
 }
 
+const BATCH = { batchId: 'ab'.repeat(32), epoch: 0, initiator: 0, sequence: 0, receipts: 1 }
+
+/** A proof of `BATCH` and one other fact, which these signers of a manifest have signed. */
+function signedFact(fact: Fact, manifest: Manifest, signers: number[]) {
+  const root = pairHash(leafHash({ type: 'batch', ...BATCH, rootSigner: 0 }), leafHash(fact))
+  const digest = resultsDigest(manifest, manifest.epoch, root)
+  const shares = signers.map((signer) => crypto.bls.sign(secrets[signer] as Uint8Array, digest))
+  const signature = toHex(crypto.bls.aggregate(shares) as Uint8Array)
+  const proof = { epoch: manifest.epoch, signers: toHex(bitmapOf(manifest.n, signers)), signature, tree: [0, 1] }
+  return { proof, digest: toHex(digest) }
+}
+
+/** Replaces the signature of a part's proof with those of these signers' link keys. */
+export function linkSigned({ digest, proof, ...part }: ReturnType<typeof signedFact>, signed: number[]) {
+  const shares = signed.map((signer) => toHex(crypto.ed25519.sign(linkSecrets[signer] as Uint8Array, fromHex(digest))))
+  return { ...part, proof: { ...proof, keys: 'link', signature: shares.join('') } }
+}
+
+/** An invented page, with a proof that these signers of a manifest have signed. */
+export function signedPage(text: string, manifest: Manifest, signers: number[]) {
+  const signed = signedFact({ type: 'page', batchId: BATCH.batchId, text }, manifest, signers)
+  return { places: [0], shared: {}, pages: [text], batch: BATCH, ...signed }
+}
+
 /** An invented result, with a proof that these signers of a manifest have signed. */
 function signedForgery(
   txId: string,
@@ -95,24 +119,17 @@ function signedForgery(
   receipt: unknown = FORGED,
   position: Record<string, number> = { key: 1 },
 ) {
-  const batch = { batchId: 'ab'.repeat(32), epoch: 0, initiator: 0, sequence: 0, receipts: 1 }
-  const fields = { batchId: batch.batchId, index: 0, txId, position, receipt }
-  const root = pairHash(leafHash({ type: 'batch', ...batch, rootSigner: 0 }), leafHash({ type: 'receipt', ...fields }))
-  const digest = resultsDigest(manifest, manifest.epoch, root)
-  const shares = signers.map((signer) => crypto.bls.sign(secrets[signer] as Uint8Array, digest))
-  const signature = toHex(crypto.bls.aggregate(shares) as Uint8Array)
-  const proof = { epoch: manifest.epoch, signers: toHex(bitmapOf(manifest.n, signers)), signature, tree: [0, 1] }
-  return { places: [0], results: [{ ...fields, status: 'executed' }], batches: [batch], proof, digest: toHex(digest) }
+  const fields = { batchId: BATCH.batchId, index: 0, txId, position, receipt }
+  const signed = signedFact({ type: 'receipt', ...fields }, manifest, signers)
+  return { places: [0], results: [{ ...fields, status: 'executed' }], batches: [BATCH], ...signed }
 }
 
 /** An invented result, with a link proof that `signed` have signed and that names `claimed`. */
 function linkForgery(txId: string, manifest: Manifest, signed: number[], claimed = signed): Respond {
-  const { digest, proof, ...part } = signedForgery(txId, manifest, claimed)
-  const shares = signed.map((signer) => toHex(crypto.ed25519.sign(linkSecrets[signer] as Uint8Array, fromHex(digest))))
-  return async () => stream([{ ...part, proof: { ...proof, keys: 'link', signature: shares.join('') } }])
+  return async () => stream([linkSigned(signedForgery(txId, manifest, claimed), signed)])
 }
 
-async function assertTrue(result: ClientResult, transaction: Transaction, what = ''): Promise<void> {
+export async function assertTrue(result: ClientResult, transaction: Transaction, what = ''): Promise<void> {
   assert.is(covered(result), covered(await cluster.writer.wait(idOf(transaction), { from: 1 })), what)
   assert.ok(result.verified, what)
 }
@@ -400,5 +417,9 @@ export function testStallsAndFallbacks(): void {
     lie(async () => stream([signedForgery(idOf(second), manifest, [0, 2])]), [0, 2])
     lie(async (_, forward) => sleep(700).then(() => forward()), [1])
     await assertTrue(await client.submit(second, { to: 0 }), second)
+    const third = put()
+    const page = signedPage(`[[0,"${idOf(third)}",${JSON.stringify(FORGED)},1]]`, manifest, [0, 2])
+    lie(async () => stream([page]), [0, 2])
+    await assertTrue(await client.submit(third, { to: 0 }), third)
   })
 }

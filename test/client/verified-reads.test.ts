@@ -155,6 +155,16 @@ test('an old valid proof is not accepted after a receipt, a read or a subscripti
   }
 })
 
+test('an old valid proof is not accepted after a receipt in a page', async () => {
+  await cluster.put('paged', 1)
+  await freeze('paged')
+  const { client } = cluster.connect()
+  const ids = ['paged', ...Array.from({ length: 40 }, (_, i) => `page-${i}`)]
+  const puts = ids.map((id) => unsigned(documentsDraft({ op: 'put', id, document: 2 })))
+  await client.submitAll(puts, { to: 1 })
+  assert.match(await failureOf(client.query('doc:paged', { from: 0 })), 'this client has seen a later one')
+})
+
 test('an old value with a false age deceives no read that verifies the age', async () => {
   await cluster.put('aged', 1)
   await freeze('aged')

@@ -145,6 +145,23 @@ export const resultsPart = untypedComponent(
   },
 )
 
+/** One line of a streamed response that has pages. */
+export const pagesPart = untypedComponent(
+  'PagesPart',
+  'With `pages`, a line of the streamed response that has [pages](docs/protocol/results.md#pages) of one batch.',
+  {
+    places: [
+      list(count),
+      'The index in the request of each transaction that this line answers, in the order of the batch.',
+    ],
+    shared: [derived('SharedFields'), 'The fields that no proof covers. `latencyMs` is that of the first transaction.'],
+    pages: [list(text), 'The texts of the pages that contain these transactions, in the order of the batch.'],
+    ...fieldsOf('EndOfBatch', 'batch'),
+    proof: [derived('Proof'), 'The proof. Its tree numbers the batch 0, and then the pages.'],
+    reached: optional(text, 'The node’s current session token.'),
+  },
+)
+
 /** The response to a submission with `copy`. */
 export const copyResponse = untypedComponent('CopyResponse', 'The response to a request with `copy`.', {
   refused: [list(count), 'The indexes of the transactions that the signer did not accept.'],

@@ -121,6 +121,8 @@ longTest('every form of submission, and its errors', async () => {
   await check(`${url}?wait=none`, 202, { body: { transaction: asJson(2) } })
   for (const query of ['', 'prove', 'packed', 'packed&prove', 'packed=parts&prove', 'packed=parts&wait=none'])
     await check(`${url}?${WAIT}&${query}`, 200, { body: { transactions: [3, 'fail', 'invalid'].map(asJson) } })
+  const many = { transactions: Array.from({ length: 40 }, (_, i) => asJson(i)) }
+  assert.ok(has('pages')(await check(`${url}?${WAIT}&packed=parts&prove&pages`, 200, { body: many })))
   const cbor = toCbor(transactionsCodec, [fromJson(transactionCodec, asHex(4))])
   await check(`${url}?${WAIT}`, 200, { body: cbor, headers: { 'content-type': 'application/cbor' } })
 

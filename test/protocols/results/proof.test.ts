@@ -12,7 +12,13 @@ import { type Manifest, readManifest } from '../../../src/lib/core/model/manifes
 import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
 import { MAX_SUBJECTS, type Subject } from '../../../src/lib/core/model/result-messages.js'
 import { blst } from '../../../src/lib/crypto/blst-backend.js'
-import { type Fact, leafHash, leafHashes } from '../../../src/lib/protocols/results/facts.js'
+import {
+  type BatchFact,
+  type Fact,
+  leafHash,
+  leafHashes,
+  type PageFact,
+} from '../../../src/lib/protocols/results/facts.js'
 import {
   PROOF_LIMITS,
   readProof,
@@ -20,11 +26,12 @@ import {
   resultThreshold,
   validateProof,
 } from '../../../src/lib/protocols/results/proof.js'
+import { PAGE_LIMITS } from '../../../src/lib/protocols/results/receipt-pages.js'
 import { ResultCertificate } from '../../../src/lib/protocols/results/result-certificate.js'
 import { certifiedTree, type Subtree, valueSubtree } from '../../../src/lib/protocols/results/subjects.js'
 import type { Signers } from '../../../src/lib/simulator/signer-keys.js'
 import { freshSeed } from '../../fresh-seed.js'
-import { batchWith, idOf, signersOf } from './result-cluster.js'
+import { batchWith, idOf, pagedBatchWith, signersOf } from './result-cluster.js'
 
 type Results = { subject: Subject; subtree: Subtree }
 
@@ -188,6 +195,39 @@ test('the test vectors follow from the text of the specification', () => {
   assert.is(results.root, pair(contents, pair(pair(pair(receipts, writes), pair(present, absent)), '0'.repeat(64))))
   for (const { proof, facts } of results.proofs)
     assert.is(validateProof(blst, readManifest(manifest), readProof(proof), facts), undefined)
+
+  const row = (index: number, rest: string) => `[${index},"${`a${index}`.repeat(32)}",${rest}]`
+  const added = (index: number, receipt = '0') => `[${index},"${index.toString(16).padStart(64, '0')}",${receipt},7]`
+  const five = '{"ok":true,"result":5}'
+  const rows = [
+    row(0, `${receipt},2,7`),
+    row(1, '{"ok":false,"reason":"insufficient funds"},2'),
+    row(3, 'null'),
+    row(4, '{"ok":true,"result":null},7'),
+    row(5, `${five},7`),
+    ...Array.from({ length: 27 }, (_, i) => added(6 + i)),
+  ]
+  const texts = [`[${rows}]`, `[${added(33, five)},${added(34)}]`]
+  const [first, second] = texts.map((text) => h('fact', `["page","${batchId}",${text}]`))
+  const batch = leafHash({ ...(results.facts[0]?.fact as BatchFact), receipts: 34 })
+  assert.equal(results.pages.texts, texts)
+  assert.equal(results.pages.summary, { size: 3, digest: pair(batch, pair(first, second)) })
+})
+
+test('a page has at most 8,192 characters, and half of a surrogate pair is not taken for U+FFFD', () => {
+  const textOf = (result: string) => (pagedBatchWith('a', [result]).subtree.facts[1] as PageFact).text
+  const room = PAGE_LIMITS.characters - textOf('').length
+  assert.is(textOf('x'.repeat(room)).length, 8192)
+  assert.throws(() => textOf('x'.repeat(room + 1)), /too long/)
+
+  const signers = signersOf(4)
+  const results = pagedBatchWith('a', ['\ufffd \u{1f600} \ud800'])
+  const [batch, page] = results.subtree.facts as [BatchFact, PageFact]
+  const proof = certify(signers, [results]).prove([batch, page])
+  const forged = { ...page, text: page.text.replace('\ufffd', '\ud800') }
+  assert.is(leafHash(forged), leafHash(page))
+  assert.is(validateProof(fake, signers.manifest, proof, [batch, page]), undefined)
+  assert.match(validateProof(fake, signers.manifest, proof, [batch, forged]) ?? '', 'not plain JSON')
 })
 
 test.run()

@@ -5,12 +5,17 @@ import type { Crypto } from '../../../src/lib/bls/backend.js'
 import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import { decodeMessage, encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
 import type { ResultMessage, Subject } from '../../../src/lib/core/model/result-messages.js'
-import type { ReceiptFact } from '../../../src/lib/protocols/results/facts.js'
+import { OwnReceiptFact, type ReceiptFact } from '../../../src/lib/protocols/results/facts.js'
 import type { ResultCertificate } from '../../../src/lib/protocols/results/result-certificate.js'
 import type { CertifyFailure, NodeAddress, ShareKeys } from '../../../src/lib/protocols/results/result-host.js'
 import { ResultProtocol } from '../../../src/lib/protocols/results/result-protocol.js'
 import type { ResultRules } from '../../../src/lib/protocols/results/result-rules.js'
-import { receiptsSubtree, type Subtree, subjectName } from '../../../src/lib/protocols/results/subjects.js'
+import {
+  pagesSubtree,
+  receiptsSubtree,
+  type Subtree,
+  subjectName,
+} from '../../../src/lib/protocols/results/subjects.js'
 import { getSigners, type Signers, type SignersOptions } from '../../../src/lib/simulator/signer-keys.js'
 import { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
 
@@ -37,6 +42,19 @@ export function batchWith(name: string, results: readonly unknown[] = [1, 2, 3])
   return { subject, subtree: receiptsSubtree({ batchId, epoch: 0, rootSigner: 0, sequence: 0 }, receipts) }
 }
 
+/** Like `batchWith`, for the `pages` subject of the same batch. */
+export function pagedBatchWith(name: string, results: readonly unknown[] = [1, 2, 3]) {
+  const [batchId, heights] = [idOf(name), new Map([['key', 1]])]
+  const receipts = results.map(
+    (result, index) =>
+      new OwnReceiptFact(batchId, index, idOf(`${name}/${index}`), { ok: true, result }, ['key'], heights),
+  )
+  const subject: Subject = { type: 'pages', batchId }
+  const subtree = pagesSubtree({ batchId, epoch: 0, rootSigner: 0, sequence: 0 }, receipts)
+  if (!subtree) throw new Error(`a page of the batch ${name} is too long`)
+  return { subject, subtree }
+}
+
 interface Sent {
   from: NodeAddress
   to: NodeAddress
@@ -59,6 +77,7 @@ export class ResultCluster {
   /** The keys that calls prefer, and the signers that give only BLS shares. */
   preferred: ShareKeys = 'bls'
   readonly withoutLinkShares = new Set<number>()
+  readonly withoutPages = new Set<number>()
   /** Changes a message in flight, or drops it by returning undefined. */
   intercept = ({ message }: Sent): ResultMessage | undefined => message
   readonly #nodes = new Map<NodeAddress, TestNode>()
@@ -143,6 +162,7 @@ export class ResultCluster {
         subtreeOf: (subject) => node().subtrees.get(subjectName(subject)) ?? 'later',
         isLogVerified: () => node().isLogVerified,
         isConnected: (signer) => !this.disconnected.has(signer),
+        supportsPages: (signer) => !this.withoutPages.has(signer),
         sign: (digest, done) => {
           node().signatures++
           done(fake.sign(this.signers.keys[self ?? -1]?.bls ?? new Uint8Array(), digest))

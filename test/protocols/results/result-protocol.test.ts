@@ -10,7 +10,7 @@ import { ResultCertificate } from '../../../src/lib/protocols/results/result-cer
 import { RESULT_LIMITS } from '../../../src/lib/protocols/results/result-context.js'
 import { ALL_RESULT_RULES, type ResultRules } from '../../../src/lib/protocols/results/result-rules.js'
 import { certifiedTree, writesSubtree } from '../../../src/lib/protocols/results/subjects.js'
-import { batchWith, HOP_MS, idOf, PEER, ResultCluster } from './result-cluster.js'
+import { batchWith, HOP_MS, idOf, PEER, pagedBatchWith, ResultCluster } from './result-cluster.js'
 
 const { hopTimeoutMs, recoveryTimeoutMs } = LOCAL_TIMING
 const RETRY_MS = hopTimeoutMs / 4
@@ -225,6 +225,38 @@ for (const wrong of [0, 1, 3])
       [0, 1, 2, 3].filter((signer) => signer !== wrong),
     )
   })
+
+for (const wrong of [0, 1, 4])
+  test(`signer ${wrong} diverges on a page at once, and finds the transaction although a signer lies`, () => {
+    const cluster = new ResultCluster(5)
+    const results = Array.from({ length: 70 }, (_, i) => i)
+    for (const form of [batchWith, pagedBatchWith]) {
+      cluster.execute(form('a', results))
+      cluster.execute(form('a', results.with(40, -1).with(69, -1)), [wrong])
+    }
+    const forged = batchWith('a', results.with(1, -1)).subtree
+    cluster.execute({ subject: batchWith('a').subject, subtree: forged }, [2])
+    let isSilent = true
+    cluster.intercept = ({ message }) =>
+      isSilent && message.type === 'result-request' && message.subjects[0]?.type === 'receipts' ? undefined : message
+    cluster.node(0).protocol.audit([pagedBatchWith('a').subject])
+    cluster.run(RESULT_LIMITS.auditIntervalMs + 20)
+    assert.equal([divergedIn(cluster), cluster.node(wrong).protocol.divergence?.txId], [[wrong], undefined])
+    isSilent = false
+    cluster.run(60_000)
+    assert.equal([divergedIn(cluster), cluster.node(wrong).protocol.divergence?.txId], [[wrong], idOf('a/40')])
+  })
+
+test('a signer that cannot decode pages is neither asked for them nor told about them', () => {
+  const cluster = new ResultCluster(4)
+  cluster.withoutPages.add(1)
+  const subject = cluster.execute(pagedBatchWith('a'))
+  const call = cluster.certify(0, subject)
+  cluster.node(0).protocol.audit([subject])
+  cluster.run(60_000)
+  assert.ok(isProved(cluster, call, subject))
+  assert.not(cluster.sent.some(({ to }) => to === 1))
+})
 
 test('a signer that executes later than the announcement finds the first key with a wrong value', () => {
   const cluster = new ResultCluster(4)

@@ -13,9 +13,10 @@ import { resultsDigest, validateResultSigners } from './proof.js'
 import type { CertifiedResults } from './result-certificate.js'
 import { type ResultContext, standsByResults } from './result-context.js'
 import type { Divergence } from './result-host.js'
+import { ShareCollector, SignerPreference } from './share-collector.js'
 import { certifiedTree, isSameSummary, requestId, type Subtree, subjectName, writesSubtree } from './subjects.js'
 
-/** How often a diverged node asks the signers of the certificate for the leaves. */
+/** How often a diverged node asks the signers for the leaves, or for their shares. */
 const LEAVES_REQUESTS = 8
 
 type Summaries = readonly (SubjectSummary | null)[]
@@ -24,6 +25,8 @@ type Summaries = readonly (SubjectSummary | null)[]
 export class DivergenceDetector {
   /** While the certified leaves are missing: what they must hash to, and this node's subtree. */
   #search: { certified: SubjectSummary; own: Subtree; unanswered: Set<number> } | undefined
+  /** While a difference in pages awaits the certificate of the single receipts. */
+  #collector: ShareCollector | undefined
   #cancelTimer: (() => void) | undefined
 
   constructor(
@@ -57,7 +60,8 @@ export class DivergenceDetector {
     const [subject, certified, summary] = [subjects[at], summaries[at], own[at]]
     if (!subject || !certified || !summary || !standsByResults(this.ctx)) return
     // The host may withhold its results once it knows that it has diverged.
-    const subtree = this.ctx.host.subtreeOf(subject)
+    const searched: Subject = subject.type === 'pages' ? { ...subject, type: 'receipts' } : subject
+    const subtree = this.ctx.host.subtreeOf(searched)
     const divergence: Divergence = {
       subject,
       ownDigest: summary.digest,
@@ -69,8 +73,12 @@ export class DivergenceDetector {
     this.#report(divergence)
     this.onDiverged()
     if (subject.type === 'value' || typeof subtree === 'string' || this.ctx.isClosed) return
-    this.#search = { certified, own: subtree, unanswered: new Set() }
-    this.#requestLeaves(divergence, LEAVES_REQUESTS)
+    if (subject.type === 'pages') this.#certifyReceipts(searched, subtree)
+    else this.#startSearch(divergence, certified, subtree)
+  }
+
+  onShare(from: number, share: ResultMessageOf<'result-share'>): void {
+    if (this.#collector?.id === share.request) this.#collector.onShare(from, share)
   }
 
   onLeaves(from: number, message: ResultMessageOf<'leaves'>): void {
@@ -84,7 +92,42 @@ export class DivergenceDetector {
 
   stop(): void {
     this.#search = undefined
+    this.#collector?.stop()
+    this.#collector = undefined
     this.#cancelTimer?.()
+  }
+
+  /**
+   * The leaf of a page names no transaction, so the search goes on with a certificate for the
+   * single receipts of the same batch (RESULT-30).
+   */
+  #certifyReceipts(subject: Subject, own: Subtree): void {
+    const { ctx } = this
+    const collector = new ShareCollector(ctx, new SignerPreference(ctx), [subject], () => {
+      if (!collector.certified || this.#collector !== collector) return
+      this.stop()
+      const { epoch, summaries, signers } = collector.certified
+      const [certified] = summaries
+      if (!certified) return
+      const digests = { ownDigest: own.digest, certifiedDigest: certified.digest }
+      ctx.divergence = { subject, ...digests, epoch, signers: setBitsOf(signers) }
+      this.#startSearch(ctx.divergence, certified, own)
+    })
+    this.#collector = collector
+    this.#repeat(() => collector.retry())
+  }
+
+  #startSearch(divergence: Divergence, certified: SubjectSummary, own: Subtree): void {
+    this.#search = { certified, own, unanswered: new Set() }
+    this.#repeat(() => this.#requestLeaves(divergence))
+  }
+
+  /** Sends a request now, and again after each `hopTimeoutMs` until the search stops. */
+  #repeat(request: () => void, tries = LEAVES_REQUESTS): void {
+    const { host, manifest } = this.ctx
+    if (tries > 1)
+      this.#cancelTimer = host.setTimer(manifest.timing.hopTimeoutMs, () => this.#repeat(request, tries - 1))
+    request()
   }
 
   #report(divergence: Divergence): void {
@@ -92,15 +135,13 @@ export class DivergenceDetector {
     this.ctx.host.onDiverged(divergence)
   }
 
-  #requestLeaves(divergence: Divergence, tries: number): void {
-    const { host, manifest, self } = this.ctx
+  #requestLeaves(divergence: Divergence): void {
+    const { host, self } = this.ctx
     for (const signer of divergence.signers) {
       if (signer === self || !host.isConnected(signer)) continue
       this.#search?.unanswered.add(signer)
       host.send(signer, { type: 'leaves-request', subject: divergence.subject })
     }
-    if (tries > 1)
-      this.#cancelTimer = host.setTimer(manifest.timing.hopTimeoutMs, () => this.#requestLeaves(divergence, tries - 1))
   }
 }
 

@@ -43,6 +43,8 @@ export interface ResultHost {
   isLogVerified(): boolean
   /** Whether a signer is connected and supports the result protocol. */
   isConnected(signer: number): boolean
+  /** Whether a connected signer can decode a `pages` subject. Without this method, none can. */
+  supportsPages?(signer: number): boolean
   /** Signs a digest with this signer's BLS key. It is never called on a peer. */
   sign(digest: Uint8Array, done: (signature: Uint8Array) => void): void
   verify(parts: readonly SignedBy[], signature: Uint8Array, done: (isValid: boolean) => void): void

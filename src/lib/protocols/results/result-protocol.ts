@@ -13,7 +13,7 @@ import { MAX_LINK_SHARES } from './link-proof.js'
 import { type LookupJob, LookupQueue } from './lookup-queue.js'
 import { resultThreshold } from './proof.js'
 import type { CertifiedResults } from './result-certificate.js'
-import { RESULT_LIMITS, type ResultContext } from './result-context.js'
+import { canReceive, RESULT_LIMITS, type ResultContext } from './result-context.js'
 import type { CertifyCallback, CertifyFailure, Divergence, NodeAddress, ResultHost, ShareKeys } from './result-host.js'
 import { ALL_RESULT_RULES, type ResultRules } from './result-rules.js'
 import { leavesJob, shareJob } from './share-responder.js'
@@ -89,6 +89,7 @@ export class ResultProtocol {
     if (typeof from !== 'number') return
     switch (message.type) {
       case 'result-share':
+        this.#detector.onShare(from, message)
         return this.#requesters.bls.onShare(from, message)
       case 'link-result-request':
         return ctx.self === undefined ? undefined : this.#enqueue(from, message, shareJob(ctx, from, message))
@@ -160,6 +161,7 @@ export class ResultProtocol {
     if (self === undefined) return
     const message = { type: 'result-certificate', ...certified } as const
     for (let signer = 0; signer < manifest.n; signer++)
-      if (signer !== self && !hasBit(certified.signers, signer) && host.isConnected(signer)) host.send(signer, message)
+      if (signer !== self && !hasBit(certified.signers, signer) && canReceive(this.#ctx, signer, certified.subjects))
+        host.send(signer, message)
   }
 }

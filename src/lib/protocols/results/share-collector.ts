@@ -9,7 +9,7 @@ import { publicKeysOf } from '../../core/model/manifest.js'
 import type { ResultMessageOf, Subject, SubjectSummary } from '../../core/model/result-messages.js'
 import { resultsDigest, resultThreshold } from './proof.js'
 import type { CertifiedResults } from './result-certificate.js'
-import { type ResultContext, standsByResults } from './result-context.js'
+import { canReceive, type ResultContext, standsByResults } from './result-context.js'
 import type { LinkSigning } from './result-host.js'
 import { certifiedTree, isSameSummary, requestId } from './subjects.js'
 
@@ -149,7 +149,7 @@ export class ShareCollector {
 
   #missingSigners(): number[] {
     const canRespond = (signer: number) =>
-      this.ctx.host.isConnected(signer) && (this.link?.isSupportedBy(signer) ?? true)
+      canReceive(this.ctx, signer, this.subjects) && (this.link?.isSupportedBy(signer) ?? true)
     return this.preference.order.filter((signer) => !this.#responded.has(signer) && canRespond(signer))
   }
 
