@@ -1,5 +1,6 @@
 // runs in CI
 /** A signer cannot help to decide a batch of its snapshot, so the others must get it in another way. */
+import assert from 'node:assert/strict'
 import { test } from 'uvu'
 import type { Message } from '../../src/lib/core/model/message.js'
 import { REPLAY_LIMITS } from '../../src/lib/replica/voting/replay-cost.js'
@@ -20,6 +21,14 @@ function drop(s: Scenario, isDropped: (from: number, to: number, message: Messag
   const numberOf = (name: string) => Number(name.split(' ')[1])
   s.cluster.network.tamper = (from, to, message) =>
     isDropped(numberOf(from), numberOf(to), message) ? undefined : message
+}
+
+async function returnBySnapshot(s: Scenario, signer: number): Promise<void> {
+  s.kill(signer)
+  await commitMany(s, 1)
+  await s.start(signer)
+  await s.expectLog(signer, /except for its statements/)
+  await s.expectState(signer, 'running')
 }
 
 test('the only two of nine signers with a certificate may die after a third has asked them for a snapshot', () =>
@@ -43,13 +52,6 @@ test('the only two of nine signers with a certificate may die after a third has 
 test('a signer takes a snapshot for a batch that the others have pruned, even if it has as many batches', () =>
   scenario({ ...CHEAP_SNAPSHOTS, n: 4, tolerance: '1/3' }, async (s) => {
     const lacking = 2
-    const returnBySnapshot = async (signer: number) => {
-      s.kill(signer)
-      await commitMany(s, 1)
-      await s.start(signer)
-      await s.expectLog(signer, /except for its statements/)
-      await s.expectState(signer, 'running')
-    }
     await s.commit(3)
     await s.expectCaughtUp()
     s.cutOff(lacking)
@@ -58,11 +60,41 @@ test('a signer takes a snapshot for a batch that the others have pruned, even if
     const isAboutIt = (message: Message) => message.type !== 'page' && JSON.stringify(message).includes(`${batchId}`)
     drop(s, (_, to, message) => message.type === 'renewal-request' || (to === lacking && isAboutIt(message)))
     s.reconnect()
-    await returnBySnapshot(3)
-    await returnBySnapshot(0)
+    await returnBySnapshot(s, 3)
+    await returnBySnapshot(s, 0)
     s.kill(1)
     drop(s, () => false)
     await s.expect('the last signer gets the batch', () => hasBatch(s, lacking), 40_000)
+    await s.commit(lacking, [KEY])
+  }))
+
+test('a signer finds a pruned batch that a snapshot has put into a part of a log that it has read', () =>
+  scenario({ ...CHEAP_SNAPSHOTS, n: 4, tolerance: '1/3' }, async (s) => {
+    const [lacking, reordered] = [2, 3]
+    await s.commit(reordered)
+    await s.expectCaughtUp()
+    const position = countOf(s, 1)
+    // The signer votes on the batch, but does not learn that it is decided.
+    s.cutOff(lacking)
+    drop(s, (_, to, { type }) => to === reordered && (type === 'certificate' || type === 'have'))
+    s.submit(1, [KEY])
+    await s.expect('two signers execute the batch', () => hasBatch(s, 0) && hasBatch(s, 1))
+    const batchId = s.replica(1).journal.logs.idAt(position)
+    const isAboutIt = (message: Message) => message.type !== 'page' && JSON.stringify(message).includes(`${batchId}`)
+    const hideFrom = (...signers: number[]) =>
+      drop(s, (_, to, message) => message.type === 'renewal-request' || (signers.includes(to) && isAboutIt(message)))
+    hideFrom(lacking, reordered)
+    s.reconnect()
+    await s.commit(1, ['other'])
+    const { logSync } = s.host(lacking).replica?.role.signer.components ?? assert.fail()
+    await s.expect('the log is read beyond that position', () => logSync.cursorOf(reordered) > position)
+    s.kill(reordered)
+    hideFrom(lacking)
+    await returnBySnapshot(s, reordered)
+    await returnBySnapshot(s, 0)
+    s.kill(1)
+    drop(s, () => false)
+    await s.expect('the last signer gets the batch', () => hasBatch(s, lacking))
     await s.commit(lacking, [KEY])
   }))
 
