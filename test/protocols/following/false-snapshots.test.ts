@@ -18,7 +18,7 @@ import type { Position, Receipt } from '../../../src/lib/machines/state-machine.
 import { framed } from '../../../src/lib/protocols/state-sync/frames.js'
 import { HistoryDigest } from '../../../src/lib/protocols/state-sync/history-digest.js'
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
-import { FAKE, SmallCluster } from '../../core/small-cluster.js'
+import { FAKE, HOP_MS, SmallCluster } from '../../core/small-cluster.js'
 import { longTest } from '../../long-run.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
@@ -411,6 +411,32 @@ longTest(
     assert.equal(beside.suspected, [])
   },
 )
+
+for (const [n, deltaMs, liars, first] of [
+  [N, 0, [LIAR], 0],
+  [N, 50, [LIAR, 3, 4], 4],
+  [13, 50, [LIAR, 3, 4, 5, 6, 7], 0],
+] as const)
+  test(`${liars.length} of ${n} signers cannot lead the trial past the points of the others for ever`, () => {
+    const cluster = new SmallCluster({ n, deltaMs })
+    assert.ok(cluster.settle(cluster.propose(0, ['k0']).id))
+    const isLiar = (signer: number) => liars.some((liar) => liar === signer)
+    // The others report before they have executed this batch, and the point is never reached.
+    let next = OTHER
+    const lie = (signer: number, message: MessageOf<'state'>): Message => {
+      if (signer === LIAR) next = cluster.propose(LIAR, ['k0']).id
+      return signed(cluster, signer, { ...message, executed: message.executed + 2, ids: [...message.ids, next, OTHER] })
+    }
+    const beside = new BeginningBeside(cluster, {
+      first,
+      bend: (from, message) => (isLiar(from) && message.type === 'state' ? lie(from, message) : message),
+      lateMs: (signer) => (isLiar(signer) ? 0 : HOP_MS),
+    })
+    beside.run(5 * MINUTE_MS)
+    assert.ok(beside.isOver)
+    assert.is(beside.asked.filter(({ message }) => message.type === 'lasting-snapshot-request').length, 1)
+    assert.equal(beside.suspected, [])
+  })
 
 test('a signer that is behind does not count as having another state, and is asked again until it has caught up', () => {
   const cluster = withBatches()

@@ -71,6 +71,7 @@ export interface SnapshotVerificationOptions {
 interface Target {
   signer: number
   missing: Set<Id>
+  chosenAt: number
   /** The signers that have had no link since this point became the target. */
   absent?: Set<number>
   /**
@@ -90,13 +91,17 @@ const LOOKBACK_BATCHES = 2048
  * how long it waits for the batches up to a signer's point.
  */
 const RESPONSE_TIMEOUT_MS = 60_000
-const TARGET_MS = 30_000
+export const TARGET_MS = 30_000
+/** What each point that gave no verdict adds to the pause of its signer, for each Byzantine signer. */
+const PAUSE_STEP_MS = 2_000
 /**
  * The delay between requests for state digests, in milliseconds. It doubles up to the maximum while
  * there is no progress.
  */
 const MIN_RETRY_MS = 500
 const MAX_RETRY_MS = 8_000
+/** The longest delay before the node asks a signer that was behind again. */
+const BEHIND_RETRY_MS = 4_000
 /** How often the node checks whether the trial has executed up to a target, in milliseconds. */
 const POLL_MS = 10
 /** The memory for batches that are held back, and what a transaction adds to its own size. */
@@ -112,8 +117,10 @@ export class SnapshotVerification {
   }
   readonly #requestedAt = new Map<number, number>()
   readonly #responses = new Map<number, StateResponse>()
-  /** The signers whose latest point lacks a batch that the trial has executed. */
+  /** The signers whose latest point, when it arrived, lacked a batch that the trial had executed. */
   readonly #behind = new Set<number>()
+  /** For each signer, how many of its points gave no verdict, and until when no other is followed. */
+  readonly #pauses = new Map<number, { count: number; until: number }>()
   /** The batches that each signer has listed as executed in its latest response. */
   readonly #listed = new Map<number, ReadonlySet<Id>>()
   /**
@@ -155,7 +162,7 @@ export class SnapshotVerification {
   /** Stops the verification without a result. */
   stop(): void {
     this.#isFinished = true
-    for (const name of ['target', 'again', 'witnesses']) this.#options.ctx.timers.clear(name)
+    for (const name of ['target', 'again', 'witnesses', 'behind']) this.#options.ctx.timers.clear(name)
   }
 
   /**
@@ -238,7 +245,19 @@ export class SnapshotVerification {
     if (this.#isFinished || !this.#requestedAt.delete(from)) return
     this.#listed.set(from, new Set(message.ids))
     this.#responses.set(from, message)
+    if (this.#targetOf(from, message) === 'behind') this.#markBehind(from)
+    else this.#behind.delete(from)
     this.advance()
+  }
+
+  /** Keeps asking during the wait for another point, or an invented point could end the turn. */
+  #markBehind(signer: number): void {
+    const { ctx, signers } = this.#options
+    this.#behind.add(signer)
+    if (ctx.timers.has('behind')) return
+    ctx.timers.set('behind', ctx.now + BEHIND_RETRY_MS, () =>
+      this.#requestStates([...signers()].filter((other) => this.#behind.has(other))),
+    )
   }
 
   /** Advances to the next point that a signer reported, or requests new reports. */
@@ -277,23 +296,28 @@ export class SnapshotVerification {
 
   /**
    * Returns the nearest reported point that lies ahead. Points behind the node are useless, because
-   * it cannot undo batches. An invented point only costs a timeout, after which another response is
-   * tried.
+   * it cannot undo batches.
    */
   #nextTarget(): Target | undefined {
+    const { now } = this.#options.ctx
     const responses = [...this.#responses].sort(([, a], [, b]) => a.executed - b.executed)
-    for (const [signer, { from, ids, ...statement }] of responses) {
+    for (const [signer, response] of responses) {
       this.#responses.delete(signer)
-      this.#behind.delete(signer)
-      // The list starts later than requested if the signer is in a later epoch.
-      if (from > this.executed || this.#hasVerdict(signer)) continue
-      const missing = new Set(ids.filter((batchId) => !this.#isApplied(batchId)))
-      // If the counts add up, the signer has executed every batch that this node has applied.
-      if (this.executed + missing.size === statement.executed) return { signer, missing, statement }
-      if (from + ids.length < statement.executed && missing.size > 0) return { signer, missing, statement: undefined }
-      this.#behind.add(signer)
+      const target = this.#targetOf(signer, response)
+      if (typeof target === 'string') continue
+      if (target.missing.size === 0 || now >= (this.#pauses.get(signer)?.until ?? now)) return target
     }
     return undefined
+  }
+
+  #targetOf(signer: number, { from, ids, ...statement }: StateResponse): Target | 'behind' | 'useless' {
+    // The list starts later than requested if the signer is in a later epoch.
+    if (from > this.executed || this.#hasVerdict(signer)) return 'useless'
+    const missing = new Set(ids.filter((batchId) => !this.#isApplied(batchId)))
+    const target = { signer, missing, chosenAt: this.#options.ctx.now }
+    // If the counts add up, the signer has executed every batch that this node has applied.
+    if (this.executed + missing.size === statement.executed) return { ...target, statement }
+    return from + ids.length < statement.executed && missing.size > 0 ? { ...target, statement: undefined } : 'behind'
   }
 
   #goTo(target: Target): void {
@@ -303,7 +327,7 @@ export class SnapshotVerification {
     timers.clear('again')
     timers.set('target', now + TARGET_MS, () => {
       if (this.#isWaitedFor(target)) return this.#succeed()
-      this.#target = undefined
+      this.#finishTarget(() => {})
       this.advance()
     })
     this.#applyUpToTarget()
@@ -386,9 +410,20 @@ export class SnapshotVerification {
 
   #finishTarget(verdict: (signer: number) => void): void {
     if (this.#target) verdict(this.#target.signer)
+    if (this.#target && !this.#hasVerdict(this.#target.signer)) this.#pause(this.#target)
     this.#target = undefined
     this.#options.ctx.timers.clear('target')
     this.#decide()
+  }
+
+  /**
+   * An invented point can take the trial past the points of all honest signers. The pause leaves
+   * them time, even if all Byzantine signers take turns (SNAP-34).
+   */
+  #pause({ signer, chosenAt }: Target): void {
+    const { now, byzantineBound } = this.#options.ctx
+    const count = (this.#pauses.get(signer)?.count ?? 0) + 1
+    this.#pauses.set(signer, { count, until: chosenAt + byzantineBound * (now - chosenAt + count * PAUSE_STEP_MS) })
   }
 
   #decide(): void {
