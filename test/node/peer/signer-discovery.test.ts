@@ -1,5 +1,8 @@
 // runs in CI
-/** Without TLS, whoever listens at a signer's address must not be able to pose as a witness. */
+/**
+ * When a signer searches for its eviction. Without TLS, whoever listens at a signer's address must
+ * not be able to pose as a witness.
+ */
 import type { Server } from 'node:http'
 import { pino } from 'pino'
 import { test } from 'uvu'
@@ -101,6 +104,37 @@ test('a refusal after the relayed handshake of another signer does not count', a
     }),
   )
   assert.is(await evictionBelievedAt(address), undefined)
+})
+
+/** Returns the number of the first check at which a signer with so many links starts a search. */
+async function firstSearchWith(links: number): Promise<number> {
+  let [checks, searchedAt] = [0, 0]
+  const linkCount = () => {
+    checks++
+    return links
+  }
+  const journal = new Journal(manifest)
+  const discovery = new SignerDiscovery({
+    crypto: { bls: fake, ed25519: nodeEd25519 },
+    log: pino({ level: 'silent' }),
+    addresses: async () => {
+      searchedAt ||= checks
+      return new Map()
+    },
+    journal: () => journal,
+    discovered: {},
+    ownerSecretKey: new Uint8Array(32).fill(7),
+    signer: { ...entryOf(0), mayBeEvicted: () => true, linkCount },
+    isNeeded: () => false,
+    restart: () => {},
+  })
+  discovery.start()
+  await until('a search', () => searchedAt > 0, 60_000).finally(() => discovery.stop())
+  return searchedAt
+}
+
+test('a signer without links searches at the first check, and one that has gained links at the next', async () => {
+  assert.equal(await Promise.all([firstSearchWith(0), firstSearchWith(2)]), [1, 2])
 })
 
 test.run()
