@@ -184,7 +184,7 @@ test('a large state is written in chunks, as it was when writing began, while ot
     journal,
     machine: { ...state, parts: parts() },
   })
-  assert.equal([most, all], [1, 5])
+  assert.equal([most, all], [1, 20])
   const stored = await files.readBase()
   assert.ok(stored)
   const base = files.openBase(stored)
