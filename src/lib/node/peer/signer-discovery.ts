@@ -8,11 +8,12 @@ import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
 import { type Id, toHex } from '../../base/bytes.js'
+import type { Codec } from '../../base/codec.js'
 import { reasonOf } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import { decodeMessage, encodeMessage, type MessageOf, messageCodec } from '../../core/model/message.js'
+import { decodeMessage, encodeMessage, type Message, type MessageOf, messageCodec } from '../../core/model/message.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { EpochWitnesses } from '../../protocols/following/epoch-confirmation.js'
 import type { Findings } from '../../replica/voting/options.js'
@@ -137,13 +138,14 @@ export class SignerDiscovery {
     this.#search = search
     const timer = setTimeout(() => search.abort(), SEARCH_MS).unref()
     const linkSecretKey = new Uint8Array(randomBytes(LINK_KEY_BYTES))
+    const codec = messageCodec(manifest.clusterId)
     let found: LaterEpoch | undefined
     const ask = async (publicKey: Id, address: string): Promise<void> => {
       const url = linkUrl(address)
       const linkKey = await claimedLinkKey(url, publicKey, linkSecretKey, search.signal)
       if (!linkKey || search.signal.aborted) return
       const own = { manifest, crypto, linkSecretKey, ownerSecretKey }
-      const response = await requestChanges(own, address, linkKey, search.signal)
+      const response = await requestChanges(own, codec, address, linkKey, search.signal)
       // Without TLS, the listener could have relayed the handshake of a signer at another address.
       const responder = { linkKey, publicKey: url.protocol === 'wss:' ? undefined : publicKey }
       found ??= response && judge(witnesses, responder, response, signer?.publicKey)
@@ -198,11 +200,11 @@ const NO_EPOCH = 2 ** 32 - 1
  */
 async function requestChanges(
   own: { manifest: Manifest; crypto: Crypto; linkSecretKey: Uint8Array; ownerSecretKey: Uint8Array },
+  codec: Codec<Message>,
   address: string,
   linkKey: Uint8Array,
   signal: AbortSignal,
 ): Promise<Response | undefined> {
-  const codec = messageCodec(own.manifest.clusterId)
   // The transport takes the key that it expects from a manifest. This one serves no other purpose.
   const signers = own.manifest.signers.slice(0, 1).map((entry) => ({ ...entry, linkKey }))
   const manifest = { ...own.manifest, epoch: NO_EPOCH, signers }
