@@ -71,6 +71,26 @@ test('hosts that were suspended together move on to the true time', () => {
   assertRight(clocks.run(1010))
 })
 
+test('a signer that withholds its clock keeps nobody at the time from before a suspension or a correction', () => {
+  const manifest = { ...FIVE, n: 4 }
+  const [suspended, corrected] = [linked(manifest), linked(manifest, Array(4).fill(YEAR_MS))]
+  suspended.now += 3_600_000
+  suspended.suspendedMs.fill(3_600_000)
+  corrected.errorMs.fill(0)
+  for (const clocks of [suspended, corrected]) {
+    clocks.delayMs = (from) => (from === 3 ? Number.POSITIVE_INFINITY : 1)
+    clocks.run(3000)
+    for (const honest of [0, 1, 2]) assert.ok(Math.abs(clocks.errorOf(honest)) <= 2, `signer ${honest}`)
+  }
+})
+
+test('half of a quorum’s clocks move no cluster time while the others are silent', () => {
+  const clocks = linked({ ...FIVE, n: 4 })
+  clocks.delayMs = (from) => (from >= 2 ? Number.POSITIVE_INFINITY : 1)
+  clocks.errorMs.fill(YEAR_MS, 0, 2)
+  assertRight(clocks.run(3000))
+})
+
 test('slow round trips cause no skew, and do not undo a good reading', () => {
   const slow = new SimulatedClocks(FIVE)
   slow.delayMs = (from, to) => (from < to ? 8000 : 1)

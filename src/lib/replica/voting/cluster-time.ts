@@ -117,15 +117,19 @@ export class ClusterTime {
   /** CLOCK-4 to CLOCK-6. If all readings allow the own clock to be right, it is the estimate. */
   update(): void {
     const own = this.#ownOffset
-    const offsets = [own, ...[...this.#readings.values()].map((reading) => nearest(own, reading))].sort((a, b) => a - b)
-    const [low = own, high = own] = [offsets[(offsets.length - 1) >> 1], offsets[offsets.length >> 1]]
     const { quorum, toleranceMs } = this.rules()
-    if (offsets.length >= quorum && high - low <= toleranceMs) {
+    const offsets = [own, ...[...this.#readings.values()].map((reading) => nearest(own, reading))]
+    const hasQuorum = offsets.length >= quorum
+    // Byzantine signers can be the majority of fewer clocks than a quorum, and can withhold theirs.
+    while (offsets.length < quorum) offsets.push(this.#offset)
+    offsets.sort((a, b) => a - b)
+    const [low = own, high = own] = [offsets[(offsets.length - 1) >> 1], offsets[offsets.length >> 1]]
+    if (hasQuorum && high - low <= toleranceMs) {
       this.#isConfirmed = true
       this.#wasConfirmed = true
-    } else if (this.#wasConfirmed) return
-    // Byzantine signers can be the majority of fewer clocks than a quorum.
-    this.#offset = offsets.length >= quorum ? nearest(own, { low, high }) : own
+      this.#offset = nearest(own, { low, high })
+    } else if (this.#wasConfirmed) this.#offset = nearest(this.#offset, { low, high })
+    else this.#offset = hasQuorum ? nearest(own, { low, high }) : own
   }
 }
 
