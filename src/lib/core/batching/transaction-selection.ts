@@ -15,7 +15,7 @@ export interface QueuedTransaction {
   transaction: Transaction
   /** The time at which the transaction was queued. */
   since: number
-  /** Set if the transaction was in an untimely batch of this signer. */
+  /** Set if the transaction was in an untimely or abandoned batch of this signer. */
   isRequeued?: true
 }
 

@@ -1,0 +1,52 @@
+// runs in CI
+/** A signer proposes the transactions of its unexecuted batches again in later epochs (EPOCH-21). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
+import { HOP_MS, SmallCluster, START_MS } from '../small-cluster.js'
+import { change } from './eviction.js'
+
+const ROOT = 0
+
+/** Returns a cluster that has executed a step while nobody had received the root signer's batch. */
+function abandon(step: ReconfigurationStep, lifetimeSeconds: number, count = 1) {
+  const options = { n: 5, retentionSeconds: 3600, timeBoundMs: 10_000, entersEpochs: true, batchSize: count }
+  const cluster = new SmallCluster(options)
+  const journalOf = (signer: number) => present(cluster.signers[signer], 'a running signer').journal
+  const transactionOn = (key: string) => cluster.transaction([key], '', { expiry: START_MS / 1000 + lifetimeSeconds })
+  const isExecuted = (txId: string) =>
+    cluster.executed.every((all) =>
+      all.some(({ batch, skipped }) => batch.txIds.some((id, index) => id === txId && !skipped.has(index))),
+    )
+  cluster.submit(ROOT, transactionOn('starts the first renewal'))
+  assert.ok(cluster.runUntil(() => cluster.signers.every((signer) => signer?.journal.manifest.epoch === 1)))
+  const { manifest } = journalOf(ROOT)
+  cluster.delay = ({ from }) => (from === ROOT ? undefined : HOP_MS)
+  const transactions = Array.from({ length: count }, (_, i) => transactionOn(`key ${i}`))
+  cluster.submitAll(ROOT, transactions)
+  // The next epoch needs a batch for each transaction, so those beyond the window stay queued.
+  options.batchSize = 1
+  cluster.submit(1, change(cluster, step, manifest, 2).transaction)
+  assert.ok(cluster.runUntil(() => journalOf(ROOT).manifest.epoch > manifest.epoch))
+  const { txIds } = present(journalOf(ROOT).abandonedBatches()[0], 'the abandoned batch').batch
+  cluster.delay = () => HOP_MS
+  return { cluster, txIds, isExecuted }
+}
+
+test('after a step shortens the period, an idle cluster renews until a distant expiry fits', () => {
+  const { cluster, txIds, isExecuted } = abandon({ type: 'retention', seconds: 20 }, 150)
+  assert.ok(cluster.runUntil(() => txIds.every(isExecuted), 150_000))
+})
+
+test('a queued transaction of an abandoned batch is not withdrawn, because a restart would queue it again', () => {
+  const { cluster, txIds, isExecuted } = abandon({ type: 'retention', seconds: 7200 }, 50, 5)
+  assert.ok(cluster.signers[ROOT]?.components.proposer.waiting.length)
+  const withdrawn = cluster.withdraw(ROOT, txIds)
+  cluster.crash(ROOT)
+  cluster.restart(ROOT)
+  assert.ok(cluster.runUntil(() => txIds.every(isExecuted)))
+  assert.equal(withdrawn, [])
+})
+
+test.run()
