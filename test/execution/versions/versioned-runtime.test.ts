@@ -124,6 +124,26 @@ test('a repair that lists an executed transaction by mistake is cancelled by the
   assert.equal(versionsOf(good, after), [0, 2])
 })
 
+test('a node that has followed a mistaken repair halts at the next one, and a restart undoes it', async () => {
+  const [good, step] = [tx('a'), upgrade(v(1))]
+  for (const [entry, listed] of [
+    [batch(good), good],
+    [step, step],
+  ] as const) {
+    const mistake = repair(v(2), listed)
+    const { node, add, assertComplete } = await nodeWith(batch(tx('a')), entry, batch(tx('a')), mistake)
+    node.receipts.clear()
+    await (await node.restart()).settle()
+    assert.is(node.queue.lag, 0)
+    const correction = repair(v(3), mistake)
+    await add(correction)
+    assert.equal(node.fatal, [correction.id])
+    node.receipts.clear()
+    await node.restart()
+    await assertComplete()
+  }
+})
+
 test('no checkpoint is allowed between a listed transaction and its repair', async () => {
   const fatal = tx('a', 1)
   const { node, add } = await nodeWith()

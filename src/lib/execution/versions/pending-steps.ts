@@ -77,6 +77,13 @@ export class PendingSteps {
     return this.#repairs
   }
 
+  /** The void repairs that have yet to be passed. */
+  get voidRepairs(): readonly PendingStep[] {
+    return this.#steps.filter(
+      (step) => step.type === 'repair' && step.number > this.#running && !this.#repairs.includes(step),
+    )
+  }
+
   /** Returns the step whose file takes effect in place of a step: the step itself, or a repair. */
   sourceOf(step: PendingStep): PendingStep {
     return (step.type === 'upgrade' ? this.repairOf(step.task.position.txId) : this.#repairs[0]) ?? step

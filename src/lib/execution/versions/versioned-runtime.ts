@@ -158,6 +158,7 @@ export class VersionedRuntime implements MachineRuntime {
   #startTasks(batch: BatchTasks): void {
     const { repairable, runtime } = this.version
     if (this.#steps.repairs.length > 0 && repairable) {
+      this.#discardVoidRepairs(batch.tasks)
       const listed = batch.tasks.filter(({ position }) => this.#steps.repairOf(position.txId))
       if (listed.length > 0) this.#discardPartialRepairs(listed)
       for (const task of listed) this.#held.set(task.position.txId, { batch, task })
@@ -178,6 +179,15 @@ export class VersionedRuntime implements MachineRuntime {
         ? this.#steps.repairs
         : listed.flatMap(({ position }) => this.#steps.repairOf(position.txId) ?? [])
     if (!repairs.every((repair) => this.#isStored(repair))) this.version.discardStored()
+  }
+
+  /**
+   * The node may have followed a repair before it became void, so the value store can have the
+   * results of that repair's file, from the first listed task on (UPGRADE-18).
+   */
+  #discardVoidRepairs(tasks: readonly Task[]): void {
+    const listed = new Set(this.#steps.voidRepairs.flatMap(({ transactions }) => transactions))
+    if (tasks.some(({ position }) => listed.has(position.txId))) this.#discardPartialRepairs()
   }
 
   #isStored({ number, task }: PendingStep): boolean {
@@ -249,6 +259,7 @@ export class VersionedRuntime implements MachineRuntime {
     this.#isSwitching = true
     try {
       if (step !== source) this.#discardPartialRepairs()
+      else this.#discardVoidRepairs([step.task])
       if (replaced) this.#replacedAt = replaced.number
       if (!replaced) await this.version.resume(source.machine, released)
       else if (await this.version.replace(source.machine, replaced, step.type === 'repair')) this.#migrated = replaced
