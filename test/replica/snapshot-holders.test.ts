@@ -98,4 +98,44 @@ test('a signer finds a pruned batch that a snapshot has put into a part of a log
     await s.commit(lacking, [KEY])
   }))
 
+for (const hasRecovered of [false, true])
+  test(`a snapshot leaves a signer the last certificate of a batch${hasRecovered ? ', after an old loss' : ''}`, () =>
+    scenario({ ...CHEAP_SNAPSHOTS, n: 4, tolerance: '1/3' }, async (s) => {
+      const [root, holder] = [1, 2]
+      await s.commit(holder)
+      if (hasRecovered) {
+        s.loseStore(holder)
+        await s.start(holder)
+      }
+      await s.expectCaughtUp()
+      s.cutOff(holder)
+      await s.commit(root, [KEY])
+      await s.expectCaughtUp(0, root, 3)
+      drop(s, (_, __, { type }) => type === 'certificate' || type === 'have')
+      s.submit(root, [KEY])
+      const heightAt = (signer: number) => s.host(signer).replica?.journal.logs.heightOf(KEY)
+      await s.expect('the root signer executes the second batch', () => heightAt(root) === 2)
+      const [first = '', second = ''] = s.replica(root).journal.logs.from(countOf(s, root) - 2)
+      const isAbout = (message: Message, batchId: string) =>
+        !['page', 'state', 'fetch'].includes(message.type) && JSON.stringify(message).includes(batchId)
+      // The holder commits the second batch without a vote, and cannot execute it without the first.
+      drop(s, (_, to, message) =>
+        isAbout(message, second) ? to !== holder || message.type !== 'have' : to === holder && isAbout(message, first),
+      )
+      s.reconnect()
+      await s.expect('the holder commits it', () => s.replica(holder).journal.isDecided(second))
+      await s.advance(100)
+      s.kill(holder)
+      drop(s, (_, __, message) => isAbout(message, second))
+      await commitMany(s, 0)
+      s.kill(root)
+      drop(s, (_, __, message) => isAbout(message, second) || message.type === 'have')
+      await s.start(holder)
+      await s.advance(200)
+      drop(s, (_, to, message) => isAbout(message, second) || (to === holder && isAbout(message, first)))
+      await s.expectLog(holder, /except for its statements/)
+      drop(s, () => false)
+      await s.expect('all execute it', () => [0, holder, 3].every((signer) => heightAt(signer) === 2), 60_000)
+    }))
+
 test.run()

@@ -82,13 +82,13 @@ export function judgeWithinEpoch(
 }
 
 /**
- * A snapshot cannot hold a committed batch that it lets execute, so the signer commits it again. The
- * synchrony guard needs its certificate meanwhile, as after any restart.
+ * A snapshot cannot hold a committed batch that it lets execute, so the signer keeps its
+ * certificate as a lock, and commits it again. No other running signer may have that certificate.
  */
-function reopened({ manifest, hasRejoined }: Journal, { committed, records, ...known }: KnownBatch): KnownBatch {
+function reopened({ hasRejoined }: Journal, { committed, records, ...known }: KnownBatch): KnownBatch {
   if (!committed) return known
   const isForgotten = known.isForgotten === true || (hasRejoined && !known.vote)
-  return { ...known, isForgotten, lock: manifest.deltaMs > 0 ? committed : undefined }
+  return { ...known, isForgotten, lock: committed }
 }
 
 /**
