@@ -308,4 +308,25 @@ for (const step of ['replace', 'evict'] as const)
       assert.is(roleOf(s, 0)?.evictedIn, s.cluster.manifest.epoch)
     }))
 
+for (const phase of ['choosing', 'rehearsing'])
+  test(`a signer finds the current signers if all others are replaced while its state sync is ${phase}`, () =>
+    scenario({ retentionSeconds: 4, spareSigners: 4 }, async (s) => {
+      await s.commit(4)
+      s.cutOff(4)
+      await s.commitUntilPruned(0)
+      tamper(s, (_, __, message) => (message.type === 'state' ? undefined : message))
+      s.reconnect()
+      await s.expect(phase, () => s.replica(4).stateSync.progress?.phase === phase)
+      s.cutOff(4)
+      tamper(s, (_, __, message) => message)
+      for (const leaving of [0, 1, 2, 3]) {
+        await s.reconfigure('replace', leaving)
+        await s.commit(5 + leaving)
+        s.kill(leaving)
+      }
+      s.reconnect()
+      await s.expectState(4, 'running')
+      await s.commit(4)
+    }))
+
 test.run()

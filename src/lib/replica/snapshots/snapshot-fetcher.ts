@@ -114,6 +114,12 @@ export class SnapshotFetcher {
     return this.#attempt?.protocol.progress ?? (this.#timer && INITIAL_PROGRESS)
   }
 
+  /** Whether the attempt is not downloading, and reaches too few signers to confirm a snapshot. */
+  get lacksSigners(): boolean {
+    const { attempt } = this
+    return attempt !== undefined && attempt.progress.phase !== 'fetching' && attempt.linked.size < attempt.needed
+  }
+
   /**
    * Schedules the state sync, because the node needs a snapshot. Repeated calls have no effect.
    */
