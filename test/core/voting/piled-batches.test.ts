@@ -21,8 +21,8 @@ test.after.each(() => void Object.assign(LIMITS, { pendingPerChange, pendingPerV
 class PileAttack extends Attack {
   #sequence = 0
 
-  constructor(n = 6, liars = [LIAR], rules: Partial<Rules> = {}, tolerance = '1/2') {
-    super({ n, liars, tolerance, rules: { gossip: false, ...rules } })
+  constructor(n = 6, liars = [LIAR], rules: Partial<Rules> = {}, tolerance = '1/2', deltaMs = 0) {
+    super({ n, liars, tolerance, deltaMs, rules: { gossip: false, ...rules } })
   }
 
   batchOn(...keys: string[]): Batch {
@@ -167,10 +167,10 @@ const LIARS = [LIAR, ACCOMPLICE]
 const TOLERANCES = ['1/2', '1/3']
 
 /** A cluster that needs every honest signer, and whose short votes allow a root signer 32 batches. */
-function withShortVotes(tolerance = '1/2'): PileAttack {
+function withShortVotes(tolerance = '1/2', deltaMs = 0): PileAttack {
   const n = tolerance === '1/2' ? 11 : 7
   Object.assign(LIMITS, { pendingPerView: 10, pendingPerChange: 84 * (n - LIARS.length) })
-  const story = new PileAttack(n, LIARS, {}, tolerance)
+  const story = new PileAttack(n, LIARS, {}, tolerance, deltaMs)
   assert.is(maxUnexecutedPerRoot(story.cluster.manifest), 32)
   return story
 }
@@ -262,6 +262,34 @@ test('an epoch ends although the signers request each other’s fences that wait
   for (const signer of honest) fill(story, signer)
   story.isHeld = () => false
   assert.ok(cluster.runUntil(() => honest.every((signer) => cluster.orderAt(signer).length > 0), 200_000))
+})
+
+test('with the guard, an epoch ends although each signer has announced another fence to each other one', () => {
+  const story = withShortVotes('1/2', 50)
+  const { cluster, honest } = story
+  const { transaction } = change(cluster, { type: 'renew', time: 1 }, cluster.manifest, 2)
+  story.isHeld = () => true
+  for (const signer of honest) story.deliver(story.fence(), [signer])
+  for (let turn = 1; turn < honest.length; turn++) {
+    cluster.run(cluster.manifest.timing.hopTimeoutMs)
+    for (const [i, holder] of honest.entries()) {
+      const fence = story.batchWith(LIAR, 0, { ...transaction, nonce: Uint8Array.of(turn, holder) })
+      story.deliver(fence, [holder])
+      // Only one link of the signer works when it announces the round.
+      story.isHeld = ({ to, message }) => message.type !== 'have' || to !== honest[(i + turn) % honest.length]
+      story.order(story.orderOfVotes(fence, story.votes(fence, LIARS)), [holder], 0)
+      story.isHeld = () => true
+    }
+  }
+  cluster.run(cluster.manifest.timing.sequenceWaitMs)
+  // Further fences bring the root signer to its limit.
+  while ((cluster.signers[0]?.journal.fences.length ?? 0) < 32 && cluster.now < 60_000) {
+    cluster.run(cluster.manifest.timing.hopTimeoutMs)
+    for (const signer of honest) story.deliver(story.fence(), [signer])
+  }
+  story.isHeld = () => false
+  const journals = honest.map((signer) => cluster.signers[signer]?.journal)
+  assert.ok(cluster.runUntil(() => journals.every((one) => one?.fences.some((id) => one.isDecided(id))), 40_000))
 })
 
 test('a signer supplies its first fence before another, and takes only one of each supplier beyond the limit', () => {

@@ -109,14 +109,16 @@ export class GuardMessages implements NoticeUpcalls {
     const noticed = this.guard.recordNotice(notice)
     if (noticed.sightedAt.has(ballot)) return
     noticed.sightedAt.set(ballot, this.ctx.now)
-    const have = { type: 'have', batch, certificate: null } as const
+    const haves = [...this.certificates.withFirstFence([batch.id])]
+      .flatMap((batchId) => this.ctx.journal.get(batchId) ?? [])
+      .map((one) => ({ type: 'have', batch: one.batch, certificate: null }) as const)
     for (let signer = 0; signer < this.ctx.manifest.n; signer++) {
       if (signer === this.ctx.self) continue
       // Send the batch before the NOTICE to each signer that may not have the batch. The recipient
       // needs the batch's dependency keys to report conflicting batches, and has no time to fetch
       // the batch within the message delay bound Δ.
       const holds = signer === batch.initiator || holders.some((signers) => hasBit(signers, signer))
-      if (!holds) this.ctx.send(signer, have)
+      if (!holds) for (const have of haves) this.ctx.send(signer, have)
       // A NOTICE without this report says that its sender holds no final value (GUARD-39).
       if (known.committed) this.sendCertificate(signer, known)
       this.ctx.send(signer, notice)
@@ -365,7 +367,9 @@ export class GuardMessages implements NoticeUpcalls {
     const items = []
     for (const batchId of journal.undecided) {
       const lock = journal.get(batchId)?.lock
-      if (!lock && this.certificates.unevaluatedVotesOf(batchId).length > 0) items.push({ batchId, rank: 0 })
+      const isUncounted =
+        this.certificates.awaitsHistory(batchId) || this.certificates.unevaluatedVotesOf(batchId).length > 0
+      if (!lock && isUncounted) items.push({ batchId, rank: 0 })
       if (!lock) continue
       this.ctx.send(signer, { type: 'certificate', certificate: lock.certificate })
       items.push({ batchId, rank: rankOf(lock.certificate) + 1 })

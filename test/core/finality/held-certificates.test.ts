@@ -1,0 +1,125 @@
+// runs in CI
+/**
+ * A certificate can wait at a signer for its batch or for earlier batches. The others may replace it
+ * meanwhile, and the signer must not take it for new when the wait ends.
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import type { Certificate } from '../../../src/lib/core/model/certificate.js'
+import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import { countedViews } from '../../../src/lib/core/model/vote-set.js'
+import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
+import { Attack } from '../attack.js'
+import { view } from '../model/evidence-samples.js'
+import { fastWith } from './votes-with-heights.js'
+
+const DELTA_MS = 50
+const LIARS = [6, 7, 8]
+const OTHERS = [0, 1, 2, 3, 4]
+const AWAY = 5
+
+/** Signer 5 is cut off while the others replace a hidden fast certificate for B. */
+class Story extends Attack {
+  readonly b = this.batch(6)
+  readonly u = this.batch(7)
+
+  constructor() {
+    super({ n: 9, liars: LIARS, deltaMs: DELTA_MS })
+  }
+
+  /** The Byzantine signers give the same height as the others. */
+  #certificateOf(batch: Batch, signers: readonly number[], earlier: readonly Batch[] = []): Certificate {
+    const height = this.cluster.orderAt(0).length
+    const ids = earlier.map(({ id }) => id)
+    return fastWith(this, batch, [...signers, ...LIARS], view(ids, height > 0 ? [['k', height]] : []))
+  }
+
+  hideCertificate(): Certificate {
+    this.arrive(this.u, [4])
+    this.arrive(this.b, OTHERS)
+    this.arrive(this.u, OTHERS)
+    return this.#certificateOf(this.b, [0, 1, 2, 3])
+  }
+
+  /** Decides B and U so that they list each other, which no later check of the order reveals. */
+  replaceIt(): void {
+    const { manifest, signers } = this.cluster
+    const orders = [this.b, this.u].map((batch) => {
+      const signed = this.#certificateOf(batch, OTHERS, batch === this.b ? [this.u] : [])
+      if (signed.type !== 'fast') throw new Error('there are no votes')
+      const { votes } = signed
+      const tally = tallyOf(batch.keys, countedViews(votes), present(signers[0], 'a signer').journal.logs)
+      if (!tally || 'behindOn' in tally) throw new Error('the votes do not count together')
+      return this.forged(batch, slowValue(tally, manifest), { type: 'votes', votes })
+    })
+    for (const order of orders) {
+      this.order(order, OTHERS, 3 * DELTA_MS)
+      this.give(this.certified(order), OTHERS)
+    }
+    assert.ok(this.cluster.orderAt(0).includes(this.b.id))
+  }
+
+  leave(): void {
+    for (const other of OTHERS) this.cluster.cut(AWAY, other)
+  }
+
+  comeBack(): void {
+    for (const other of OTHERS) this.cluster.join(AWAY, other)
+  }
+
+  assertAgreement(): void {
+    this.cluster.run(3000)
+    assert.equal([...new Set(this.committed(this.b))], [this.u.id])
+    assert.equal(this.cluster.orderAt(AWAY), this.cluster.orderAt(0))
+  }
+}
+
+test('GUARD-20: a certificate that has waited for its batch may be outdated', () => {
+  const story = new Story()
+  story.give(story.hideCertificate(), [AWAY])
+  story.leave()
+  story.replaceIt()
+  story.comeBack()
+  story.assertAgreement()
+})
+
+test('GUARD-12: a certificate that has waited for earlier batches does not displace a higher lock', () => {
+  const story = new Story()
+  const { cluster } = story
+  const first = story.batch(8)
+  story.leave()
+  story.arrive(first, OTHERS)
+  const certificate = story.fast(first, [...OTHERS, ...LIARS])
+  story.give(certificate, OTHERS)
+  cluster.run(2 * cluster.manifest.timing.reachBackMs)
+  const batch = story.b
+  cluster.inject(6, AWAY, { type: 'have', batch, certificate: story.hideCertificate() })
+  story.replaceIt()
+  story.comeBack()
+  cluster.inject(6, AWAY, { type: 'have', batch: first, certificate })
+  story.assertAgreement()
+})
+
+test('GUARD-19: a doubtful certificate that has waited for earlier batches may be outdated', () => {
+  const story = new Story()
+  const { cluster } = story
+  const first = story.batch(8)
+  story.leave()
+  story.arrive(first, OTHERS)
+  const certificate = story.fast(first, [...OTHERS, ...LIARS])
+  story.give(certificate, OTHERS)
+  cluster.run(2 * cluster.manifest.timing.reachBackMs)
+  story.hideCertificate()
+  const batch = story.b
+  const doubtful = fastWith(story, batch, [0, 1, 2, 3, ...LIARS], view([first.id]))
+  cluster.inject(6, AWAY, { type: 'have', batch, certificate: doubtful })
+  story.replaceIt()
+  // The certificate becomes a lock after the links have opened, and before the others list their logs.
+  cluster.inject(6, AWAY, { type: 'have', batch: first, certificate })
+  cluster.run(2 * DELTA_MS - 1)
+  story.comeBack()
+  story.assertAgreement()
+})
+
+test.run()
