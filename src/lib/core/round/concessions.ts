@@ -11,6 +11,7 @@ import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { type Order, stripOrder } from '../model/certificate.js'
 import { forcedValue } from '../model/promise-validation.js'
+import { isSameValue } from '../model/signed-statement-digests.js'
 import type { Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { Justifications, StandingValue } from './justifications.js'
@@ -24,6 +25,8 @@ type FindUnordered = (known: KnownBatch, value: Value, standingValuesOf: Standin
 export class Concessions {
   /** For each undecided batch, the highest valid ORDER whose value counts as forced. */
   readonly #kept = new Map<Id, Order>()
+  /** For each undecided batch, the last ballots whose ORDER was allowed to displace the kept one. */
+  readonly #displacing = new Map<Id, number[]>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -40,6 +43,24 @@ export class Concessions {
 
   discard(batchId: Id): void {
     this.#kept.delete(batchId)
+    this.#displacing.delete(batchId)
+  }
+
+  /**
+   * Whether a validated ORDER may be kept or accepted (NACK-9). Either would keep this signer from
+   * conceding the kept one, which the same coordinators must not achieve again and again.
+   */
+  admits({ batch, accepted }: KnownBatch, { ballot, value }: Order): boolean {
+    const { clusterId, asyncByzantineBound } = this.ctx.manifest
+    const kept = this.#kept.get(batch.id)
+    if (!kept || !accepted || kept.ballot <= accepted.ballot || ballot < kept.ballot) return true
+    if ([accepted.value, value].some((other) => isSameValue(clusterId, kept.value, other))) return true
+    const last = this.#displacing.get(batch.id) ?? []
+    if (last.includes(ballot)) return true
+    const coordinator = this.ctx.coordinatorOf(batch, ballot)
+    if (last.some((earlier) => this.ctx.coordinatorOf(batch, earlier) === coordinator)) return false
+    this.#displacing.set(batch.id, [ballot, ...last].slice(0, asyncByzantineBound))
+    return true
   }
 
   /**
