@@ -60,6 +60,20 @@ test('READ-22: a linearizable read does not wait for them', () => {
   assert.equal(story.orderAt(1), [id])
 })
 
+test('READ-3: a signer that holds more than a page of them still responds to a read', () => {
+  const { idsPerPage } = LIMITS
+  Object.assign(LIMITS, { idsPerPage: 16 })
+  try {
+    const story = new Story({ n: 7 })
+    story.strand()
+    assert.ok(present(story.signers[0], 'a signer').journal.undecided.size > LIMITS.idsPerPage)
+    const reads = [story.read(1, ['k']), story.read(1, null)]
+    assert.ok(story.runUntil(() => reads.every((isLevel) => isLevel())))
+  } finally {
+    Object.assign(LIMITS, { idsPerPage })
+  }
+})
+
 for (const path of ['fast', 'slow'])
   test(`READ-22: it waits for a batch whose ${path} certificate none of the responders has`, () => {
     const attack = new Attack({ n: 4, liars: [3], tolerance: '1/3' })

@@ -101,6 +101,8 @@ export const LIMITS = {
   idsPerFetch: 256,
   /** Maximum number of batch ids in one page of a log. */
   idsPerPage: 1024,
+  /** Maximum number of batch ids in a NEWS message: a page, and as many as a vote can list. */
+  idsPerNews: 1024 + 8192,
   /** Maximum number of undecided batches that a signer admits from one root signer. */
   undecidedPerInitiator: 64,
   /**
