@@ -284,6 +284,23 @@ test('a pong that was still in flight when the older session died does not block
   await until('the older to be replaced', () => node.links.join() === '+0,-0,+0')
 })
 
+test('a burst of probes, which any reader of the API can cause, closes no link', async () => {
+  const { nodes } = await startMesh(cluster, { timing })
+  const probes = Array.from({ length: 200 }, () => nodes[1]?.transport.responsiveSigners(NEVER_MS))
+  assert.equal(await Promise.all(probes), Array(200).fill([0, 2]))
+  for (const { transport } of nodes) assert.is(transport.metrics.disconnects, 0)
+})
+
+test('a probe does not count the pong for a ping that was sent before it', async () => {
+  const { node, address } = await target()
+  const other = await attack(address, LINK_HEADERS, { autoPong: false })
+  await login(other, 0)
+  await until('the link', () => node.links.includes('+0'))
+  other.webSocket.on('ping', (data) => data.toString() === 'probe 1' && other.webSocket.pong(data))
+  const probes = [node.transport.responds(0, NEVER_MS), node.transport.responds(0, 150)]
+  assert.equal(await Promise.all(probes), [true, false])
+})
+
 test('only one of several simultaneous sessions of a signer is admitted', async () => {
   const { node, address } = await target()
   const copies = await Promise.all(Array.from({ length: 8 }, () => attack(address)))

@@ -8,6 +8,7 @@ import { invariant } from '../../base/errors.js'
 import type { Capability } from '../../contract/capabilities.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { PACKED_BYTES, type PackLimits, pack, packedLength, unpack } from './framing.js'
+import { Probes } from './probes.js'
 
 /** Counters for all links of a transport. */
 export interface TransportMetrics {
@@ -168,12 +169,12 @@ export class WebSocketLink implements SignerLink {
   readonly #webSocket: WebSocket
   readonly #socket: Socket
   readonly #options: LinkOptions
+  readonly #probes = new Probes((payload) => this.#webSocket.ping(payload, undefined, ignore))
   #frames: Uint8Array[] = []
   #queuedBytes = 0
   #closed = false
   #lastReceivedAt = performance.now()
   #bytesRead = 0
-  #probes = 0
   #isVoting = false
 
   constructor({ webSocket, socket, capabilities }: Connection, options: LinkOptions) {
@@ -186,6 +187,7 @@ export class WebSocketLink implements SignerLink {
       const payload = data.toString()
       if (payload === VOTING || payload === NON_VOTING) this.#isVoting = payload === VOTING
     })
+    webSocket.on('pong', (data) => this.#probes.onPong(data.toString()))
     this.gone = new Promise((resolve) => {
       webSocket.on('close', (code, reason) => {
         this.#end(reason.length > 0 ? reason.toString() : `closed with code ${code}`)
@@ -246,26 +248,7 @@ export class WebSocketLink implements SignerLink {
   }
 
   probe(limitMs: number): Promise<boolean> {
-    const probe = `probe ${++this.#probes}`
-    return new Promise((resolve) => {
-      const finish = (alive: boolean) => {
-        clearTimeout(timer)
-        this.#webSocket.off('pong', onPong)
-        this.#webSocket.off('close', lost)
-        resolve(alive)
-      }
-      // A pong with other data answers an earlier ping, and may have been sent before the other
-      // side died.
-      const onPong = (data: Buffer) => {
-        if (data.toString() === probe) finish(true)
-      }
-      const lost = () => finish(false)
-      const timer = setTimeout(lost, limitMs)
-      this.#webSocket.on('pong', onPong)
-      this.#webSocket.on('close', lost)
-      if (this.#closed) finish(false)
-      else this.#webSocket.ping(probe, undefined, ignore)
-    })
+    return this.#probes.probe(limitMs)
   }
 
   close(code: number, reason: string): void {
@@ -320,6 +303,7 @@ export class WebSocketLink implements SignerLink {
     this.#closed = true
     this.#options.total.bytes -= this.#queuedBytes
     this.#queuedBytes = 0
+    this.#probes.close()
     this.#options.closed(reason)
   }
 }
