@@ -125,6 +125,28 @@ test('inputs wait behind those whose signatures are being verified, and keep the
   for (const error of await Promise.all([submitted, held])) assert.match(String(error), 'was stopped')
 })
 
+for (const sender of ['an observer', 'the step'])
+  test(`effects keep the order of their steps if a message of ${sender} closes a peer's link`, async () => {
+    const observer: DriverObserver = {
+      recordStep: ({ type }) => sender === 'an observer' && type === 'message' && driver.sendNow(9, fetch(9)),
+    }
+    const { driver, steppable, store, transport, sent, receive } = await setUp([observer])
+    const record = transport.send.bind(transport)
+    transport.send = (to, frame) => {
+      if (to !== 9) return record(to, frame)
+      steppable.script.push([send(2)])
+      transport.handlers?.disconnected(9)
+    }
+    const passedOn: Effect[] =
+      sender === 'the step' ? [{ type: 'send', to: 9, message: fetch(9), isPassedOn: true }] : []
+    receive(...passedOn, promise(1), send(1))
+    await turn()
+    assert.equal(sent(), [])
+    store.appends[0]?.resolve()
+    await turn()
+    assert.equal(sent(), ['1:1', '1:2'])
+  })
+
 test('outputs after a record wait until it is durable, earlier outputs leave at once, and the order is kept', async () => {
   const { store, executed, sent, receive } = await setUp()
   receive(send(1), promise(1), send(2), execute(7), promise(2), send(3, 0))
