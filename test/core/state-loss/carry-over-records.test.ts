@@ -93,7 +93,9 @@ test('a repair hides no loss of records', () => {
   assert.not.ok(isIntact([]), 'the snapshot has more of its batches than it has numbered')
   const [loss, risk] = [{ type: 'loss' }, { type: 'risk' }] as const
   assert.equal(carry(history.length, [loss, risk])?.records, [loss, risk])
-  assert.equal(carry(history.length, [loss, { type: 'recovered' }])?.records, [loss])
+  const recovered = { type: 'recovered' } as const
+  assert.equal(carry(history.length, [loss, recovered])?.records, [recovered])
+  assert.equal(carry(history.length, [loss, recovered, loss])?.records, [loss])
 })
 
 test.run()

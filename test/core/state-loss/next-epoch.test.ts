@@ -7,10 +7,19 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
+import { finishSteps } from '../../../src/lib/base/interruptible-computation.js'
 import { Journal } from '../../../src/lib/core/journal/journal.js'
+import {
+  decodeSnapshot,
+  encodeSnapshot,
+  type Snapshot,
+  snapshotAfterStateSync,
+  summarizeBatch,
+} from '../../../src/lib/core/journal/snapshot.js'
 import { END_EPOCH } from '../../../src/lib/core/membership/renewal-after-loss.js'
 import { makeBatch } from '../../../src/lib/core/model/transaction.js'
 import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import { carryOverRecords } from '../../../src/lib/core/state-loss/carry-over-records.js'
 import { canSnapshot } from '../../../src/lib/protocols/pruning/pruning-policy.js'
 import { FAKE, HOP_MS, type Sent, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
 
@@ -207,6 +216,72 @@ test('a signer that every quorum needs waits until the risk is accepted, and the
   cluster.run(30_000)
   assert.equal([stageOf(cluster), epochAt(cluster, 0)], [undefined, 1])
   assert.ok(cluster.settle(cluster.propose(LOST, ['a']).id))
+})
+
+/** Starts a journal from a stored snapshot, whose batches another signer has supplied. */
+function restored(cluster: SmallCluster, snapshot: Snapshot): Journal {
+  const [journal, { clusterId }] = [new Journal(cluster.manifest), cluster.manifest]
+  const history = (cluster.executed[0] ?? []).slice(0, snapshot.executed).map(summarizeBatch)
+  journal.restore(history, decodeSnapshot(clusterId, encodeSnapshot(clusterId, snapshot)))
+  return journal
+}
+
+/** Repairs the signer from a snapshot of the cluster's first batches. */
+function repaired(cluster: SmallCluster, records: DurableRecord[], executed: number): Journal {
+  const { logs, epochs } = present(cluster.signers[0], 'signer 0').journal
+  const changes = epochs.reconfigurations.filter(({ batchId }) => (logs.positionOf(batchId) ?? 0) < executed)
+  const snapshot = snapshotAfterStateSync({ records: 0, executed, changes })
+  const { publicKey } = present(cluster.manifest.signers[LOST], 'the signer')
+  const own = { publicKey, base: new Journal(cluster.manifest).snapshot(), batchIds: [], records }
+  const carried = present(finishSteps(carryOverRecords(restored(cluster, snapshot), own)), 'the carried records')
+  const journal = restored(cluster, { ...snapshot, ...carried.kept })
+  for (const record of carried.records) journal.apply(record)
+  return journal
+}
+
+for (const [name, more] of [
+  ['in the next epoch', []],
+  ['within the epoch', [{ type: 'risk' }]],
+] as const)
+  test(`a repair neither repeats nor shortens a recovery ${name}, however old its snapshot is`, () => {
+    const cluster = start()
+    lose(cluster, ...more)
+    assert.ok(cluster.runUntil(() => epochAt(cluster, LOST) === 1))
+    assert.ok(cluster.settle(cluster.propose(LOST, ['a']).id))
+    const stateOf = (journal: Journal) => [
+      ...[journal.manifest.epoch, journal.nextSequence(LOST)],
+      ...[journal.isRecoveringState, journal.isSuspended],
+    ]
+    const records: DurableRecord[] = [...(cluster.records[LOST] ?? []), { type: 'loss' }]
+    const intact = new Journal(cluster.manifest)
+    for (const [index, record] of records.entries()) {
+      intact.apply(record)
+      if (intact.logs.count === 0) continue
+      for (const executed of intact.manifest.epoch > 0 ? [1, 2] : [1]) {
+        const journal = repaired(cluster, records.slice(0, index + 1), executed)
+        assert.equal(stateOf(journal), stateOf(intact))
+        assert.ok(journal.needsNextEpoch || !intact.needsNextEpoch)
+      }
+    }
+  })
+
+test('a signer that has resumed at a risk asks for the end of the epoch even after a checkpoint or a repair', () => {
+  const cluster = start()
+  lose(cluster, { type: 'risk' })
+  assert.ok(cluster.runUntil(() => epochAt(cluster, LOST) === 1))
+  const records = cluster.records[LOST] ?? []
+  const resumed = records.findIndex(({ type }) => type === 'return')
+  const afterCheckpoint = (replayed: DurableRecord[]) => {
+    const journal = new Journal(cluster.manifest)
+    for (const record of replayed) journal.apply(record)
+    return restored(cluster, journal.snapshot())
+  }
+  assert.ok(afterCheckpoint(records.slice(0, resumed + 1)).needsNextEpoch)
+  assert.not.ok(afterCheckpoint(records).needsNextEpoch)
+  // If the signer holds the fence when it resumes, the following epoch must end too.
+  const late = records.toSpliced(resumed, 1).toSpliced(resumed + 1, 0, present(records[resumed], 'the record'))
+  assert.ok(afterCheckpoint(late).needsNextEpoch)
+  assert.ok(repaired(cluster, late, 2).needsNextEpoch)
 })
 
 test.run()

@@ -13,7 +13,7 @@ import type { Snapshot } from '../journal/snapshot.js'
 import { PLAIN_MEMORY } from '../journal/storage-interfaces.js'
 import { type ArrivalView, emptyView, heightsOn } from '../model/arrival-view.js'
 import { type Certificate, establishedValue } from '../model/certificate.js'
-import { isReconfiguration, keysConflict } from '../model/dependency-keys.js'
+import { isFence, isReconfiguration, keysConflict } from '../model/dependency-keys.js'
 import { decodeReconfiguration, signerIndexOf } from '../model/reconfiguration.js'
 import type { Batch } from '../model/transaction.js'
 import type { DurableRecord } from '../model/write-ahead-log-records.js'
@@ -32,7 +32,7 @@ export interface OwnRecords {
 
 export interface CarriedOver {
   /** The signer's own part of the new base. */
-  kept: Pick<Snapshot, 'open' | 'sequences' | 'hasRejoined' | 'isIntact'>
+  kept: Pick<Snapshot, 'open' | 'sequences' | 'hasRejoined' | 'isIntact' | 'firstSafeEpoch'>
   /** The records that follow the new base. */
   records: DurableRecord[]
 }
@@ -72,6 +72,7 @@ class RecordReader {
   #ending = 0
   #hasRejoined: boolean
   #loss: Loss
+  #firstSafeEpoch: number
   readonly #sequences = new SequenceIndex(PLAIN_MEMORY.tables())
   /** The batches without a certificate so far, whether or not the snapshot has executed them. */
   readonly #undecided = new Map<Id, KnownBatch>()
@@ -87,11 +88,12 @@ class RecordReader {
     private readonly journal: Journal,
     private readonly own: OwnRecords,
   ) {
-    const { changes, hasRejoined, isIntact, sequences, open } = own.base
+    const { changes, hasRejoined, isIntact, sequences, open, firstSafeEpoch } = own.base
     const last = changes.at(-1)
     this.epoch = last ? decodeReconfiguration(last.transaction).epoch : journal.epochs.first.epoch
     this.#hasRejoined = hasRejoined
     this.#loss = isIntact || hasRejoined ? 'none' : 'unacknowledged'
+    this.#firstSafeEpoch = firstSafeEpoch ?? 0
     this.#sequences.restore(sequences)
     for (const { committed, lock, records: _, ...known } of open) {
       this.#enter(known)
@@ -118,6 +120,8 @@ class RecordReader {
       case 'loss':
         this.#hasRejoined = true
         this.#loss = [record]
+        // The end of an earlier recovery must not end this one.
+        this.#carried = this.#carried.filter(({ record }) => !['recovered', 'return', 'rejoin'].includes(record.type))
         return true
       case 'risk':
         this.#loss = [{ type: 'loss' }, record]
@@ -125,9 +129,10 @@ class RecordReader {
       case 'recovered':
       case 'return':
       case 'rejoin':
-        // What a recovery has found out about its own epoch is not carried over, so it is repeated.
         this.#hasRejoined = true
-        this.#loss = this.epoch < this.journal.manifest.epoch ? 'none' : [{ type: 'loss' }]
+        this.#loss = 'none'
+        this.#firstSafeEpoch = record.type === 'return' && this.#holdsFence() ? this.epoch + 2 : 0
+        if (this.epoch >= this.journal.manifest.epoch) this.#carried.push({ record, epoch: this.epoch })
         return true
       case 'confirm':
         return true
@@ -180,6 +185,10 @@ class RecordReader {
     else this.#undecided.delete(batchId)
   }
 
+  #holdsFence(): boolean {
+    return [...this.#undecided.values()].some(({ batch }) => batch.epoch === this.epoch && isFence(batch.keys))
+  }
+
   #suspectLoss(): void {
     if (!this.#hasRejoined) this.#loss = 'unacknowledged'
   }
@@ -207,6 +216,7 @@ class RecordReader {
         sequences: this.#sequences.used.filter(({ place }) => place.startsWith(`${epoch}/`)),
         hasRejoined: this.#hasRejoined,
         ...(this.#loss === 'none' && { isIntact: true }),
+        ...(epoch < this.#firstSafeEpoch && { firstSafeEpoch: this.#firstSafeEpoch }),
       },
       records: [...(typeof this.#loss === 'object' ? this.#loss : []), ...this.#carried.map(({ record }) => record)],
     }

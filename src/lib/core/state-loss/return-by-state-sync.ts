@@ -26,7 +26,8 @@ export interface SnapshotFacts {
 export type ReturnVerdict = 'discard' | 'vote' | 'recover'
 
 /** What a signer carries over from the records that a snapshot replaces. */
-export type KeptState = Pick<Snapshot, 'open' | 'isIntact'> & Partial<Pick<Snapshot, 'sequences' | 'hasRejoined'>>
+export type KeptState = Pick<Snapshot, 'open' | 'isIntact' | 'firstSafeEpoch'> &
+  Partial<Pick<Snapshot, 'sequences' | 'hasRejoined'>>
 
 /**
  * Judges a snapshot for a signer that is not aware of having lost records, and keeps none of its

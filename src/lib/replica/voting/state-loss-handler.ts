@@ -132,7 +132,9 @@ export class StateLossHandler {
     log.info({ epoch, snapshotEpoch: snapshot.epoch }, RETURN_MESSAGES[typeof verdict === 'object' ? 'keep' : verdict])
     if (verdict === 'discard') return
     const abandoned = ownUnexecutedBatches(journal, indexIn).filter(({ batch }) => batch.epoch < snapshot.epoch)
-    const kept: KeptState = typeof verdict === 'object' ? verdict : { open: [], isIntact: true }
+    const { firstSafeEpoch } = journal.snapshot()
+    const kept: KeptState =
+      typeof verdict === 'object' ? verdict : { open: [], isIntact: true, ...(firstSafeEpoch && { firstSafeEpoch }) }
     const own = verdict === 'recover' ? undefined : { ...kept, open: [...abandoned, ...kept.open] }
     const records = this.store.written
     await this.store.installSnapshot(records, snapshot.makeBase(records, own))
