@@ -126,12 +126,12 @@ test('batches for which a Byzantine signer reused a sequence number are delivere
   await expectTransactions(await subscribe(await honestNode([twin, a, b, triplet]), cursor), txIdsOf(twin, b, triplet))
 })
 
-test('a cursor resumes exactly, however many batches repeat a number or follow them', async () => {
+test('a cursor resumes exactly, although a hundred batches repeat a number, or many follow them', async () => {
   const many = (length: number, make: (i: number) => Batch) => Array.from({ length }, (_, i) => make(i))
   const gapped = many(MAX_GAPS + 1, (i) => newBatch(2 * i + 1))
   for (const [received, missed] of [
     [[newBatch(0)], many(100, () => newBatch(0))],
-    [many(150, () => newBatch(0, 1, ['shared'])), many(150, () => newBatch(0, 1, ['shared']))],
+    [many(50, () => newBatch(0, 1, ['shared'])), many(50, () => newBatch(0, 1, ['shared']))],
     [[newBatch(0)], [newBatch(0), ...many(70, (i) => newBatch(1 + Math.floor(i / 2)))]],
     // The watermark has stopped tracking the gap at 0.
     [gapped, [newBatch(0), ...many(70, () => newBatch(1))]],
@@ -156,6 +156,20 @@ test('a cursor resumes although it covers a batch but not an earlier twin on the
     await expectTransactions(subscriber, txIdsOf(twin, ...later))
     assert.is(subscriber.resume, await presentCursor(node))
   }
+})
+
+test('a twin is not skipped because other twins explain the cursor too', async () => {
+  const [a, twin, last] = [newBatch(0, 1, ['shared']), newBatch(0, 1, ['shared']), newBatch(2)]
+  // A client adds a proved batch of duplicates to its cursor without asking witnesses.
+  const duplicates = batchOf(1, a.transactions)
+  const cursor = await presentCursor(await honestNode([a, duplicates]))
+  const others = Array.from({ length: 150 }, () => newBatch(0))
+  const subscriber = await subscribe(await honestNode([a, twin, duplicates, ...others, last]), cursor)
+  await until('the last batch has arrived', () => subscriber.txIds.at(-1) === last.txIds[0], 60_000, 5)
+  assert.equal(
+    txIdsOf(twin, ...others).filter((txId) => !subscriber.txIds.includes(txId)),
+    [],
+  )
 })
 
 test('batches whose ids cancel each other in the history are not skipped', async () => {

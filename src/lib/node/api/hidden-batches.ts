@@ -27,50 +27,20 @@ export function findHiddenPositions(journal: Journal, facts: CursorFacts): numbe
   const { lacking, next, difference } = facts
   const isCovered = (position: number) => position >= logs.first && position < next && !lacking.has(position)
   const ambiguous = journal.ambiguousPositions(facts.reached).filter(isCovered)
-  const explain = (positions: Iterable<number>, isInKeyOrder: boolean) => {
+  // The order on a key excludes no explanation: a cursor that was built from proofs can cover a
+  // batch without an earlier one on its keys.
+  const explain = (positions: Iterable<number>) => {
     const sorted = [...new Set(positions)].sort((a, b) => a - b)
     const ids = sorted.map((position) => logs.idAt(position) ?? '')
-    const indexes = isInKeyOrder && isChain(journal, ids) ? findSuffix(ids, difference) : findSubsets(ids, difference)
+    const indexes = findSubsets(ids, difference)
     return indexes && sorted.filter((_, index) => indexes.has(index))
   }
-  const isKept = (position: number) => position >= pruned
-  // A cursor usually covers the earlier batches on the keys of each of its batches. It need not,
-  // if it was built from proofs while the witnesses had not confirmed a batch with a reused number.
-  const hidden =
-    explain(withoutReceived(journal, ambiguous, facts).filter(isKept), true) ?? explain(ambiguous.filter(isKept), false)
+  const hidden = explain(ambiguous.filter((position) => position >= pruned))
   if (hidden) return hidden
   const latest: number[] = []
   for (let at = next - 1; at >= logs.first && latest.length < THRESHOLDS.batchesSearchedForCursor; at--)
     if (isCovered(at)) latest.push(at)
-  return explain([...ambiguous, ...latest], false)
-}
-
-/** Leaves out each batch that precedes, on one of its keys, a batch that the subscriber has. */
-function withoutReceived(journal: Journal, positions: number[], { reached, lacking, next }: CursorFacts): number[] {
-  const { logs } = journal
-  const history = journal.historyOf(reached)
-  const open = new Set(positions)
-  for (const position of [...open].sort((a, b) => b - a))
-    for (const [key, height] of logs.heightsOf(logs.idAt(position) ?? '') ?? []) {
-      const successor = logs.positionOf(history.batchAt(key, height + 1) ?? '') ?? next
-      if (successor < next && !lacking.has(successor) && !open.has(successor)) open.delete(position)
-    }
-  return [...open]
-}
-
-/** Whether each batch shares a key with the next one, so that a subscriber has some first ones. */
-function isChain({ logs }: Journal, ids: readonly Id[]): boolean {
-  return ids.slice(1).every((id, i) => logs.keysOf(id).some((key) => logs.heightsOf(ids[i] ?? '')?.has(key)))
-}
-
-/** Returns the indexes of the longest suffix of ids whose exclusive or is `difference`. */
-function findSuffix(ids: readonly Id[], difference: bigint): Set<number> | undefined {
-  let rest = ids.reduce((bits, id) => bits ^ historyBits(id), 0n)
-  for (const [start, id] of ids.entries()) {
-    if (rest === difference) return new Set([...ids.keys()].slice(start))
-    rest ^= historyBits(id)
-  }
-  return difference === 0n ? new Set() : undefined
+  return explain([...ambiguous, ...latest])
 }
 
 /**
