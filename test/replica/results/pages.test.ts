@@ -58,6 +58,13 @@ async function assertVerified(transactions: Transaction[]): Promise<void> {
   )
 }
 
+async function untilNamed(urls: readonly string[], txId: string): Promise<void> {
+  await until('a diverged signer names the transaction', async () => {
+    const all = await Promise.all(urls.map((url) => get<SignerStatusResponse>(url, '/api/status?brief')))
+    return all.some(({ machine }) => machine.divergence?.txId === txId)
+  })
+}
+
 test('a batch of 32 transactions has pages, even for a request about one, but only on request', async () => {
   assert.equal(await partsFor(many(31)), { paged: 0, single: 31, pages: 0 })
   assert.equal(await partsFor(many(32), ''), { paged: 0, single: 32, pages: 0 })
@@ -84,11 +91,33 @@ test('a signer whose page differs names the transaction', async () => {
   await assertVerified(many(40))
   const odd = echo(`${cluster.files.folder}/odd`)
   await assertVerified([...many(40), odd, ...many(5)])
-  const txId = transactionId(cluster.manifest.clusterId, odd)
-  await until('the transaction is named', async () => {
-    const all = await Promise.all(cluster.urls.map((url) => get<SignerStatusResponse>(url, '/api/status?brief')))
-    return all.some(({ machine }) => machine.divergence?.txId === txId)
-  })
+  await untilNamed(cluster.urls, transactionId(cluster.manifest.clusterId, odd))
+})
+
+/** If the payload is a path, the third signer to execute it has a receipt that fits into no page. */
+const LONG_AT_THIRD = `
+import { mkdirSync } from 'node:fs'
+export function apply({ payload }) {
+  const text = new TextDecoder().decode(payload)
+  for (const turn of [1, 2])
+    try {
+      if (text.startsWith('/')) mkdirSync(text + turn)
+      return { ok: true, result: text }
+    } catch {}
+  return { ok: true, result: 'x'.repeat(9000) }
+}`
+
+test('a signer diverges if only its own page is too long', async () => {
+  const { manifest, files, urls, stop } = await startCluster({}, { source: LONG_AT_THIRD, machineWorkers: 2 })
+  try {
+    const make = (text: string) => newTransaction(manifest, { deps: ['key'], payload: utf8(text) })
+    const odd = make(`${files.folder}/odd`)
+    const transactions = [odd, ...Array.from({ length: 40 }, (_, i) => make(`${i}`))]
+    await (await post(urls[0], transactions, '&packed=parts&pages&timeoutMs=60000')).text()
+    await untilNamed(urls, transactionId(manifest.clusterId, odd))
+  } finally {
+    await stop()
+  }
 })
 
 test.run()
