@@ -78,16 +78,18 @@ test('two archive nodes among four signers serve a cursor that the other two hav
       )
     }
     // The server sends no proof, and says that the transaction has no position.
-    cluster.reset()
-    for (const proxy of cluster.proxies.slice(-2)) proxy.lies = { subscribe: () => 410 }
-    cluster.liar.lies.stream = (text) => {
-      const { batch: _, ...message } = JSON.parse(text)
-      return [JSON.stringify(message.txId ? { ...message, position: {} } : message)]
+    for (const lie of [{ position: {} }, { position: {}, payload: undefined }]) {
+      cluster.reset()
+      for (const proxy of cluster.proxies.slice(-2)) proxy.lies = { subscribe: () => 410 }
+      cluster.liar.lies.stream = (text) => {
+        const { batch: _, ...message } = JSON.parse(text)
+        return [JSON.stringify(message.txId ? { ...message, ...lie } : message)]
+      }
+      const received: ReceivedTransaction[] = []
+      await cluster.connect().client.subscribe((result) => received.push(result), { after: first[0]?.cursor })
+      await until('a result', () => received.length > 0)
+      assert.equal({ ...received[0]?.position }, { 'doc:archived': 2 })
     }
-    const received: ReceivedTransaction[] = []
-    await cluster.connect().client.subscribe((result) => received.push(result), { after: first[0]?.cursor })
-    await until('a result', () => received.length > 0)
-    assert.equal({ ...received[0]?.position }, { 'doc:archived': 2 })
   } finally {
     await cluster.stop()
   }

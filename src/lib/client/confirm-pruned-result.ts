@@ -13,10 +13,10 @@ import type { Verification } from './verify-results.js'
 
 /** Whether enough signers report the same result. */
 export async function confirmPrunedResult({ nodes, verifier }: Verification, result: StreamedResult): Promise<boolean> {
-  // The transaction id covers `keys`, whereas the server could leave a key out of the position.
-  if (result.keys?.some((key) => !Object.hasOwn(result.position, key))) return false
-  const keys = keysOf(result)
-  // A node that has pruned the batch reports the heights of all keys of the batch.
+  // A node that has pruned the batch reports the heights of all keys of the batch. Only `keys`,
+  // which comes with the payload and is covered by the id, shows those of the transaction.
+  const { keys, position: claimed } = result
+  if (keys?.length !== keysOf(result).length || !keys.every((key) => Object.hasOwn(claimed, key))) return false
   const replyOf = ({ batchId, index, position, receipt }: TransactionResult) =>
     canonicalJson((keys.length === 0 ? [receipt] : [batchId, index, keys.map((key) => position[key]), receipt]) as Json)
   const readFrom = async (endpoint: Endpoint, timeoutMs: number) => {
