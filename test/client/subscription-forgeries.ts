@@ -166,6 +166,45 @@ function defineContentTests(): void {
     assert.not.ok(parseWatermark(received[0]?.cursor ?? '').has({ epoch: 0, initiator: 1, sequence: next }))
   })
 
+  test('a signer cannot hide a transaction from a filter by saying that it has no keys', async () => {
+    cluster.liar.lies = { stream: changed({ position: {} }), subscribe: withoutProofs }
+    const { expect } = await subscribe({ keys: ['doc:keyed'] })
+    const hidden = await cluster.put('keyed', 1)
+    await expect([hidden])
+  })
+
+  test('a signer that cuts a batch short and repeats an old cursor causes no gap and no repeat', async () => {
+    let start: Message = {}
+    const cut = inFirstBatch(([first]) => [{ ...first, ...start }])()
+    cluster.liar.lies.stream = (text) => {
+      if (!start.reached) start = JSON.parse(text)
+      return cut(text)
+    }
+    const { received, expect } = await subscribe()
+    const written = await writeOn('cut-short')
+    await until('the last transaction has arrived', () => received.at(-1)?.txId === written.at(-1)?.txId)
+    await expect(written)
+    cluster.reset()
+    await (await subscribe({ after: received[0]?.cursor })).expect(written.slice(1))
+  })
+
+  test('a signer cannot move the cursor back to one at which the witnesses wait', async () => {
+    let start: Message = {}
+    const rewind = perBatch((batch, number) => [[], batch, [{ ...batch[0], ...start }]][number] ?? batch)
+    cluster.liar.lies.stream = (text) => {
+      if (!start.reached) start = JSON.parse(text)
+      return rewind(text)
+    }
+    const { received } = await subscribe()
+    const withheld = await cluster.put('rewind-1', 1)
+    await cluster.put('rewind-2', 1)
+    const { txId } = await cluster.put('rewind-3', 1)
+    await until('the last transaction has arrived', () => received.some((one) => one.txId === txId))
+    cluster.reset()
+    const last = await cluster.put('rewind-1', 2)
+    await (await subscribe({ after: received[1]?.cursor })).expect([withheld, last])
+  })
+
   test('with requirePayloads, a subscription leaves a signer that withholds them', async () => {
     cluster.liar.lies = { stream: changed({ payload: undefined }) }
     const { received, expect } = await subscribe({ requirePayloads: true })

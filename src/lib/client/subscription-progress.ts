@@ -49,9 +49,10 @@ export class SubscriptionProgress {
   readonly #savedPartial: ReadonlyMap<string, number>
   /**
    * The height of the latest delivered transaction on each key, if the stream is verified.
-   * `isComplete` is false if earlier transactions may be missing.
+   * `isComplete` is false if earlier transactions may be missing, and `isBatchDone` is false if
+   * later ones of the same batch may be.
    */
-  readonly #heights = new Map<string, { height: number; isComplete: boolean }>()
+  readonly #heights = new Map<string, { height: number; isComplete: boolean; isBatchDone: boolean }>()
 
   /** Throws `BAD_INPUT` if `after` is neither empty nor a cursor. */
   constructor(after = '') {
@@ -112,8 +113,8 @@ export class SubscriptionProgress {
   isNextOnKeys({ position }: TransactionResult, offset: number): boolean {
     if (this.cursor?.partial.size !== 0) return false
     return Object.entries(position).every(([key, height]) => {
-      const last = this.#heights.get(key) ?? { height: 0, isComplete: true }
-      return last.isComplete && height === Math.max(last.height, offset) + 1
+      const last = this.#heights.get(key) ?? { height: 0, isComplete: true, isBatchDone: true }
+      return last.isComplete && last.isBatchDone && height === Math.max(last.height, offset) + 1
     })
   }
 
@@ -122,10 +123,19 @@ export class SubscriptionProgress {
     this.#remember(isPlaced ? result : { ...result, index: null })
     for (const [key, height] of Object.entries(result.position)) {
       this.#heights.delete(key)
-      this.#heights.set(key, { height, isComplete: result.verified })
+      this.#heights.set(key, { height, isComplete: result.verified, isBatchDone: false })
     }
     if (this.#heights.size > 2 * MAX_HEIGHTS)
       for (const old of [...this.#heights.keys()].slice(0, -MAX_HEIGHTS)) this.#heights.delete(old)
+  }
+
+  /** Records that a proof shows these to be all transactions of a batch, and none is undelivered. */
+  finishBatch(results: readonly TransactionResult[]): void {
+    for (const { position } of results)
+      for (const [key, height] of Object.entries(position)) {
+        const last = this.#heights.get(key)
+        if (last?.height === height) last.isBatchDone = true
+      }
   }
 
   /** Moves to a verified cursor, whose watermark covers these batches. */

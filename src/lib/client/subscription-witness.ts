@@ -4,7 +4,7 @@
  */
 import type { Id } from '../base/bytes.js'
 import { canonicalJson, type Json } from '../base/canonical-json.js'
-import { getOrAdd } from '../base/collections.js'
+import { dropOldest, getOrAdd } from '../base/collections.js'
 import type { Cursor } from '../contract/cursor.js'
 import { EPOCH_KEY } from '../core/model/dependency-keys.js'
 import type { Endpoint } from './endpoints.js'
@@ -19,12 +19,15 @@ const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
  * subscriber would soon no longer recognize what it sends as repeats.
  */
 const MAX_LAG = 4096
+/** How many of the batches before the witness's cursor are remembered. */
+const MAX_PASSED_BATCHES = 8192
 
 /** A transaction that the subscriber has not received. `number` counts the witness's messages. */
 interface Held {
   number: number
   characters: number
   reply: string
+  /** Empty if the transaction has no keys. */
   queues: readonly string[]
 }
 
@@ -44,9 +47,12 @@ export class Witness {
   readonly #held = new Map<Id, Held>()
   /** The held transactions of each key and of each batch, in the witness's order. */
   readonly #queues = new Map<string, Set<Id>>()
-  /** The cursors that follow a held transaction, oldest first. */
-  readonly #laterCursors: { number: number; characters: number; cursor: Cursor }[] = []
+  /** The cursors that follow a held transaction, oldest first, with the batches that they end. */
+  readonly #laterCursors: { number: number; characters: number; cursor: Cursor; batchId: Id | undefined }[] = []
   #cursor: Cursor | undefined
+  readonly #passed = new Set<Id>()
+  /** The batch of the latest transaction that the witness has sent. */
+  #batchId: Id | undefined
   #messages = 0
   #characters = 0
   #lag = 0
@@ -84,18 +90,23 @@ export class Witness {
     return this.#cursor
   }
 
+  /** Whether the witness has sent this batch before its cursor. */
+  hasPassed(batchId: Id): boolean {
+    return this.#passed.has(batchId)
+  }
+
   /**
    * Returns the witness's reply about a transaction, if it has sent one. `isNext` is false if the
    * subscriber lacks an earlier transaction of the same batch, or one that conflicts with it.
    */
-  testify(txId: Id): { reply: string; isNext: boolean } | undefined {
+  testify(txId: Id): { reply: string; isNext: boolean; isKeyless: boolean } | undefined {
     const held = this.#held.get(txId)
     if (!held) return undefined
     const isFirstIn = (ids: Iterable<Id> = []) => (this.#firstOf(ids)?.number ?? held.number) >= held.number
     const isNext = held.queues.includes(EPOCH_KEY)
       ? isFirstIn(this.#held.keys())
       : [EPOCH_KEY, ...held.queues].every((name) => isFirstIn(this.#queues.get(name)))
-    return { reply: held.reply, isNext }
+    return { reply: held.reply, isNext, isKeyless: held.queues.length === 0 }
   }
 
   /** Drops a transaction that the subscriber has received. */
@@ -121,6 +132,7 @@ export class Witness {
   #receive(message: string): void {
     const { result, claim } = readStreamMessage(this.verification, this.endpoint, message)
     const number = this.#messages++
+    if (result) this.#batchId = result.batchId
     if (result && this.isRepeat(result)) this.#lag = Math.max(0, this.#lag - 1)
     else if (result && !this.#held.has(result.txId)) {
       const keys = keysOf(result)
@@ -131,7 +143,7 @@ export class Witness {
     }
     if (claim) {
       const characters = claim.reached.length + 100
-      this.#laterCursors.push({ number, characters, cursor: claim })
+      this.#laterCursors.push({ number, characters, cursor: claim, batchId: this.#batchId })
       this.#characters += characters
     }
     this.#advance()
@@ -142,6 +154,7 @@ export class Witness {
     for (let [next] = this.#laterCursors; next && next.number < oldest; [next] = this.#laterCursors) {
       this.#laterCursors.shift()
       this.#cursor = next.cursor
+      if (next.batchId) dropOldest(this.#passed.add(next.batchId), MAX_PASSED_BATCHES)
       this.#characters -= next.characters
     }
     this.#socket.setPaused(this.#characters > MAX_HELD_CHARACTERS)

@@ -59,10 +59,12 @@ export class Witnesses {
     const [own, isKeyless] = [replyOf(result), keysOf(result).length === 0]
     return this.#await(this.options.progress.cursor, ({ missing, needed, isLast }) => {
       const testimonies = [...this.#witnesses.values()].flatMap((witness) => witness.testify(result.txId) ?? [])
-      const replies = testimonies.flatMap(({ reply, isNext }) => (isNext ? [reply] : []))
+      // The server may falsely say that a transaction has no keys.
+      const alike = testimonies.filter((testimony) => testimony.isKeyless === isKeyless)
+      const replies = alike.flatMap(({ reply, isNext }) => (isNext ? [reply] : []))
       const count = (text: string) => replies.filter((reply) => reply === text).length
       if (count(own) >= missing) return { type: 'confirmed', value: result.receipt }
-      if (isKeyless) {
+      if (isKeyless && testimonies.length - alike.length < needed) {
         const agreed = replies.find((reply) => count(reply) >= needed)
         if (agreed !== undefined) return { type: 'confirmed', value: parseExactly(agreed).receipt }
         const hasAll = isLast || replies.length === this.#others().length
@@ -109,6 +111,9 @@ export class Witnesses {
    * its own reply, so the cursor has no history only if a majority is too old to report one.
    */
   agreedCursor(claim: Cursor): Cursor | undefined {
+    // The witnesses stay at an old cursor while the server withholds a transaction.
+    const { cursor: present } = this.options.progress
+    if (present && !parseWatermark(claim.reached).includes(parseWatermark(present.reached))) return undefined
     const cursors = [...this.#witnesses.values()].flatMap(({ cursor }) => cursor ?? [])
     const same = cursors.filter(({ reached }) => reached === claim.reached)
     const isAgreed = ({ history }: Cursor) =>
@@ -116,6 +121,13 @@ export class Witnesses {
       (history === claim.history ? this.#missing() : this.#needed())
     const agreed = [claim, ...same].find(isAgreed)
     return agreed && { ...claim, history: agreed.history }
+  }
+
+  /** Whether enough witnesses have sent a batch before this agreed cursor. */
+  havePassed(batchId: Id, { reached, history }: Cursor): boolean {
+    const hasPassed = (witness: Witness) =>
+      witness.cursor?.reached === reached && witness.cursor.history === history && witness.hasPassed(batchId)
+    return [...this.#witnesses.values()].filter(hasPassed).length >= this.#missing()
   }
 
   /** Tells the witnesses that the subscriber has received a transaction. */

@@ -70,6 +70,13 @@ interface StreamedBatch extends Omit<StreamMessage, 'result'> {
   characters: number
 }
 
+/** A batch whose transactions are delivered. `built` is the cursor that follows from its proof. */
+interface DeliveredBatch {
+  batchId: Id
+  proved: ProvedBatch | undefined
+  built: Cursor | undefined
+}
+
 export class VerifiedStream {
   readonly #witnesses: Witnesses
   readonly #offset: HeightOffset
@@ -81,8 +88,8 @@ export class VerifiedStream {
   readonly #startTimer: NodeJS.Timeout
   #isClosed = false
   readonly #recentBatches = new Set<Id>()
-  /** The delivered batches that the cursor's watermark does not cover yet. */
-  readonly #unsettled = new Set<Id>()
+  /** The delivered batches that the cursor's watermark does not cover yet, with their facts if proved. */
+  readonly #unsettled = new Map<Id, ProvedBatch | undefined>()
   /** Why the witnesses could not serve the cursor, and until when that is assumed to last. */
   #outage: { verdict: Verdict<never>; until: number } | undefined
 
@@ -202,14 +209,19 @@ export class VerifiedStream {
       const isPlaced = proved !== undefined || keysOf(result).length > 0
       progress.record(checked, isPlaced)
       this.#recordSeen(checked, proved)
-      if (isLast) this.#settle(batchId, built, claim && (isTrusted ? claim : this.#witnesses.agreedCursor(claim)))
+      if (isLast) {
+        const agreed = claim && (isTrusted ? claim : this.#witnesses.agreedCursor(claim))
+        this.#settle({ batchId, proved, built }, agreed, isTrusted)
+      }
       this.options.deliver(progress.withCursor(checked, isLast))
     }
+    if (proved) progress.finishBatch(results)
     if (fresh.length > 0) return
     // Only the last batch is worth waiting for, because a later cursor covers the earlier ones.
     const isWorthWaiting = claim && !built && this.#waiting.length === 1
     const verdict = isWorthWaiting ? await this.#ask(() => this.#witnesses.confirmCursor(claim)) : undefined
-    if (!this.#isClosed) this.#settle(batchId, built, verdict?.type === 'confirmed' ? verdict.value : undefined)
+    const agreed = verdict?.type === 'confirmed' ? verdict.value : undefined
+    if (!this.#isClosed) this.#settle({ batchId, proved, built }, agreed, false)
   }
 
   /** Throws unless the results belong to one batch that is sent for the first time, in order. */
@@ -313,14 +325,19 @@ export class VerifiedStream {
   }
 
   /** Moves the cursor past a batch: to an agreed cursor, or else to the one from its proof. */
-  #settle(batchId: Id, built: Cursor | undefined, agreed: Cursor | undefined): void {
+  #settle({ batchId, proved, built }: DeliveredBatch, agreed: Cursor | undefined, isTrusted: boolean): void {
     const { progress, advanced } = this.options
     const isBuiltEnough = built !== undefined && this.#unsettled.size === 0
     if (agreed && !isBuiltEnough) {
-      progress.advance(agreed, [...this.#unsettled, batchId])
+      // The server may have cut a batch short, and claimed a true cursor from before that batch.
+      const reached = parseWatermark(agreed.reached)
+      const covered = [...this.#unsettled.set(batchId, proved)].flatMap(([id, fact]) =>
+        isTrusted || (fact ? reached.has(fact) : this.#witnesses.havePassed(id, agreed)) ? [id] : [],
+      )
+      progress.advance(agreed, covered)
       this.#unsettled.clear()
     } else if (built) progress.advance(built, [batchId])
-    else this.#unsettled.add(batchId)
+    else this.#unsettled.set(batchId, proved)
     if (this.#unsettled.size === 0) advanced()
   }
 
