@@ -1,4 +1,5 @@
 /** What a signer (`voting/`) or a peer (`following.ts`) adds to a replica. */
+import type { KnownBatch } from '../core/journal/batch-state.js'
 import type { Transaction } from '../core/model/transaction.js'
 import type { Signer } from '../core/signer.js'
 import type { DriverObserver, DriverOptions } from './driver.js'
@@ -44,6 +45,8 @@ export interface Role
 
   /** Whether the role has finished with the first `executed` batches. The default is true. */
   mayPrune?(executed: number): boolean
+  /** The unexecuted batches that this signer has proposed, without its statements about them. */
+  ownUnexecutedBatches?(): KnownBatch[]
   /** The other signers that have not reported holding the first `executed` batches. */
   signersLacking?(executed: number): number[]
 

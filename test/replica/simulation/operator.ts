@@ -21,6 +21,18 @@ const RETRY_MS = 2_000
 
 export type StepType = 'admit' | 'evict' | 'replace' | 'upgrade' | 'retention'
 
+/** Builds the reconfiguration for a step that all current signers approve. */
+export function approvedByAll({ manifest, keys }: Cluster, step: ReconfigurationStep): Transaction {
+  const approvals = new Map(
+    keys.map(({ bls }) => [
+      signerIndexOf(manifest, FAKE.bls.publicKey(bls)),
+      approve(FAKE.bls, manifest, step, bls, 2),
+    ]),
+  )
+  approvals.delete(-1)
+  return makeReconfigurationTransaction(FAKE, manifest, step, approvals, new Uint8Array(16), 2) as Transaction
+}
+
 export class Operator {
   isBusy = false
   /** The number of batches that each host had executed at the previous inspection. */
@@ -52,19 +64,12 @@ export class Operator {
   }
 
   #submit(step: ReconfigurationStep): void {
-    const { manifest, keys, dice, honestMembers } = this.cluster
-    const approvals = new Map(
-      keys.map(({ bls }) => [
-        signerIndexOf(manifest, FAKE.bls.publicKey(bls)),
-        approve(FAKE.bls, manifest, step, bls, 2),
-      ]),
-    )
-    approvals.delete(-1)
-    const transaction = makeReconfigurationTransaction(FAKE, manifest, step, approvals, new Uint8Array(16), 2)
+    const { dice, honestMembers } = this.cluster
+    const transaction = approvedByAll(this.cluster, step)
     const replica = dice
       .shuffled(honestMembers)
       .find((host) => host.replica && !host.isFrozen && !host.replica.role.passiveState)?.replica
-    if (replica) this.cluster.spawn(replica.role.submit([transaction as Transaction]).catch(ignoreRefusal))
+    if (replica) this.cluster.spawn(replica.role.submit([transaction]).catch(ignoreRefusal))
   }
 
   /** Follows the advice in the nodes' logs for the rest of the run. */

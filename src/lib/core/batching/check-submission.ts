@@ -1,7 +1,12 @@
 /** Decides whether a signer may accept a new transaction from a client, apart from its load. */
 import { validateVersion1Limits } from '../journal/legacy-reconfiguration-limits.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
-import { isFutureReconfiguration } from '../model/reconfiguration.js'
+import {
+  addedSignerOf,
+  decodeReconfiguration,
+  isFutureReconfiguration,
+  signerIndexOf,
+} from '../model/reconfiguration.js'
 import { validateRetentionOnSubmission } from '../model/retention.js'
 import type { Transaction } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -25,6 +30,7 @@ export function refusalOf(ctx: SignerContext, transaction: Transaction): SubmitR
     validateExpiry(ctx, transaction) ??
     options.objection?.(transaction) ??
     ctx.validateTransaction(transaction) ??
+    validateAddedSigner(ctx, transaction) ??
     validateRetentionOnSubmission(manifest, journal.epochs.renewedAt, transaction, time) ??
     (isVersion1Reconfiguration(transaction.deps) ? validateVersion1Limits(journal) : undefined)
   if (problem !== undefined) return { status: 'rejected', reason: problem }
@@ -32,6 +38,14 @@ export function refusalOf(ctx: SignerContext, transaction: Transaction): SubmitR
   if (hasLostRecords || journal.isSuspended)
     return busy('this signer has lost part of its records and only follows the others; submit to another signer')
   return undefined
+}
+
+/** An evicted signer never votes again, and the next quorum may need it (EPOCH-22). */
+function validateAddedSigner({ journal }: SignerContext, transaction: Transaction): string | undefined {
+  const added = isReconfiguration(transaction.deps) && addedSignerOf(decodeReconfiguration(transaction).step)
+  return added && journal.epochs.manifests.some((manifest) => signerIndexOf(manifest, added.publicKey) >= 0)
+    ? `signer ${added.name} has the key of an evicted signer, so it could never vote; create new keys with: musig keys gen`
+    : undefined
 }
 
 function validateExpiry({ journal, time }: SignerContext, { deps, expiry }: Transaction): string | undefined {

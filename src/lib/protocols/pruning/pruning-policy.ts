@@ -4,6 +4,7 @@
  * Otherwise it is a checkpoint whose batches all signers hold, or none at all.
  */
 import type { Id } from '../../base/bytes.js'
+import type { KnownBatch } from '../../core/journal/batch-state.js'
 import { findGcHorizon, type GcHorizon } from '../../core/journal/garbage-collection.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { encodeSnapshot, type Snapshot } from '../../core/journal/snapshot.js'
@@ -23,6 +24,8 @@ export interface PrunableNode {
   readonly isVerifyingLog: boolean
   /** Whether every other signer has reported that it holds the first `executed` batches. */
   isHeldByAll(executed: number): boolean
+  /** The unexecuted batches that a signer has proposed, without its statements about them. */
+  ownUnexecutedBatches?(): KnownBatch[]
 }
 
 /** A checkpoint that may become the base. */
@@ -96,8 +99,10 @@ export class PruningPolicy {
     for (const { epochStart } of this.candidates) if (epochStart) epochStart.time = Math.min(epochStart.time, time)
     for (const earlier of this.candidates.slice(1)) this.drop(earlier)
     const epochStart = { time, horizon: findGcHorizon(journal, journal.logs.count) ?? null }
-    // Batches that earlier epochs left unexecuted are useless once those epochs are pruned.
-    this.#nominate({ ...journal.snapshot(), open: [], isIntact: true }, { records, epochStart })
+    // Of the batches that earlier epochs left unexecuted, a signer still needs those whose
+    // transactions it must propose again, which can take more than a period (EPOCH-21).
+    const open = this.node.ownUnexecutedBatches?.().filter((known) => hasOpenTransaction(journal, known)) ?? []
+    this.#nominate({ ...journal.snapshot(), open, isIntact: true }, { records, epochStart })
   }
 
   /** Takes back the stored candidates, oldest first. The base covers `executedInBase` batches. */
@@ -180,6 +185,13 @@ export class PruningPolicy {
     journal.prepareRecordDeletion(due.records, due.open)
     return this.candidates.shift()
   }
+}
+
+/** Whether a cluster under retention can still execute a transaction of this batch. */
+function hasOpenTransaction(journal: Journal, { batch: { transactions, txIds } }: KnownBatch): boolean {
+  return txIds.some(
+    (txId, i) => (transactions[i]?.expiry ?? -1) >= journal.epochs.renewedAt && !journal.hasExecuted(txId),
+  )
 }
 
 /**

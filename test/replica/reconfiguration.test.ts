@@ -1,0 +1,76 @@
+// runs in CI
+/** Signers that are away, evicted or restarted around a reconfiguration (protocol/epochs.md). */
+import assert from 'node:assert/strict'
+import { test } from 'uvu'
+import { present } from '../../src/lib/base/errors.js'
+import type { ReconfigurationStep } from '../../src/lib/core/model/reconfiguration.js'
+import { approvedByAll } from './simulation/operator.js'
+import { type Scenario, scenario } from './simulation/scenario.js'
+import { Freezer } from './simulation/virtual-time.js'
+
+async function submitStep(s: Scenario, to: number, step: ReconfigurationStep) {
+  const [reply] = await present(s.host(to).replica, 'a replica').role.submit([approvedByAll(s.cluster, step)])
+  return present(reply, 'a reply')
+}
+
+test('a signer finds the current signers although an evicted and a silent one complete its quorum', () =>
+  scenario({ n: 4, tolerance: '1/3' }, async (s) => {
+    const [silent, away, informed, unaware] = [0, 1, 2, 3]
+    const { network, time } = s.cluster
+    await s.commit(silent)
+    const { manifest } = s.cluster
+    s.kill(away)
+    network.tamper = (_, to, message) => {
+      const closes = message.type === 'closed' || (message.type === 'executed' && message.fence)
+      return closes && to === `signer ${unaware}` ? undefined : message
+    }
+    await s.reconfigure('replace', unaware)
+    s.kill(unaware)
+    network.tamper = undefined
+    await s.commit(4)
+    await s.reconfigure('replace', informed)
+    await s.commit(5)
+    s.kill(informed, silent)
+    const ignore = () => {}
+    const links = network.plugIn(s.host(silent).identity, new Freezer(time), ignore).ownLinks(manifest, false)
+    await links.start({ connected: ignore, disconnected: ignore, message: ignore })
+    await s.start(away, unaware)
+    await s.expect('the old epoch has a connected quorum', () => s.host(away).replica?.role.connected.size === 2)
+    await s.commit(4)
+    await s.expectState(unaware, 'evicted')
+  }))
+
+test('a signer rejects the admission of an evicted key, which a quorum of four would wait for', () =>
+  scenario({ n: 4 }, async (s) => {
+    await s.commit(0)
+    const signer = present(s.cluster.manifest.signers[3], 'a signer')
+    await s.reconfigure('evict', 3)
+    await s.commit(0)
+    const reply = await submitStep(s, 0, { type: 'admit', signer })
+    assert.match(reply.status === 'rejected' ? reply.reason : reply.status, /evicted/)
+    await s.reconfigure('admit')
+    await s.commit(4)
+  }))
+
+test('a transaction of an abandoned batch that waits for renewals survives pruning and a restart', () =>
+  scenario({}, async (s) => {
+    const { network } = s.cluster
+    await s.commit(0)
+    const { epoch } = s.cluster.manifest
+    network.tamper = (from, _, message) =>
+      from === 'signer 0' && message.type !== 'sync' && message.type !== 'fetch' ? undefined : message
+    const write = s.client.newWrite(['distant'], 130)
+    s.cluster.spawn(s.client.write(s.host(0), [write]))
+    await s.advance(100)
+    await submitStep(s, 1, { type: 'retention', seconds: 5 })
+    await s.expect('the next epoch begins', () => s.replica(0).journal.manifest.epoch > epoch)
+    network.tamper = undefined
+    await s.advance(30_000)
+    const { journal } = s.replica(0)
+    assert.ok(journal.pruned > 0 && journal.abandonedBatches().length === 1 && !journal.hasExecuted(write.txId))
+    await s.stop(0)
+    await s.start(0)
+    await s.expectExecuted(write)
+  }))
+
+test.run()
