@@ -24,6 +24,8 @@ export class ModelDisk implements Disk {
   readonly log: Effect[] = []
   /** Whether versions execute the transactions that should be fatal to them. */
   isLucky = false
+  /** Whether the runtime is full while a stored batch is uncommitted, as a real one is. */
+  replaysOneByOne = false
   migrations = 0
   #checkpoint = 0
 
@@ -69,11 +71,12 @@ class ModelVersion implements RunningVersion {
   }
 
   readonly runtime = {
+    isFull: false,
     start: (batch: BatchTasks) => {
       const { batchId, tasks } = batch
       const stored = this.#open.size === 0 && this.isStored(batch) ? this.disk.log[this.position++] : undefined
       for (const [i, receipt] of stored?.receipts.entries() ?? []) batch.onReceipt(tasks[i] as Task, receipt)
-      if (stored) return
+      if (stored) return this.#setFull(this.disk.replaysOneByOne)
       this.discardStored()
       this.#open.set(batch, { batchId, receipts: [], writes: new Map() })
       this.#tasks.push(...tasks.map((task) => ({ batch, task })))
@@ -83,6 +86,7 @@ class ModelVersion implements RunningVersion {
       const effect = this.#open.get(batch)
       if (effect) this.position = this.disk.log.push(effect)
       this.#open.delete(batch)
+      this.#setFull(false)
     },
     query: async (key: string) => {
       await this.idle()
@@ -91,6 +95,10 @@ class ModelVersion implements RunningVersion {
     },
     digest: () => sha256(utf8(JSON.stringify([...this.#committed].sort()))),
   } as unknown as MachineRuntime
+
+  #setFull(isFull: boolean): void {
+    Object.assign(this.runtime, { isFull })
+  }
 
   get #committed(): Map<string, number> {
     return new Map(this.disk.log.slice(0, this.position).flatMap(({ writes }) => [...writes]))

@@ -144,6 +144,39 @@ test('a node that has followed a mistaken repair halts at the next one, and a re
   }
 })
 
+test('a restart undoes the results of a void repair whose listed transaction the node does not know', async () => {
+  const mistake = repair(v(1), tx('a'))
+  const correction = repair(v(2), mistake)
+  const { node, assertComplete } = await nodeWith(mistake, batch(tx('a')), correction)
+  assert.equal(node.fatal, [correction.id])
+  node.receipts.clear()
+  await node.restart()
+  await assertComplete()
+})
+
+const [held, executed] = [tx('a', 1), tx('b')]
+const [fix, mistake] = [repair(v(1), held), repair(v(2), executed)]
+const correction = repair(v(3), mistake)
+for (const [what, stored, listed] of [
+  ['transaction', [batch(held), batch(executed), batch(tx('a')), fix], executed],
+  ['repair', [batch(held), batch(executed), fix, mistake], mistake],
+  ['correction', [batch(executed), batch(tx('a')), mistake, correction], correction],
+] as const)
+  test(`a node halts if a repair that is ordered during its replay lists a stored ${what}`, async () => {
+    const { disk, node, assertComplete } = await nodeWith()
+    node.add(...stored)
+    await (await node.restart()).settle()
+    disk.replaysOneByOne = true
+    node.receipts.clear()
+    await node.restart()
+    node.add(repair(v(4), listed))
+    await node.settle()
+    assert.ok(node.queue.isHalted)
+    node.receipts.clear()
+    await node.restart()
+    await assertComplete()
+  })
+
 test('no checkpoint is allowed between a listed transaction and its repair', async () => {
   const fatal = tx('a', 1)
   const { node, add } = await nodeWith()

@@ -18,6 +18,8 @@ export interface PendingStep {
   readonly number: number
   /** The step's batch, once the queue has started it. */
   batch?: BatchTasks
+  /** A listed step that was in the value store when this repair was ordered during a replay. */
+  listedStored?: Id | undefined
   /** The latest failure to take effect. `source` is this step, or a repair that lists it. */
   failure?: { source: PendingStep; reason: string }
 }
@@ -77,11 +79,10 @@ export class PendingSteps {
     return this.#repairs
   }
 
-  /** The void repairs that have yet to be passed. */
-  get voidRepairs(): readonly PendingStep[] {
-    return this.#steps.filter(
-      (step) => step.type === 'repair' && step.number > this.#running && !this.#repairs.includes(step),
-    )
+  /** Whether a repair that has yet to be passed lists one of these tasks, even if it is void. */
+  listsAnyOf(tasks: readonly Task[]): boolean {
+    const listed = new Set(this.#steps.flatMap((step) => (step.number > this.#running ? step.transactions : [])))
+    return tasks.some(({ position }) => listed.has(position.txId))
   }
 
   /** Returns the step whose file takes effect in place of a step: the step itself, or a repair. */

@@ -63,6 +63,8 @@ export class VersionedRuntime implements MachineRuntime {
   #migrated: BatchTasks | undefined
   #stall: Stall | undefined
   #isDraining = false
+  /** Whether the tick has passed in which a replay announces its repairs. */
+  #hasDrained = false
   #isSwitching = false
   #isClosed = false
 
@@ -121,7 +123,14 @@ export class VersionedRuntime implements MachineRuntime {
   }
 
   onReconfigurationOrdered(task: Task, number: number): void {
-    if (this.#steps.add(task, number)?.type === 'repair') this.#stall = undefined
+    const step = this.#steps.add(task, number)
+    if (step?.type === 'repair') this.#stall = undefined
+    // The replay may have used stored results that this repair changes.
+    if (step && this.#hasDrained)
+      step.listedStored = step.transactions.find((txId) => {
+        const listed = this.#steps.withId(txId)
+        return listed && this.#isStored(listed)
+      })
     this.#changes.notify()
   }
 
@@ -158,9 +167,8 @@ export class VersionedRuntime implements MachineRuntime {
   #startTasks(batch: BatchTasks): void {
     const { repairable, runtime } = this.version
     if (this.#steps.repairs.length > 0 && repairable) {
-      this.#discardVoidRepairs(batch.tasks)
+      if (this.#steps.listsAnyOf(batch.tasks)) this.#discardPartialRepairs()
       const listed = batch.tasks.filter(({ position }) => this.#steps.repairOf(position.txId))
-      if (listed.length > 0) this.#discardPartialRepairs(listed)
       for (const task of listed) this.#held.set(task.position.txId, { batch, task })
       repairable.hold(listed.map(({ position }) => position.txId))
     }
@@ -168,26 +176,14 @@ export class VersionedRuntime implements MachineRuntime {
   }
 
   /**
-   * A crash can leave the value store between a listed transaction and its repair. The store does
-   * not record which tasks depend on that transaction, so all of them are executed again. Repairs
-   * can overlap, so the first listed task decides for all of them. After that task has its stored
-   * receipt, a repair that was ordered meanwhile counts only for the tasks that it lists.
+   * Called before each listed task and each void step (UPGRADE-18). If the value store lacks a
+   * repair, its results from here on may come from another version, and it does not record which
+   * tasks depend on a listed one, so all of them are executed again. Repairs can overlap, so the
+   * first held task decides for all. A repair that is ordered later meets UPGRADE-15 instead.
    */
-  #discardPartialRepairs(listed: readonly Task[] = []): void {
-    const repairs =
-      this.#held.size === 0
-        ? this.#steps.repairs
-        : listed.flatMap(({ position }) => this.#steps.repairOf(position.txId) ?? [])
-    if (!repairs.every((repair) => this.#isStored(repair))) this.version.discardStored()
-  }
-
-  /**
-   * The node may have followed a repair before it became void, so the value store can have the
-   * results of that repair's file, from the first listed task on (UPGRADE-18).
-   */
-  #discardVoidRepairs(tasks: readonly Task[]): void {
-    const listed = new Set(this.#steps.voidRepairs.flatMap(({ transactions }) => transactions))
-    if (tasks.some(({ position }) => listed.has(position.txId))) this.#discardPartialRepairs()
+  #discardPartialRepairs(): void {
+    const isPartial = this.#held.size === 0 && !this.#steps.repairs.every((repair) => this.#isStored(repair))
+    if (isPartial) this.version.discardStored()
   }
 
   #isStored({ number, task }: PendingStep): boolean {
@@ -197,6 +193,7 @@ export class VersionedRuntime implements MachineRuntime {
   async #drain(): Promise<void> {
     this.#isDraining = true
     await Promise.resolve()
+    this.#hasDrained = true
     for (let [next] = this.#waiting; next && !this.#isClosed; [next] = this.#waiting) {
       if (this.isFull) {
         await this.#changes.next()
@@ -234,6 +231,7 @@ export class VersionedRuntime implements MachineRuntime {
       // A repair that has arrived meanwhile may change the source.
       if (count !== this.#changes.count) return false
       batch.onBlocked(missing)
+      if (!missing && (step !== source || this.#steps.listsAnyOf([step.task]))) this.#discardPartialRepairs()
       this.#setStall(
         missing ? { reason: missing } : await this.#apply(migrates ? step : source, source, replaces && batch),
       )
@@ -258,8 +256,6 @@ export class VersionedRuntime implements MachineRuntime {
     this.#stall = undefined
     this.#isSwitching = true
     try {
-      if (step !== source) this.#discardPartialRepairs()
-      else this.#discardVoidRepairs([step.task])
       if (replaced) this.#replacedAt = replaced.number
       if (!replaced) await this.version.resume(source.machine, released)
       else if (await this.version.replace(source.machine, replaced, step.type === 'repair')) this.#migrated = replaced
@@ -284,7 +280,7 @@ export class VersionedRuntime implements MachineRuntime {
     if (this.#isStored(repair)) return undefined
     const executed = repair.transactions.find((txId) => {
       const step = this.#steps.withId(txId)
-      return step ? step.number <= this.#steps.running : this.options.hasReceipt(txId)
+      return step ? step.number <= this.#steps.running || txId === repair.listedStored : this.options.hasReceipt(txId)
     })
     if (executed) this.options.onListedExecuted?.()
     return (
