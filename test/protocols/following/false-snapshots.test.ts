@@ -17,6 +17,7 @@ import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import type { Position, Receipt } from '../../../src/lib/machines/state-machine.js'
 import { framed } from '../../../src/lib/protocols/state-sync/frames.js'
 import { HistoryDigest } from '../../../src/lib/protocols/state-sync/history-digest.js'
+import { LOOKBACK } from '../../../src/lib/protocols/state-sync/snapshot-verification.js'
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
 import { FAKE, HOP_MS, SmallCluster } from '../../core/small-cluster.js'
 import { longTest } from '../../long-run.js'
@@ -437,6 +438,37 @@ for (const [n, deltaMs, liars, first] of [
     assert.is(beside.asked.filter(({ message }) => message.type === 'lasting-snapshot-request').length, 1)
     assert.equal(beside.suspected, [])
   })
+
+test('a signer cannot lead the trial far past a batch that it leaves out', () => {
+  const { batches } = LOOKBACK
+  LOOKBACK.batches = 8
+  const cluster = new SmallCluster({ n: 4, tolerance: '1/3' })
+  const commit = (key: string) => {
+    const { id } = cluster.propose(LIAR, [key])
+    assert.ok(cluster.settle(id))
+    return id
+  }
+  commit('k0')
+  let leftOut: string | undefined
+  const beside = new BeginningBeside(cluster, {
+    lateMs: (signer) => (signer === LIAR ? 0 : HOP_MS),
+    bend: (from, message) => {
+      if (message.type === 'snapshot' && !leftOut) {
+        leftOut = commit('rare')
+        for (let i = 0; i < 2 * LOOKBACK.batches; i++) commit(`k${i % 8}`)
+      }
+      if (from !== LIAR || message.type !== 'state') return message
+      // The last batch comes after the points that the others are about to report.
+      const ids = [...message.ids.filter((id) => id !== leftOut), cluster.propose(LIAR, ['k0']).id]
+      return { ...message, ids, executed: 1_000_000 }
+    },
+  })
+  beside.run(MINUTE_MS)
+  LOOKBACK.batches = batches
+  assert.is(beside.asked.filter(({ message }) => message.type === 'lasting-snapshot-request').length, 1)
+  assert.ok(beside.isOver)
+  assert.equal(beside.suspected, [])
+})
 
 test('a signer that is behind does not count as having another state, and is asked again until it has caught up', () => {
   const cluster = withBatches()

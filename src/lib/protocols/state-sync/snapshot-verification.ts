@@ -82,10 +82,10 @@ interface Target {
 }
 
 /**
- * How many batch ids before its own point the node also requests. Signers may execute independent
- * batches in different orders, and this bounds the difference that verification can handle.
+ * How many batch ids before the snapshot's point the node also requests. Signers may execute
+ * independent batches in different orders, and this bounds the difference that a snapshot may have.
  */
-const LOOKBACK_BATCHES = 2048
+export const LOOKBACK = { batches: 2048 }
 /**
  * In milliseconds: how long the node waits for a response before it asks the same signer again, and
  * how long it waits for the batches up to a signer's point.
@@ -123,6 +123,8 @@ export class SnapshotVerification {
   readonly #pauses = new Map<number, { count: number; until: number }>()
   /** The batches that each signer has listed as executed in its latest response. */
   readonly #listed = new Map<number, ReadonlySet<Id>>()
+  /** For each signer, the position in its log up to which the trial has applied what it listed. */
+  readonly #cursors = new Map<number, number>()
   /**
    * Batches that the learner has ordered but that are not applied yet, in order, and their keys.
    */
@@ -238,12 +240,16 @@ export class SnapshotVerification {
   disconnected(signer: number): void {
     this.#requestedAt.delete(signer)
     this.#responses.delete(signer)
+    // The signer may return with the order of a snapshot.
+    this.#cursors.delete(signer)
   }
 
   /** Handles a signer's signed statement of its state digests. */
   onState(from: number, message: StateResponse): void {
     if (this.#isFinished || !this.#requestedAt.delete(from)) return
     this.#listed.set(from, new Set(message.ids))
+    const unapplied = message.ids.findIndex((batchId) => !this.#isApplied(batchId))
+    this.#cursors.set(from, message.from + (unapplied < 0 ? message.ids.length : unapplied))
     this.#responses.set(from, message)
     if (this.#targetOf(from, message) === 'behind') this.#markBehind(from)
     else this.#behind.delete(from)
@@ -286,11 +292,13 @@ export class SnapshotVerification {
   }
 
   #requestStates(signers: Iterable<number>): void {
-    const { ctx } = this.#options
+    const { ctx, executed } = this.#options
     for (const signer of signers) {
       if (ctx.now - (this.#requestedAt.get(signer) ?? Number.NEGATIVE_INFINITY) < RESPONSE_TIMEOUT_MS) continue
       this.#requestedAt.set(signer, ctx.now)
-      ctx.send(signer, { type: 'lasting-state-request', from: Math.max(0, this.executed - LOOKBACK_BATCHES) })
+      // Another signer's point can take the trial far past a batch that it leaves out (SNAP-35).
+      const from = Math.min(this.#cursors.get(signer) ?? executed - LOOKBACK.batches, this.executed - LOOKBACK.batches)
+      ctx.send(signer, { type: 'lasting-state-request', from: Math.max(0, from) })
     }
   }
 
@@ -315,9 +323,10 @@ export class SnapshotVerification {
     if (from > this.executed || this.#hasVerdict(signer)) return 'useless'
     const missing = new Set(ids.filter((batchId) => !this.#isApplied(batchId)))
     const target = { signer, missing, chosenAt: this.#options.ctx.now }
+    if (from + ids.length < statement.executed)
+      return missing.size > 0 ? { ...target, statement: undefined } : 'useless'
     // If the counts add up, the signer has executed every batch that this node has applied.
-    if (this.executed + missing.size === statement.executed) return { ...target, statement }
-    return from + ids.length < statement.executed && missing.size > 0 ? { ...target, statement: undefined } : 'behind'
+    return this.executed + missing.size === statement.executed ? { ...target, statement } : 'behind'
   }
 
   #goTo(target: Target): void {

@@ -50,6 +50,8 @@ interface Attempt {
 const START_DELAY_MS = 2_000
 /** How long a source keeps its turn while the links are opened again for its manifest. */
 const RELINK_MS = 5_000
+/** A renewal and an operator's step can both be approved and not executed yet (SNAP-30). */
+const PENDING_EPOCHS = 2
 /** The progress of a state sync that has not contacted a signer yet. */
 export const INITIAL_PROGRESS: StateSyncProgress = {
   phase: 'choosing',
@@ -82,6 +84,8 @@ export class SnapshotFetcher {
   #highestEpoch = 0
   /** The index of the signer from which the next attempt first requests a snapshot. */
   #first: number
+  /** The number of turns in the attempts that have ended. */
+  #earlierTurns = 0
   #timer: CancelTimer | undefined
   #attempt: Attempt | undefined
   /** Resolves when the attempt that is starting or stopping has finished doing so. */
@@ -114,10 +118,15 @@ export class SnapshotFetcher {
     return this.#attempt?.protocol.progress ?? (this.#timer && INITIAL_PROGRESS)
   }
 
-  /** Whether the attempt is not downloading, and reaches too few signers to confirm a snapshot. */
+  /**
+   * Whether the attempt is not downloading, and reaches too few signers to confirm a snapshot, or
+   * has tried all of them. Signers that are Byzantine or behind keep their links (LOSS-23).
+   */
   get lacksSigners(): boolean {
     const { attempt } = this
-    return attempt !== undefined && attempt.progress.phase !== 'fetching' && attempt.linked.size < attempt.needed
+    if (!attempt || attempt.progress.phase === 'fetching') return false
+    const { linked, needed, turnCount } = attempt
+    return linked.size < needed || this.#earlierTurns + turnCount > linked.size
   }
 
   /**
@@ -163,6 +172,7 @@ export class SnapshotFetcher {
   async #stopAttempt(): Promise<void> {
     const { driver, transport, protocol } = this.#attempt ?? {}
     this.#attempt = undefined
+    this.#earlierTurns += protocol?.turnCount ?? 0
     this.#cancelFileWait?.()
     await driver?.stop()
     await transport?.stop()
@@ -189,10 +199,12 @@ export class SnapshotFetcher {
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
       first: this.#first++ % links.n,
       firstWaitMs: this.#reported && RELINK_MS,
-      earliestEpoch: Math.max(this.#options.sources().epoch, this.#highestEpoch - 1),
+      earliestEpoch: Math.max(this.#options.sources().epoch, this.#highestEpoch - PENDING_EPOCHS),
       onNewManifest: (present, signer) => {
-        // Retry with the same signer, because other signers may report a different manifest.
-        this.#first = Math.max(0, signerIndexOf(present, links.signers[signer]?.publicKey ?? new Uint8Array()))
+        // Retry with the same signer, because other signers may report a different manifest. If it
+        // is not in its manifest, the next one has its index, so the turns do not begin again.
+        const index = signerIndexOf(present, links.signers[signer]?.publicKey ?? new Uint8Array())
+        this.#first = index < 0 ? signer : index
         this.#reported = present
         this.#highestEpoch = Math.max(this.#highestEpoch, present.epoch)
         this.#restartAttempt()
