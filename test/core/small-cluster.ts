@@ -6,6 +6,7 @@
  */
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
+import { present } from '../../src/lib/base/errors.js'
 import type { Crypto } from '../../src/lib/bls/backend.js'
 import { fake, fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
 import type { Effect, Event, ExecutedBatch } from '../../src/lib/core/events-and-effects.js'
@@ -374,9 +375,15 @@ export class SmallCluster {
    */
   read(signer: number, keys: readonly string[] | null, limitMs = 60_000): () => boolean {
     const requestId = ++this.#number
-    const reached = (this.executed[signer] ?? []).reduce((all, { batch }) => all.with(batch), new ExecutedWatermark(0))
+    const reached = () =>
+      (this.executed[signer] ?? []).reduce((all, { batch }) => all.with(batch), new ExecutedWatermark(0))
     this.#happen(signer, { type: 'level', now: this.now, requestId, keys, reached, limitMs })
     return () => this.done.some(({ effect }) => effect.type === 'level' && effect.requestId === requestId)
+  }
+
+  /** The number of the latest NEWS-REQUEST. */
+  get lastReadNumber(): number {
+    return present(this.sentOf('news-request').at(-1), 'a read').message.number
   }
 
   /** Gives a signer a message as if it came from another. */

@@ -85,7 +85,7 @@ class Readers {
       now,
       requestId: this.asked,
       keys,
-      reached: new ExecutedWatermark(journal?.manifest.epoch ?? 0),
+      reached: () => new ExecutedWatermark(journal?.manifest.epoch ?? 0),
       limitMs: LIMIT_MS,
     }
   }

@@ -52,15 +52,15 @@ export type Event =
   /**
    * Requests a read barrier for a linearizable read of these keys, or of all keys if `keys` is
    * null. When the read may proceed, the signer emits the effect named `level` with the same
-   * request id. If `limitMs` expires first, the signer emits nothing. `reached` identifies the
-   * batches whose results are already visible to reads.
+   * request id. If `limitMs` expires first, the signer emits nothing. `reached` returns the
+   * batches whose results are visible to reads, which become more while the node catches up.
    */
   | {
       type: 'level'
       now: number
       requestId: number
       keys: readonly string[] | null
-      reached: ExecutedWatermark
+      reached: () => ExecutedWatermark
       limitMs: number
     }
   | { type: 'connected'; now: number; signer: number }

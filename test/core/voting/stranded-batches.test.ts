@@ -86,7 +86,7 @@ for (const path of ['fast', 'slow'])
     attack.give(path === 'fast' ? attack.fast(batch, [0, 1, 2, 3]) : attack.certified(order), [0])
     assert.equal(cluster.orderAt(0), [batch.id])
     const isLevel = cluster.read(2, ['k'])
-    cluster.inject(3, 2, { type: 'news', number: 1, ids: [], isAll: true })
+    cluster.inject(3, 2, { type: 'news', number: cluster.lastReadNumber, ids: [], isAll: true })
     cluster.run(10 * HOP_MS)
     assert.not(isLevel())
     attack.isHeld = () => false
