@@ -7,6 +7,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import type { Certificate } from '../../../src/lib/core/model/certificate.js'
+import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews } from '../../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
@@ -68,8 +69,15 @@ class Story extends Attack {
     for (const other of OTHERS) this.cluster.join(AWAY, other)
   }
 
+  /** A Byzantine signer lists a long log, so that signer 5 reads no other and seems far behind. */
+  distract(ids = ['cd'.repeat(32)]): void {
+    const executed = 100_000
+    this.cluster.inject(6, AWAY, { type: 'sync', executed, digest: 'ab'.repeat(32), from: 0 })
+    this.cluster.inject(6, AWAY, { type: 'page', from: 0, ids, executed, pruned: 0 })
+  }
+
   assertAgreement(): void {
-    this.cluster.run(3000)
+    this.cluster.run(10_000)
     assert.equal([...new Set(this.committed(this.b))], [this.u.id])
     assert.equal(this.cluster.orderAt(AWAY), this.cluster.orderAt(0))
   }
@@ -121,5 +129,66 @@ test('GUARD-19: a doubtful certificate that has waited for earlier batches may b
   story.comeBack()
   story.assertAgreement()
 })
+
+for (const isDistracted of [false, true]) {
+  const state = isDistracted ? 'seems far behind' : 'reads honest logs'
+
+  test(`GUARD-32: a signer that ${state} hears objections to a certificate that waits for earlier batches`, () => {
+    const story = new Story()
+    const { cluster } = story
+    const first = story.batch(8)
+    // The links have failed, but the signer has not noticed yet.
+    story.isHeld = ({ to, from }) => to === AWAY || from === AWAY
+    story.arrive(first, OTHERS)
+    const certificate = story.fast(first, [...OTHERS, ...LIARS])
+    story.give(certificate, OTHERS)
+    cluster.run(2 * cluster.manifest.timing.reachBackMs)
+    story.arrive(story.b, [AWAY])
+    story.give(story.hideCertificate(), [AWAY])
+    story.leave()
+    story.replaceIt()
+    story.isHeld = () => false
+    if (isDistracted) story.distract()
+    story.comeBack()
+    cluster.run(DELTA_MS)
+    cluster.inject(6, AWAY, { type: 'have', batch: first, certificate })
+    story.assertAgreement()
+  })
+
+  test(`GUARD-19: a signer that ${state} does not rely on an inquiry from before it was cut off`, () => {
+    const story = new Story()
+    const certificate = story.hideCertificate()
+    const indecisive = story.fast(story.b, [0, 1, 2, 4, ...LIARS])
+    story.cluster.inject(6, AWAY, { type: 'have', batch: story.b, certificate: indecisive })
+    story.leave()
+    story.replaceIt()
+    if (isDistracted) story.distract()
+    story.comeBack()
+    story.cluster.run((isDistracted ? 3 : 30) * DELTA_MS)
+    story.give(certificate, [AWAY])
+    story.assertAgreement()
+  })
+}
+
+for (const type of ['certificate', 'have'] as const)
+  test(`GUARD-32: a replacement in a ${type} message that waits to be vouched for outlasts a commit`, () => {
+    const story = new Story()
+    const { cluster, b: batch } = story
+    story.arrive(batch, [AWAY])
+    // The signer is frozen, and its links lose messages.
+    story.isHeld = ({ to, from }) => to === AWAY || from === AWAY
+    const outdated = story.hideCertificate()
+    story.replaceIt()
+    const { certificate } = present(cluster.signers[0]?.journal.get(batch.id)?.committed, 'a decision')
+    const ids = [batch.id, ...Array.from({ length: THRESHOLDS.attestedBatches }, (_, i) => `${i}`.padStart(64, '0'))]
+    story.distract(ids)
+    cluster.inject(0, AWAY, type === 'have' ? { type, batch, certificate } : { type, certificate })
+    // No certificate waits for a repeated query.
+    story.distract([...ids, ...ids])
+    story.give(outdated, [AWAY])
+    assert.is(story.committed(batch)[AWAY], '')
+    story.isHeld = ({ message }) => message.type === 'certificate'
+    story.assertAgreement()
+  })
 
 test.run()

@@ -366,13 +366,10 @@ export class GuardMessages implements NoticeUpcalls {
     for (const notice of this.guard.notices) this.#resendNotice(signer, notice)
     const items = []
     for (const batchId of journal.undecided) {
+      if (!this.guard.isInquiredAbout(batchId)) continue
       const lock = journal.get(batchId)?.lock
-      const isUncounted =
-        this.certificates.awaitsHistory(batchId) || this.certificates.unevaluatedVotesOf(batchId).length > 0
-      if (!lock && isUncounted) items.push({ batchId, rank: 0 })
-      if (!lock) continue
-      this.ctx.send(signer, { type: 'certificate', certificate: lock.certificate })
-      items.push({ batchId, rank: rankOf(lock.certificate) + 1 })
+      if (lock) this.ctx.send(signer, { type: 'certificate', certificate: lock.certificate })
+      items.push({ batchId, rank: lock ? rankOf(lock.certificate) + 1 : 0 })
     }
     this.#sendInquiries([signer], items)
     this.certificates.missedBallots.onConnected(signer)

@@ -210,8 +210,14 @@ export class CertificateAttestations {
   }
 
   onBatchCommitted(batchId: Id): void {
+    const { isGuarded, timers, now } = this.ctx
     this.#queries.delete(batchId)
-    this.#waiting.take(batchId)
+    const retries = this.#waiting.take(batchId)
+    // A waiting certificate may replace the committed one, and may not be sent again (GUARD-32).
+    if (isGuarded && retries.length > 0)
+      timers.set(`postponed ${batchId}`, now, () => {
+        for (const retry of retries) retry()
+      })
   }
 
   onDisconnected(signer: number): void {
