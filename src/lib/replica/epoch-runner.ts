@@ -3,6 +3,7 @@
  * the signers and their indexes may change. Requests wait during a transition.
  */
 import { invariant, type MusigError } from '../base/errors.js'
+import type { Manifest } from '../core/model/manifest.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { Driver, type DriverOptions } from './driver.js'
 import type { Links, ReplicaOptions } from './options.js'
@@ -14,6 +15,15 @@ export interface EpochRunnerOptions
   /** Called when the journal has entered the next epoch, before any step is taken in it. */
   onEntered: () => void
   onStarted: () => void
+}
+
+/**
+ * With the guard, no timer may overtake a message (GUARD-45). With fair order, no message may
+ * overtake a submission.
+ */
+function waitingInputsOf({ deltaMs, order }: Manifest): Required<DriverOptions>['waitingInputs'] {
+  if (deltaMs === 0) return 'all'
+  return order === 'fair' ? 'none' : 'submissions'
 }
 
 export class EpochRunner {
@@ -35,6 +45,7 @@ export class EpochRunner {
       ...parts,
       clusterId: role.journal.manifest.clusterId,
       transport: parts.links,
+      waitingInputs: waitingInputsOf(role.journal.manifest),
       time: () => role.timeMs / 1000,
       onRollback: (reason) => {
         options.log.error(`this signer rolls back and resynchronizes: ${reason}`)
