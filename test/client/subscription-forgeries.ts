@@ -205,6 +205,49 @@ function defineContentTests(): void {
     await (await subscribe({ after: received[1]?.cursor })).expect([withheld, last])
   })
 
+  test('an old cursor does not make the subscriber forget a proved batch with a reused number', async () => {
+    const { after } = await cursorWith((next) => [next, next + 1, next + 2])
+    const [reached, history] = after.split('~')
+    cluster.liar.lies.stream = perBatch((batch, number) =>
+      number === 0 ? [] : batch.map((message) => (message.batch ? { ...message, reached, history } : message)),
+    )
+    const { received, expect } = await subscribe({ after })
+    const withheld = await cluster.put('forgotten-1', 1)
+    await expect([await cluster.put('forgotten-2', 1)])
+    cluster.reset()
+    const last = await cluster.put('forgotten-1', 2)
+    await (await subscribe({ after: received[0]?.cursor })).expect([withheld, last])
+  })
+
+  test('a witness that lags cannot move the cursor back before a batch with a reused number', async () => {
+    const { after } = await cursorWith((next) => [next + 1])
+    const [reached, history] = after.split('~')
+    const batch = { batchId: 'f'.repeat(64), epoch: 0, initiator: 0, sequence: 0, receipts: 0 }
+    cluster.liar.lies.stream = inFirstBatch((sent) => [...sent, { batch, repeated: [], reached, history }])()
+    for (const proxy of cluster.proxies.slice(1, 2)) proxy.lies.stream = perBatch(() => [])
+    const { received, expect } = await subscribe({ after })
+    const reused = await cluster.put('lagging-1', 1)
+    await expect([reused])
+    await expect([reused, await cluster.put('lagging-2', 1)])
+    cluster.reset()
+    const last = await cluster.put('lagging-1', 2)
+    await (await subscribe({ after: received[1]?.cursor })).expect([last])
+  })
+
+  test('witnesses that repeat a batch with a reused number do not make the server a culprit', async () => {
+    const { after: before } = await cursorWith((next) => [next + 1])
+    const first = await subscribe({ after: before })
+    await first.expect([await cluster.put('repeated', 1)])
+    cluster.reset()
+    // With the earlier history, the witnesses repeat the batch, as they do if several explanations fit.
+    for (const proxy of cluster.proxies.slice(1))
+      proxy.lies.subscribe = (url) => new URL(url.href.replace(/history=\w+/, `history=${before.split('~')[1]}`))
+    const { culprits, warnings } = await subscribe({ after: first.received[0]?.cursor })
+    await cluster.put('repeated', 2)
+    await until('the subscription leaves the server', () => culprits.length + warnings.length > 0)
+    assert.equal(culprits, [])
+  })
+
   test('with requirePayloads, a subscription leaves a signer that withholds them', async () => {
     cluster.liar.lies = { stream: changed({ payload: undefined }) }
     const { received, expect } = await subscribe({ requirePayloads: true })

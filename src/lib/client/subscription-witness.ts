@@ -6,6 +6,7 @@ import type { Id } from '../base/bytes.js'
 import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { dropOldest, getOrAdd } from '../base/collections.js'
 import type { Cursor } from '../contract/cursor.js'
+import { parseWatermark } from '../contract/session-token.js'
 import { EPOCH_KEY } from '../core/model/dependency-keys.js'
 import type { Endpoint } from './endpoints.js'
 import { keysOf, readStreamMessage, type StreamedResult } from './subscription-messages.js'
@@ -19,8 +20,8 @@ const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
  * subscriber would soon no longer recognize what it sends as repeats.
  */
 const MAX_LAG = 4096
-/** How many of the batches before the witness's cursor are remembered. */
-const MAX_PASSED_BATCHES = 8192
+/** How many batches are remembered as passed, and how many as awaited. */
+const MAX_REMEMBERED_BATCHES = 8192
 
 /** A transaction that the subscriber has not received. `number` counts the witness's messages. */
 interface Held {
@@ -51,8 +52,12 @@ export class Witness {
   readonly #laterCursors: { number: number; characters: number; cursor: Cursor; batchId: Id | undefined }[] = []
   #cursor: Cursor | undefined
   readonly #passed = new Set<Id>()
-  /** The batch of the latest transaction that the witness has sent. */
+  /** The batches that the subscriber's cursor covers, and that the witness has not passed yet. */
+  readonly #awaited = new Set<Id>()
+  /** The batch of the latest transaction with keys that the witness has sent. */
   #batchId: Id | undefined
+  /** Whether the witness has sent a batch that its watermark covered, which may be a repeat (READ-18). */
+  #mayRepeat = false
   #messages = 0
   #characters = 0
   #lag = 0
@@ -90,7 +95,17 @@ export class Witness {
     return this.#cursor
   }
 
-  /** Whether the witness has sent this batch before its cursor. */
+  /** Whether the witness's cursor lacks a batch that the subscriber's cursor covers. */
+  get isBehind(): boolean {
+    return this.#awaited.size > 0
+  }
+
+  /** Records that the subscriber's cursor now covers a batch with keys. */
+  expect(batchId: Id): void {
+    if (!this.#passed.has(batchId)) dropOldest(this.#awaited.add(batchId), MAX_REMEMBERED_BATCHES)
+  }
+
+  /** Whether the witness has sent a transaction with keys in this batch, before its cursor. */
   hasPassed(batchId: Id): boolean {
     return this.#passed.has(batchId)
   }
@@ -98,15 +113,19 @@ export class Witness {
   /**
    * Returns the witness's reply about a transaction, if it has sent one. `isNext` is false if the
    * subscriber lacks an earlier transaction of the same batch, or one that conflicts with it.
+   * With `mayRepeat`, that transaction may lie before the subscriber's cursor.
    */
-  testify(txId: Id): { reply: string; isNext: boolean; isKeyless: boolean } | undefined {
+  testify(txId: Id): { reply: string; isNext: boolean; isKeyless: boolean; mayRepeat: boolean } | undefined {
     const held = this.#held.get(txId)
     if (!held) return undefined
     const isFirstIn = (ids: Iterable<Id> = []) => (this.#firstOf(ids)?.number ?? held.number) >= held.number
-    const isNext = held.queues.includes(EPOCH_KEY)
+    const isReconfiguration = held.queues.includes(EPOCH_KEY)
+    const isNext = isReconfiguration
       ? isFirstIn(this.#held.keys())
       : [EPOCH_KEY, ...held.queues].every((name) => isFirstIn(this.#queues.get(name)))
-    return { reply: held.reply, isNext, isKeyless: held.queues.length === 0 }
+    // The server may have attributed a transaction without keys to a batch before the cursor.
+    const mayRepeat = this.#mayRepeat || (isReconfiguration && this.#firstOf(this.#held.keys())?.queues.length === 0)
+    return { reply: held.reply, isNext, isKeyless: held.queues.length === 0, mayRepeat }
   }
 
   /** Drops a transaction that the subscriber has received. */
@@ -132,7 +151,7 @@ export class Witness {
   #receive(message: string): void {
     const { result, claim } = readStreamMessage(this.verification, this.endpoint, message)
     const number = this.#messages++
-    if (result) this.#batchId = result.batchId
+    if (result && keysOf(result).length > 0) this.#batchId = result.batchId
     if (result && this.isRepeat(result)) this.#lag = Math.max(0, this.#lag - 1)
     else if (result && !this.#held.has(result.txId)) {
       const keys = keysOf(result)
@@ -142,6 +161,8 @@ export class Witness {
       this.#characters += message.length
     }
     if (claim) {
+      const previous = this.#laterCursors.at(-1)?.cursor ?? this.#cursor
+      if (previous) this.#mayRepeat ||= parseWatermark(previous.reached).includes(parseWatermark(claim.reached))
       const characters = claim.reached.length + 100
       this.#laterCursors.push({ number, characters, cursor: claim, batchId: this.#batchId })
       this.#characters += characters
@@ -154,7 +175,10 @@ export class Witness {
     for (let [next] = this.#laterCursors; next && next.number < oldest; [next] = this.#laterCursors) {
       this.#laterCursors.shift()
       this.#cursor = next.cursor
-      if (next.batchId) dropOldest(this.#passed.add(next.batchId), MAX_PASSED_BATCHES)
+      if (next.batchId) {
+        dropOldest(this.#passed.add(next.batchId), MAX_REMEMBERED_BATCHES)
+        this.#awaited.delete(next.batchId)
+      }
       this.#characters -= next.characters
     }
     this.#socket.setPaused(this.#characters > MAX_HELD_CHARACTERS)

@@ -75,7 +75,9 @@ export class Witnesses {
       if (testimonies.length - replies.length < needed) return undefined
       const reason = `it omitted or delayed a transaction that precedes transaction ${result.txId}`
       // With many batches outside the cursor, a witness may repeat what was delivered long ago.
-      return { type: this.options.progress.mayHaveForgotten ? 'unconfirmed' : 'refuted', reason }
+      const accusers = testimonies.filter((one) => one.isKeyless !== isKeyless || !(one.isNext || one.mayRepeat))
+      const isCertain = accusers.length >= needed && !this.options.progress.mayHaveForgotten
+      return { type: isCertain ? 'refuted' : 'unconfirmed', reason }
     })
   }
 
@@ -114,7 +116,7 @@ export class Witnesses {
     // The witnesses stay at an old cursor while the server withholds a transaction.
     const { cursor: present } = this.options.progress
     if (present && !parseWatermark(claim.reached).includes(parseWatermark(present.reached))) return undefined
-    const cursors = [...this.#witnesses.values()].flatMap(({ cursor }) => cursor ?? [])
+    const cursors = [...this.#witnesses.values()].flatMap(({ cursor, isBehind }) => (cursor && !isBehind ? cursor : []))
     const same = cursors.filter(({ reached }) => reached === claim.reached)
     const isAgreed = ({ history }: Cursor) =>
       same.filter((cursor) => cursor.history === history).length >=
@@ -128,6 +130,11 @@ export class Witnesses {
     const hasPassed = (witness: Witness) =>
       witness.cursor?.reached === reached && witness.cursor.history === history && witness.hasPassed(batchId)
     return [...this.#witnesses.values()].filter(hasPassed).length >= this.#missing()
+  }
+
+  /** Tells the witnesses that the cursor covers a batch with keys, whose number it may have covered before. */
+  expect(batchId: Id): void {
+    for (const witness of this.#witnesses.values()) witness.expect(batchId)
   }
 
   /** Tells the witnesses that the subscriber has received a transaction. */

@@ -18,7 +18,7 @@ import { HeightOffset } from './height-offset.js'
 import { keysOf, readStreamMessage, type StreamedResult, type StreamMessage } from './subscription-messages.js'
 import type { ReceivedTransaction, SubscriptionProgress } from './subscription-progress.js'
 import { type Verdict, Witnesses } from './subscription-witnesses.js'
-import { batchFactOf, receiptFactOf, type Verification } from './verify-results.js'
+import { batchFactOf, hasKeys, receiptFactOf, type Verification } from './verify-results.js'
 
 /** The connection pauses while this many characters of whole batches wait for verification. */
 const MAX_WAITING_CHARACTERS = 16 * 1024 * 1024
@@ -73,7 +73,8 @@ interface StreamedBatch extends Omit<StreamMessage, 'result'> {
 /** A batch whose transactions are delivered. `built` is the cursor that follows from its proof. */
 interface DeliveredBatch {
   batchId: Id
-  proved: ProvedBatch | undefined
+  /** The proved fact, if the batch has no result with keys. Witnesses may never send such a batch. */
+  keyless: ProvedBatch | undefined
   built: Cursor | undefined
 }
 
@@ -88,7 +89,7 @@ export class VerifiedStream {
   readonly #startTimer: NodeJS.Timeout
   #isClosed = false
   readonly #recentBatches = new Set<Id>()
-  /** The delivered batches that the cursor's watermark does not cover yet, with their facts if proved. */
+  /** The delivered batches that the cursor's watermark does not cover yet, each with its `keyless`. */
   readonly #unsettled = new Map<Id, ProvedBatch | undefined>()
   /** Why the witnesses could not serve the cursor, and until when that is assumed to last. */
   #outage: { verdict: Verdict<never>; until: number } | undefined
@@ -196,6 +197,11 @@ export class VerifiedStream {
     const built = proved && this.#cursorWith(batch, proved)
     const offset = proved ? await this.#offset.of(proved.epoch) : 0
     const isSelfEvident = built !== undefined && this.#isSelfEvident(batch, offset)
+    const delivered = {
+      batchId,
+      keyless: results.some(({ position }) => hasKeys(position)) ? undefined : proved,
+      built,
+    }
     const fresh = results.filter((result) => !progress.isRepeat(result))
     let isTrusted = false
     for (const result of fresh) {
@@ -211,7 +217,7 @@ export class VerifiedStream {
       this.#recordSeen(checked, proved)
       if (isLast) {
         const agreed = claim && (isTrusted ? claim : this.#witnesses.agreedCursor(claim))
-        this.#settle({ batchId, proved, built }, agreed, isTrusted)
+        this.#settle(delivered, agreed, isTrusted)
       }
       this.options.deliver(progress.withCursor(checked, isLast))
     }
@@ -221,7 +227,7 @@ export class VerifiedStream {
     const isWorthWaiting = claim && !built && this.#waiting.length === 1
     const verdict = isWorthWaiting ? await this.#ask(() => this.#witnesses.confirmCursor(claim)) : undefined
     const agreed = verdict?.type === 'confirmed' ? verdict.value : undefined
-    if (!this.#isClosed) this.#settle({ batchId, proved, built }, agreed, false)
+    if (!this.#isClosed) this.#settle(delivered, agreed, false)
   }
 
   /** Throws unless the results belong to one batch that is sent for the first time, in order. */
@@ -325,19 +331,23 @@ export class VerifiedStream {
   }
 
   /** Moves the cursor past a batch: to an agreed cursor, or else to the one from its proof. */
-  #settle({ batchId, proved, built }: DeliveredBatch, agreed: Cursor | undefined, isTrusted: boolean): void {
+  #settle({ batchId, keyless, built }: DeliveredBatch, agreed: Cursor | undefined, isTrusted: boolean): void {
     const { progress, advanced } = this.options
     const isBuiltEnough = built !== undefined && this.#unsettled.size === 0
     if (agreed && !isBuiltEnough) {
       // The server may have cut a batch short, and claimed a true cursor from before that batch.
+      // The watermark does not show that, because another batch may have the same number.
       const reached = parseWatermark(agreed.reached)
-      const covered = [...this.#unsettled.set(batchId, proved)].flatMap(([id, fact]) =>
-        isTrusted || (fact ? reached.has(fact) : this.#witnesses.havePassed(id, agreed)) ? [id] : [],
-      )
-      progress.advance(agreed, covered)
+      const batches = [...this.#unsettled.set(batchId, keyless)]
+      const passed = batches.flatMap(([id]) => (this.#witnesses.havePassed(id, agreed) ? [id] : []))
+      const others = batches.flatMap(([id, fact]) => (isTrusted || (fact && reached.has(fact)) ? [id] : []))
+      for (const id of passed) this.#witnesses.expect(id)
+      progress.advance(agreed, [...passed, ...others])
       this.#unsettled.clear()
-    } else if (built) progress.advance(built, [batchId])
-    else this.#unsettled.set(batchId, proved)
+    } else if (built) {
+      if (!keyless) this.#witnesses.expect(batchId)
+      progress.advance(built, [batchId])
+    } else this.#unsettled.set(batchId, keyless)
     if (this.#unsettled.size === 0) advanced()
   }
 
