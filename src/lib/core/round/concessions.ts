@@ -50,11 +50,14 @@ export class Concessions {
    * Whether a validated ORDER may be kept or accepted (NACK-9). Either would keep this signer from
    * conceding the kept one, which the same coordinators must not achieve again and again.
    */
-  admits({ batch, accepted }: KnownBatch, { ballot, value }: Order): boolean {
+  admits({ batch, accepted }: KnownBatch, order: Order): boolean {
+    const { ballot, value } = order
     const { clusterId, asyncByzantineBound } = this.ctx.manifest
     const kept = this.#kept.get(batch.id)
     if (!kept || !accepted || kept.ballot <= accepted.ballot || ballot < kept.ballot) return true
     if ([accepted.value, value].some((other) => isSameValue(clusterId, kept.value, other))) return true
+    // Honest coordinators repeat a changed value, and would push the one that changed it off the list.
+    if (this.#isForced(order) && !isSameValue(clusterId, accepted.value, value)) return true
     const last = this.#displacing.get(batch.id) ?? []
     if (last.includes(ballot)) return true
     const coordinator = this.ctx.coordinatorOf(batch, ballot)
@@ -88,11 +91,15 @@ export class Concessions {
     return [...planned.values()].slice(1)
   }
 
-  #countsAsForced({ batchId, proof }: Order): boolean {
-    if (proof.type === 'votes') return false
+  #countsAsForced(order: Order): boolean {
+    if (order.proof.type === 'votes') return false
     // A fence may wait for the very batch that its outdated accept blocks (EPOCH-43), so too few
     // signers would ever accept a new value to force it.
-    if (this.ctx.isGuarded && this.ctx.journal.fences.includes(batchId)) return true
+    return (this.ctx.isGuarded && this.ctx.journal.fences.includes(order.batchId)) || this.#isForced(order)
+  }
+
+  #isForced({ proof }: Order): boolean {
+    if (proof.type === 'votes') return false
     return forcedValue(this.ctx, proof.promises, countSigners(proof.promises.statements)) !== undefined
   }
 
