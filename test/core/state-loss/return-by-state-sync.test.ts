@@ -28,6 +28,21 @@ test('a signer never drops its statements of the snapshot’s epoch or a later o
   assert.is(judgeReturn(journal, { epoch: 1, hasOwnBatch: false }), 'discard')
 })
 
+test('a signer that has recovered in an epoch never votes in it, even after a rollback', () => {
+  const journal = journalWhen(({ manifest }) => manifest.epoch === 1)
+  for (const type of ['loss', 'recovered'] as const) journal.apply({ type })
+  journal.apply({ type: 'forget', stands: 1 })
+  assert.equal([journal.manifest.epoch, journal.hasBatchFrom(1)], [0, false])
+  assert.is(judgeReturn(journal, { epoch: 2, hasOwnBatch: false }), 'vote')
+  assert.is(judgeReturn(journal, { epoch: 1, hasOwnBatch: false }), 'discard')
+})
+
+test('a recovery before the first batch need not be repeated', () => {
+  const journal = journalWhen(() => true)
+  for (const type of ['loss', 'recovered'] as const) journal.apply({ type })
+  assert.is(judgeReturn(journal, { epoch: 1, hasOwnBatch: false }), 'vote')
+})
+
 test('an empty store, or an own batch that the store does not know, requires a recovery', () => {
   const empty = journalWhen(() => true)
   assert.is(judgeReturn(empty, { epoch: 2, hasOwnBatch: false }), 'recover')

@@ -38,10 +38,11 @@ export function judgeReturn(
   { epoch, hasOwnBatch }: SnapshotFacts,
   isFirstStore = false,
 ): ReturnVerdict {
-  if (epoch <= journal.manifest.epoch || journal.hasBatchFrom(epoch)) return 'discard'
-  // A store without executed batches may have replaced a lost one. If this signer proposed a batch
-  // in the later epoch, the store was rolled back together with its rollback-protection file.
-  return (journal.logs.count === 0 && !isFirstStore) || hasOwnBatch ? 'recover' : 'vote'
+  if (epoch <= journal.manifest.epoch || journal.hasBatchFrom(epoch) || journal.isSuspendedIn(epoch)) return 'discard'
+  const mayHideLoss = journal.logs.count === 0 && !isFirstStore && !journal.hasRejoined
+  // If this signer proposed a batch in the later epoch, the store was rolled back together with its
+  // rollback-protection file.
+  return mayHideLoss || hasOwnBatch ? 'recover' : 'vote'
 }
 
 /** Whether a checkpoint can hold all that this signer must remember of its statements. */
