@@ -14,6 +14,7 @@ import type { VoteSet } from '../../../src/lib/core/model/vote-set.js'
 import type { Value } from '../../../src/lib/core/model/vote-tally.js'
 import type { ALL_RULES } from '../../../src/lib/core/rules-that-tests-can-disable.js'
 import { longTest } from '../../long-run.js'
+import { eviction } from '../membership/eviction.js'
 import { ID, Liars, view } from '../model/evidence-samples.js'
 import { FAKE, SmallCluster } from '../small-cluster.js'
 
@@ -344,5 +345,24 @@ test('a provably faulty signer is contacted last and not waited for, so that it 
   assert.ok(took(false) >= hopTimeoutMs / 8)
   assert.ok(took(true) < hopTimeoutMs / 8)
 })
+
+for (const isPruned of [true, false])
+  test(`an ORDER for ${isPruned ? 'a pruned' : 'a kept'} batch of an evicted root signer stops no signer`, () => {
+    // The index of the ninth signer fits into no bitmap of the next epoch.
+    const small = new SmallCluster({ n: 9, entersEpochs: true, snapshotEvery: () => (isPruned ? 2 : 0) })
+    const rivals = [...small.signers.keys()].reverse().map((root) => small.propose(root, ['k']).id)
+    assert.ok(small.settle(...rivals))
+    const [batchId = ''] = rivals
+    for (let i = 0; i < 4; i++) assert.ok(small.settle(small.propose(0, ['k']).id))
+    small.run(isPruned ? 60_000 : 0)
+    small.submit(0, eviction(small).transaction)
+    assert.ok(small.runUntil(() => small.signers.slice(0, 8).every((signer) => signer?.journal.manifest.n === 8)))
+    small.crash(8)
+    assert.is(small.signers[0]?.journal.prunedBatchOf(batchId) !== undefined, isPruned)
+    const order = { valueDigest: ID, proofDigest: ID, signature: new Uint8Array(64) }
+    small.inject(LIAR, 0, { type: 'halves', items: [{ type: 'order', batchId, ballot: 0, order }] })
+    small.inject(LIAR, 0, { type: 'recall', epoch: 1, question: 1, from: 0, about: [batchId] })
+    assert.ok(small.settle(small.propose(0, ['k']).id))
+  })
 
 test.run()

@@ -67,7 +67,8 @@ export function* statementsIn(ctx: SignerContext, part: SignedStatement): Genera
       const { ballot, order } = part
       const { valueDigest } = order
       const batch = journal.summaryOf(batchId)
-      if (!batch) return
+      // The root signer of an earlier epoch's batch may have an index that this epoch lacks.
+      if (!batch || batch.initiator >= manifest.n) return
       const signers = bitmapOf(manifest.n, [ctx.coordinatorOf(batch, ballot)])
       yield { type: 'order', name: orderName(ballot, valueDigest), signers, ballot, valueDigest }
     }
