@@ -223,6 +223,41 @@ function temporaryLink(address: string, owner: Uint8Array, key = newKey()): Stra
   return stranger(address, key, { headers: endorsement(key, owner) })
 }
 
+test('a signer that needs a snapshot gets a link, whoever occupies the connections for peers', async () => {
+  const { node, address } = await target()
+  const [faulty = newKey(), honest = newKey()] = cluster.linkSecretKeys
+  const ofFaulty = [0, 1].map(() => temporaryLink(address, faulty))
+  await Promise.all(ofFaulty.map(outcome))
+  await Promise.all(Array.from({ length: LIMITS.peers }, () => outcome(stranger(address))))
+  for (let i = 0; i < 6; i++) assert.is(await outcome(temporaryLink(address, honest)), 'welcomed')
+  assert.is(node.transport.peers, LIMITS.peers)
+  assert.match(await outcome(stranger(address)), 'serves 64 peers already')
+  assert.ok(ofFaulty.every(({ webSocket }) => webSocket.readyState === WebSocket.OPEN))
+})
+
+test('signers cannot occupy all connections for peers, and so keep another signer from a snapshot', async () => {
+  const large = testCluster(18)
+  const { server, port } = await listen()
+  const addresses = Array<string>(18).fill(`http://127.0.0.1:${port}`)
+  const node = await startNode(large, 17, { server, addresses: addresses.map(() => undefined), timing })
+  const follow = async (ownerSecretKey: Uint8Array) => {
+    const transport = new PeerTransport({
+      ...{ manifest: large.manifest, crypto: { ed25519: nodeEd25519 }, addresses, follow: [17], timing },
+      ...{ linkSecretKey: newKey(), ownerSecretKey },
+    })
+    following.push(transport)
+    await transport.start({ message() {}, connected() {}, disconnected() {} })
+    return transport
+  }
+  const [honest = newKey(), ...faulty] = large.linkSecretKeys.slice(0, 17)
+  for (const owner of faulty) for (let i = 0; i < 4; i++) await follow(owner)
+  await until('all connections to be occupied', () => node.transport.peers === LIMITS.peers)
+  const links = [await follow(honest), await follow(honest), await follow(honest)]
+  await until('the links of the honest signer', () => links.every((link) => link.connected().length === 1), 15_000)
+  await sleep(300)
+  for (const { metrics } of links) assert.is(metrics.disconnects, 0)
+})
+
 test('only a listed peer gets a link, and removing it closes its links, also those of temporary keys', async () => {
   const [listed, kept, unlisted] = [newKey(), newKey(), newKey()]
   const peerList = new Set([listed, kept].map(publicHex))

@@ -2,6 +2,7 @@
 /** The transport against attackers that use raw sockets and WebSockets on a signer's port. */
 
 import { connect, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ClientOptions, WebSocket, WebSocketServer } from 'ws'
@@ -347,6 +348,28 @@ test('no link opens if a different signer responds at the dialled address', asyn
   await until('several dials', () => dials >= 5)
   assert.equal(honest.links, [])
   webSocketServer.close()
+})
+
+test('signers that never finish their response to a dial cannot keep a signer from dialling the others', async () => {
+  const large = testCluster(18)
+  const [own, slow, last] = [await listen(), await listen(), await listen()]
+  const sockets: Duplex[] = []
+  slow.server.on('upgrade', (_request, socket) => {
+    sockets.push(socket.on('error', () => {}))
+    socket.write('HTTP/1.1 101 Switching Protocols\r\nPadding: ')
+  })
+  const trickle = setInterval(() => {
+    for (const socket of sockets) socket.write('x')
+  }, 50)
+  const addresses = [own, ...Array(16).fill(slow), last].map(({ port }) => `http://127.0.0.1:${port}`)
+  try {
+    await startNode(large, 17, { server: last.server, addresses: addresses.map(() => undefined), timing })
+    const node = await startNode(large, 0, { server: own.server, addresses, timing: { ...timing, handshakeMs: 500 } })
+    await until('the link to the honest signer', () => node.links.includes('+17'), 15_000)
+  } finally {
+    clearInterval(trickle)
+    for (const socket of sockets) socket.destroy()
+  }
 })
 
 const tooOld = (signer: number) =>

@@ -85,7 +85,6 @@ export class LinkDialler {
       headers: { ...LINK_HEADERS, ...this.#options.headers },
       perMessageDeflate: false,
       maxPayload: largePackedBytes(context.manifest.n),
-      handshakeTimeout: timing.handshakeMs,
       // Use a zero mask. Masking protects HTTP proxies that could mistake a message for a request.
       // No such proxy reads these links, and masking would process each byte twice.
       generateMask: (mask) => mask.fill(0),
@@ -94,6 +93,13 @@ export class LinkDialler {
     this.#isAuthenticated = false
     let connection: Connection | undefined
     let problem = 'the connection closed before the WebSocket opened'
+    // The library would limit only pauses, so a trickling response could keep the slot (LINK-22).
+    const limitMs = (this.#agent ? 2 : 1) * timing.handshakeMs
+    const deadline = setTimeout(() => {
+      this.#failed(webSocket, `timeout: no response to the WebSocket upgrade within ${limitMs} ms`)
+      webSocket.terminate()
+    }, limitMs).unref()
+    for (const event of ['open', 'close']) webSocket.once(event, () => clearTimeout(deadline))
     // The `upgrade` event provides the socket; `open` follows once the WebSocket reads from it.
     webSocket.on('upgrade', ({ socket, headers }) => {
       connection = { webSocket, socket, capabilities: capabilitiesOf(headers) }
