@@ -1,7 +1,10 @@
 // runs in CI
 /** Byzantine sources cannot keep a signer in state sync away from the honest ones (SNAP-30, LOSS-23). */
+import { mock } from 'node:test'
 import { test } from 'uvu'
+import * as assert from 'uvu/assert'
 import { present } from '../../src/lib/base/errors.js'
+import { isReconfiguration } from '../../src/lib/core/model/dependency-keys.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import type { Message } from '../../src/lib/core/model/message.js'
 import {
@@ -10,8 +13,10 @@ import {
   manifestAfter,
   type ReconfigurationStep,
 } from '../../src/lib/core/model/reconfiguration.js'
+import { NodeContext } from '../../src/lib/core/node-context.js'
 import { SNAPSHOT_REFUSAL } from '../../src/lib/protocols/state-sync/snapshot-refusal.js'
 import { FAKE } from '../core/small-cluster.js'
+import { machineName } from './simulation/application.js'
 import { type Scenario, scenario } from './simulation/scenario.js'
 
 const SETTINGS = { tolerance: '1/3', retentionSeconds: 4 } as const
@@ -77,6 +82,86 @@ test('two sources cannot pass the turn back and forth with a pending eviction', 
     })
     s.reconnect()
     await expectSnapshot(s, behind)
+  }))
+
+test('a source cannot make the next one lose its turn by closing its link', () =>
+  scenario({ ...SETTINGS, n: 4 }, async (s) => {
+    const [liar, leaving, behind] = [0, 2, 3]
+    await leaveBehind(s, behind)
+    let isPending = false
+    tamper(s, (from, to, message) => {
+      if (from !== liar) return message
+      if (to !== behind || message.type !== 'changes') return undefined
+      isPending = !isPending
+      if (!isPending) return message
+      s.cluster.spawn(s.advance(0.1).then(() => s.freeze(liar)))
+      s.cluster.spawn(s.advance(6_000).then(() => s.thaw(liar)))
+      return withPending(s, liar, message, [evictionOf(s, leaving)])
+    })
+    s.reconnect()
+    await expectSnapshot(s, behind)
+  }))
+
+test('two sources cannot keep the turns because the links of the others take a second to open', () =>
+  scenario({ ...SETTINGS, n: 7 }, async (s) => {
+    const [liars, leaving, behind] = [[0, 1], 5, 6]
+    await leaveBehind(s, behind)
+    let changes = 0
+    tamper(s, (from, to, message) => {
+      if (!liars.includes(from) || to !== behind) return message
+      if (message.type === 'snapshot') return SNAPSHOT_REFUSAL
+      if (message.type !== 'changes') return message
+      const change = ++changes
+      s.cutOff(behind, ...liars)
+      s.cluster.spawn(s.advance(1_500).then(() => void (change === changes && s.reconnect())))
+      return from === 0 ? withPending(s, from, message, [evictionOf(s, leaving)]) : message
+    })
+    s.reconnect()
+    await expectSnapshot(s, behind)
+  }))
+
+test('a source cannot make a signer wait for the file of a state machine that is not in use', () =>
+  scenario({ ...SETTINGS, n: 4 }, async (s) => {
+    const [liar, behind] = [0, 3]
+    await leaveBehind(s, behind)
+    // Without this function, a simulated node looks for the files of later versions.
+    const { config } = s.replica(behind).options
+    const openVersion = present(config.openVersion, 'a way to start versions')
+    delete config.openVersion
+    tamper(s, (from, to, message) => {
+      if (message.type === 'part') config.openVersion = openVersion
+      if (from !== liar) return message
+      return to === behind && message.type === 'changes'
+        ? withPending(s, liar, message, [{ type: 'upgrade', machine: machineName(1) }])
+        : undefined
+    })
+    s.reconnect()
+    await expectSnapshot(s, behind)
+  }))
+
+test('a signer that has committed the fence of a pruned epoch suspects nobody', () =>
+  scenario({ ...SETTINGS, n: 4 }, async (s) => {
+    const behind = 3
+    await s.commit(behind)
+    const { journal } = s.replica(behind)
+    const { epoch } = journal.manifest
+    tamper(s, (_, to, message) => {
+      const isWithheld = 'batch' in message && message.batch && !isReconfiguration(message.batch.keys)
+      return to === behind && isWithheld ? undefined : message
+    })
+    for (let i = 0; i < 4; i++) await s.commit(0, [`key ${i}`])
+    await s.expect('the epoch ends', () => s.replica(0).journal.manifest.epoch > epoch)
+    const fence = present(s.replica(0).journal.epochs.chain.at(-1), 'the fence').batchId
+    await s.expect('the fence is committed', () => journal.isDecided(fence))
+    s.cutOff(behind)
+    await s.commit(0)
+    await s.expect('the epoch is collected', () => s.replica(0).journal.logs.horizonBatchIds[0] === fence)
+    const suspicions: string[] = []
+    mock.method(NodeContext.prototype, 'suspect', (_: number, reason: string) => suspicions.push(reason))
+    tamper(s, (_, __, message) => message)
+    s.reconnect()
+    await expectSnapshot(s, behind).finally(() => mock.restoreAll())
+    assert.equal(suspicions, [])
   }))
 
 test('a signer finds the current signers although enough useless ones stay linked', () =>

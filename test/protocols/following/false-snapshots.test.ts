@@ -470,6 +470,34 @@ test('a signer cannot lead the trial far past a batch that it leaves out', () =>
   assert.equal(beside.suspected, [])
 })
 
+/** Keeps only the id of the latest transaction, so each one overwrites a false state. */
+class OverwritingMachine extends MixingMachine {
+  override apply(transaction: Transaction, position: Position): Receipt {
+    this.restore(utf8('[]'))
+    return super.apply(transaction, position)
+  }
+}
+
+test('a signer that has contradicted a false state is not suspected once a batch has overwritten it', () => {
+  const cluster = new SmallCluster({ n: 4, tolerance: '1/3' })
+  const commit = () => assert.ok(cluster.settle(cluster.propose(0, ['k0']).id))
+  commit()
+  const beside = new BeginningBeside(cluster, {
+    first: LIAR,
+    machineOf: (signer) => (signer === LIAR ? new CrookedMachine() : new OverwritingMachine()),
+    trialMachine: () => new OverwritingMachine(),
+  })
+  for (const signer of [1, 3]) beside.setLink(signer, 'disconnected')
+  beside.run(2000)
+  assert.ok(beside.heard.some(({ from, message }) => from === 0 && message.type === 'state'))
+  assert.not(beside.isOver)
+  commit()
+  beside.setLink(1, 'connected')
+  beside.run(MINUTE_MS)
+  assert.ok(beside.isOver)
+  assert.equal(beside.suspected, [])
+})
+
 test('a signer that is behind does not count as having another state, and is asked again until it has caught up', () => {
   const cluster = withBatches()
   for (let other = 0; other < N; other++) if (other !== 4) cluster.cut(4, other)

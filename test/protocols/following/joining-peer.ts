@@ -36,6 +36,7 @@ export interface BesideOptions
   bend?: (from: number, message: Message) => Message | undefined
   /** Returns the state machine of a signer, if it differs from the default. */
   machineOf?: (signer: number) => StateMachine
+  trialMachine?: () => StateMachine
   /** The signer that is asked first for a snapshot. */
   first?: number
   confirm?: number
@@ -94,7 +95,7 @@ export class BeginningBeside {
   }
 
   readonly #openTrial: StateSyncOptions['openTrial'] = (download, chain, witnesses) => {
-    const executor = new Executor(loaded(new MixingMachine()))
+    const executor = new Executor(loaded(this.#options.trialMachine?.() ?? new MixingMachine()))
     const learner = new Learner({ manifest: this.#cluster.manifest, crypto: FAKE, confirm: witnesses })
     const failed = (error: Error) => {
       throw error

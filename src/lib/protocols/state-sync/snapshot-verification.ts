@@ -115,6 +115,8 @@ export class SnapshotVerification {
     contradicted: new Set<number>(),
     unsound: new Set<number>(),
   }
+  /** For each signer that has reported other digests, the number of batches at that point. */
+  readonly #differedAt = new Map<number, number>()
   readonly #requestedAt = new Map<number, number>()
   readonly #responses = new Map<number, StateResponse>()
   /** The signers whose latest point, when it arrived, lacked a batch that the trial had executed. */
@@ -410,7 +412,8 @@ export class SnapshotVerification {
     // Only the `epochsDigest` covers a reconfiguration that the history lacks (SNAP-33).
     if (statement.epochsDigest === undefined && !this.#options.isChainListed) return this.#finishTarget(() => {})
     const own = trial.digests()
-    if (own) return this.#finishTarget(() => (isSameState(own, statement) ? confirmed : contradicted).add(signer))
+    if (own && !isSameState(own, statement)) this.#differedAt.set(signer, this.executed)
+    if (own) return this.#finishTarget(() => (this.#differedAt.has(signer) ? contradicted : confirmed).add(signer))
     ctx.timers.set('target', ctx.now + POLL_MS, () => {
       this.#compareAtTarget()
       this.advance()
@@ -445,7 +448,11 @@ export class SnapshotVerification {
   #succeed(): void {
     const { ctx, confirmed } = this.#options
     this.stop()
-    for (const signer of this.contradicted)
+    // The state at an earlier point may have had a forgery that a later batch has overwritten.
+    const suspects = this.contradicted.filter(
+      (signer) => (this.#differedAt.get(signer) ?? this.executed) === this.executed,
+    )
+    for (const signer of suspects)
       ctx.suspect(
         signer,
         `a state that differs from the one that ${this.#verdictsBySigner.confirmed.size} signers report`,

@@ -163,8 +163,10 @@ export class SnapshotFetcher {
         if (this.#isStopped || !this.#timer) return
         const { config, log } = this.#options
         const { machine } = this.#latestManifest
-        if (await hasVersionFile(config, machine)) await this.#startAttempt()
-        else this.#cancelFileWait = awaitVersionFile(config, machine, log, () => this.#restartAttempt())
+        const lacksMachine = !(await hasVersionFile(config, machine))
+        if (lacksMachine) this.#cancelFileWait = awaitVersionFile(config, machine, log, () => this.#restartAttempt())
+        // One source may have reported a state machine that is not in use, so the turns go on.
+        await this.#startAttempt(lacksMachine)
       })
       .catch((error: unknown) => this.#options.failed(error as MusigError))
   }
@@ -182,7 +184,7 @@ export class SnapshotFetcher {
     if (this.#isStopped || !this.#timer) this.#cache.clear()
   }
 
-  async #startAttempt(): Promise<void> {
+  async #startAttempt(lacksMachine: boolean): Promise<void> {
     const { config, clock, network, crypto, log, failed, confirmed, publicKey, isSigner, confirm = 0 } = this.#options
     const { manifest } = config
     const links = this.#latestManifest
@@ -195,7 +197,7 @@ export class SnapshotFetcher {
     const onConfirmed = ({ rootSigners, ...result }: TrialResult): void =>
       confirmed({ ...result, isUnderRetention, hasOwnBatch: rootSigners.has(self) })
     const protocol = new StateSync({
-      ...{ manifest, links, crypto, isSigner, self, confirm, newFile, cache: this.#cache },
+      ...{ manifest, links, crypto, isSigner, self, confirm, lacksMachine, newFile, cache: this.#cache },
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
       first: this.#first++ % links.n,
       firstWaitMs: this.#reported && RELINK_MS,
