@@ -12,7 +12,9 @@ import { Attack } from '../attack.js'
 import { FAKE, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
 
 // Only the long run executes enough batches to exceed the real limits.
+const { heightsBack, pendingPerView } = LIMITS
 if (!isLongRun) Object.assign(LIMITS, { heightsBack: 40, pendingPerView: 40 })
+test.after(() => void Object.assign(LIMITS, { heightsBack, pendingPerView }))
 const BEYOND_LIMITS = LIMITS.heightsBack + 5
 
 function executeBatches(cluster: SmallCluster, count: number): void {
