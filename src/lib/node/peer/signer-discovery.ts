@@ -56,6 +56,9 @@ const FIRST_PAUSE_MS = 2_000
 const LONGEST_PAUSE_MS = 10_000
 /** The time limit of one search, in milliseconds. */
 const SEARCH_MS = 10_000
+/** A cluster that starts on one machine opens n² connections, and each may take this long. */
+const CONNECTING_MS_PER_PAIR = 4
+const MAX_CONNECTING_MS = 120_000
 const LINK_KEY_BYTES = 32
 
 /** Returns the manifest of the discovered epoch if that epoch is later than the one of `own`. */
@@ -70,8 +73,9 @@ export class SignerDiscovery {
   #timer: NodeJS.Timeout | undefined
   #search: AbortController | undefined
   #isStopped = false
-  /** The highest number of links that a check has found. */
+  /** The highest number of links that a check has found, and since when it has had them. */
   #maxLinks = 0
+  #maxLinksSince = performance.now()
 
   constructor(options: SignerDiscoveryOptions) {
     this.#options = options
@@ -100,11 +104,12 @@ export class SignerDiscovery {
 
   async #searchIfNeeded(): Promise<void> {
     const { addresses, journal, isNeeded, signer, discovered, log, restart } = this.#options
-    // A signer that has more links than ever is still connecting. In a large cluster that starts,
-    // searches by all signers would double the number of connections.
-    const links = signer?.linkCount() ?? 0
-    const isConnecting = links > this.#maxLinks
-    this.#maxLinks = Math.max(this.#maxLinks, links)
+    // A signer that has lately had more links than ever is still connecting. In a large cluster
+    // that starts, searches by all signers would keep the remaining links from opening.
+    const [links, now] = [signer?.linkCount() ?? 0, performance.now()]
+    if (links > this.#maxLinks) [this.#maxLinks, this.#maxLinksSince] = [links, now]
+    const connectingMs = Math.min(MAX_CONNECTING_MS, CONNECTING_MS_PER_PAIR * journal().manifest.n ** 2)
+    const isConnecting = now < this.#maxLinksSince + connectingMs
     const mayBeEvicted = () => !isConnecting && signer?.mayBeEvicted()
     if (!isNeeded(true) && !mayBeEvicted()) return
     const book = await addresses()
