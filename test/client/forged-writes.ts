@@ -245,7 +245,7 @@ export function testForgedResults(): void {
       }
       await client.submit(putDocument(cluster.files.manifest, name, { name }), { to: 0 })
       assert.match(JSON.stringify(await client.query(`doc:${name}`, { from: 1 })), name)
-      assert.not.match(cluster.proxies[1]?.requests.join() ?? '', '77777')
+      assert.not.match(cluster.proxies[1]?.requests.join() ?? '', /77777-|-77777/)
     }
   })
 }

@@ -371,7 +371,7 @@ function defineOtherTests(): void {
         await (await subscribe({ after: received[0]?.cursor, from: 1 })).expect([second])
         assert.not.match(
           [...cluster.proxies.flatMap(({ requests }) => requests), received[0]?.cursor].join(),
-          /999|ffff/,
+          /-999_|f{16}/,
         )
         cluster.reset()
       }

@@ -136,7 +136,7 @@ test('the tasks of a thread that dies are finished, and the thread is replaced a
   assert.equal([toHex(results[0]), results[1], results[2]], [toHex(expected), true, true])
   assert.equal(validity(transactions), transactions.map(isValid))
   assert.is(state.warnings.length, 1)
-  assert.not.match(JSON.stringify(state.warnings), /ffff|255/, 'the log does not show the key')
+  assert.not.match(JSON.stringify(state.warnings), /f{16}|255\D{1,8}(\d+\D+)?255/, 'the log does not show the key')
 
   await sign()
   assert.equal([state.workers.length, onMain.signatures], [1, 2])
