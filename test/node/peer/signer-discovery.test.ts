@@ -8,6 +8,7 @@ import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket, WebSocketServer } from 'ws'
+import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { present } from '../../../src/lib/base/errors.js'
 import { fake } from '../../../src/lib/bls/fake-signatures.js'
@@ -16,6 +17,8 @@ import { Journal } from '../../../src/lib/core/journal/journal.js'
 import { manifestToJson } from '../../../src/lib/core/model/manifest.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { type Discovered, SignerDiscovery } from '../../../src/lib/node/peer/signer-discovery.js'
+import { virtualizeGlobals } from '../../replica/simulation/virtual-globals.js'
+import { VirtualTime } from '../../replica/simulation/virtual-time.js'
 import { until } from '../../until.js'
 import { listen, startNode, stopAll, testCluster } from '../links/mesh.js'
 
@@ -106,35 +109,46 @@ test('a refusal after the relayed handshake of another signer does not count', a
   assert.is(await evictionBelievedAt(address), undefined)
 })
 
-/** Returns the number of the first check at which a signer with so many links starts a search. */
-async function firstSearchWith(links: number): Promise<number> {
-  let [checks, searchedAt] = [0, 0]
-  const linkCount = () => {
-    checks++
-    return links
+/** Returns the virtual second in which one of n signers, with these links, first starts a search. */
+async function firstSearch(n: number, linksAt: (second: number) => number): Promise<number> {
+  const time = new VirtualTime()
+  const journal = new Journal({ ...manifest, n })
+  const restoreGlobals = virtualizeGlobals(time, new Dice('discovery'))
+  try {
+    const search = new Promise<number>((resolve) => {
+      const discovery = new SignerDiscovery({
+        crypto: { bls: fake, ed25519: nodeEd25519 },
+        log: pino({ level: 'silent' }),
+        addresses: async () => {
+          discovery.stop()
+          resolve(time.now / 1000)
+          return new Map()
+        },
+        journal: () => journal,
+        discovered: {},
+        ownerSecretKey: new Uint8Array(32).fill(7),
+        signer: { ...entryOf(0), mayBeEvicted: () => true, linkCount: () => linksAt(time.now / 1000) },
+        isNeeded: () => false,
+        restart: () => {},
+      })
+      discovery.start()
+    })
+    return await time.run(search, 600_000)
+  } finally {
+    restoreGlobals()
   }
-  const journal = new Journal(manifest)
-  const discovery = new SignerDiscovery({
-    crypto: { bls: fake, ed25519: nodeEd25519 },
-    log: pino({ level: 'silent' }),
-    addresses: async () => {
-      searchedAt ||= checks
-      return new Map()
-    },
-    journal: () => journal,
-    discovered: {},
-    ownerSecretKey: new Uint8Array(32).fill(7),
-    signer: { ...entryOf(0), mayBeEvicted: () => true, linkCount },
-    isNeeded: () => false,
-    restart: () => {},
-  })
-  discovery.start()
-  await until('a search', () => searchedAt > 0, 60_000).finally(() => discovery.stop())
-  return searchedAt
 }
 
 test('a signer without links searches at the first check, and one that has gained links at the next', async () => {
-  assert.equal(await Promise.all([firstSearchWith(0), firstSearchWith(2)]), [1, 2])
+  assert.is(await firstSearch(5, () => 0), 2)
+  assert.is(await firstSearch(5, () => 2), 4)
+})
+
+test('in a large cluster, a signer searches 4n² ms after its links have peaked, or after two minutes', async () => {
+  assert.is(await firstSearch(100, (second) => (second < 30 ? 1 : 2)), 30 + 40)
+  // A link that keeps closing and opening does not prolong the wait.
+  assert.is(await firstSearch(100, (second) => (second % 4 === 2 ? 2 : 1)), 2 + 40)
+  assert.is(await firstSearch(500, () => 0), 120)
 })
 
 test.run()
