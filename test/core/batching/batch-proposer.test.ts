@@ -179,6 +179,18 @@ test('a signer that repeatedly requests pauses is ignored, and the cluster keeps
   assert.is(restMs(), 0)
 })
 
+test('signers that request pauses in turn cannot keep a signer from proposing', () => {
+  // A cluster of 64 can tolerate 21 Byzantine signers, whose pauses last 42 s together.
+  const senders = 21
+  const cluster = new SmallCluster({ n: senders + 1 })
+  for (let turn = 0; turn < 2 * senders && sizes(cluster).length === 0; turn++) {
+    cluster.inject(1 + (turn % senders), 0, { type: 'rest' })
+    if (turn === 0) cluster.submit(0, cluster.transaction(['k']))
+    cluster.run(1950)
+  }
+  assert.equal(sizes(cluster), [1])
+})
+
 test('a signer rejects a client transaction that fails its admission check, but executes it if another signer admitted it', () => {
   const cluster = new SmallCluster({ n: 4, objection: (signer) => (signer === 0 ? 'write it otherwise' : undefined) })
   const replies = () => cluster.done.flatMap(({ effect }) => (effect.type === 'reply' ? [effect] : []))

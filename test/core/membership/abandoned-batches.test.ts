@@ -49,4 +49,26 @@ test('a queued transaction of an abandoned batch is not withdrawn, because a res
   assert.equal(withdrawn, [])
 })
 
+test('without retention, a queued transaction of an abandoned batch survives pruning and a restart', () => {
+  const options = { n: 5, entersEpochs: true, batchSize: 40, window: 1, snapshotEvery: () => 1 }
+  const cluster = new SmallCluster(options)
+  const journal = () => present(cluster.signers[ROOT], 'the root signer').journal
+  cluster.delay = ({ from }) => (from === ROOT ? undefined : HOP_MS)
+  const transactions = Array.from({ length: options.batchSize }, (_, i) => cluster.transaction([`key ${i}`]))
+  cluster.submitAll(ROOT, transactions)
+  options.batchSize = 1
+  cluster.submit(1, change(cluster, { type: 'renew', time: 1 }, cluster.manifest, 2).transaction)
+  assert.ok(cluster.runUntil(() => journal().manifest.epoch === 1))
+  const { txIds } = present(journal().abandonedBatches()[0], 'the abandoned batch').batch
+  cluster.delay = () => 10 * HOP_MS
+  assert.ok(cluster.runUntil(() => cluster.bases[ROOT] !== undefined))
+  assert.ok(cluster.signers[ROOT]?.components.proposer.waiting.length)
+  cluster.crash(ROOT)
+  cluster.restart(ROOT)
+  assert.ok(
+    cluster.runUntil(() => txIds.every((txId) => journal().hasExecuted(txId))),
+    'a transaction is lost',
+  )
+})
+
 test.run()

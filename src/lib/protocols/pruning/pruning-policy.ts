@@ -8,6 +8,7 @@ import type { KnownBatch } from '../../core/journal/batch-state.js'
 import { findGcHorizon, type GcHorizon } from '../../core/journal/garbage-collection.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { encodeSnapshot, type Snapshot } from '../../core/journal/snapshot.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
 
 export const POLL_MS = 250
 /** A node that has executed nothing for `QUIET_MS` takes a checkpoint after less work. */
@@ -150,7 +151,8 @@ export class PruningPolicy {
   }
 
   #nominateIfDue(now: number, records: number): void {
-    const { logs, manifest } = this.node.journal
+    const { journal } = this.node
+    const { logs, manifest } = journal
     const [{ every }, last] = [this.options, this.#lastPoll]
     // A new epoch may allow garbage collection of earlier history.
     if (manifest.epoch > last.epoch) this.#dueAt = logs.count
@@ -160,7 +162,10 @@ export class PruningPolicy {
     if (this.candidates.length > 0 || logs.count < this.#dueAt - early) return
     this.#dueAt = logs.count + every
     const heads = logs.store.size <= MAX_SNAPSHOT_HEADS ? logs.latestHeads() : undefined
-    this.#nominate({ ...intactSnapshotOf(this.node.journal), heads }, { records })
+    const snapshot = intactSnapshotOf(journal)
+    // The transactions of abandoned batches may not have been proposed again yet (EPOCH-21).
+    const abandoned = journal.abandonedBatches().filter((known) => hasOpenTransaction(journal, known))
+    this.#nominate({ ...snapshot, open: [...new Set([...abandoned, ...snapshot.open])], heads }, { records })
   }
 
   #nominate(snapshot: Snapshot, fields: Pick<Candidate, 'records' | 'epochStart'>): void {
@@ -187,10 +192,13 @@ export class PruningPolicy {
   }
 }
 
-/** Whether a cluster under retention can still execute a transaction of this batch. */
-function hasOpenTransaction(journal: Journal, { batch: { transactions, txIds } }: KnownBatch): boolean {
-  return txIds.some(
-    (txId, i) => (transactions[i]?.expiry ?? -1) >= journal.epochs.renewedAt && !journal.hasExecuted(txId),
+/** Whether the cluster can still execute a transaction of this abandoned batch. */
+function hasOpenTransaction(journal: Journal, { batch: { keys, transactions, txIds } }: KnownBatch): boolean {
+  const isOpen = (expiry: number | null) =>
+    expiry === null ? journal.manifest.retentionSeconds === undefined : expiry >= journal.epochs.renewedAt
+  return (
+    !isReconfiguration(keys) &&
+    txIds.some((txId, i) => isOpen(transactions[i]?.expiry ?? null) && !journal.hasExecuted(txId))
   )
 }
 
