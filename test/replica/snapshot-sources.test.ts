@@ -6,7 +6,8 @@ import * as assert from 'uvu/assert'
 import { present } from '../../src/lib/base/errors.js'
 import { isReconfiguration } from '../../src/lib/core/model/dependency-keys.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
-import type { Message } from '../../src/lib/core/model/message.js'
+import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../src/lib/core/model/message.js'
+import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import {
   approve,
   makeReconfigurationTransaction,
@@ -191,5 +192,38 @@ test('a signer finds the current signers although enough useless ones stay linke
     s.reconnect()
     for (const signer of behind) await expectSnapshot(s, signer)
   }))
+
+const REQUESTS = [
+  [{ type: 'lasting-state-request', from: 0 }, 'state'],
+  [{ type: 'lasting-snapshot-request' }, 'snapshot'],
+  [{ type: 'blocks-request', snapshot: 'ab'.repeat(32), at: 0, wanted: [] }, 'part'],
+] as const
+
+for (const [request, response] of REQUESTS)
+  test(`a ${request.type} is answered however many links have sent one and closed`, () =>
+    scenario({ ...SETTINGS, n: 4, retentionSeconds: 3600 }, async (s) => {
+      const { clock } = s.replica(0).options
+      const { setTimer } = clock
+      // Work takes no virtual time, so this stands in for the pause after a response.
+      clock.setTimer = (ms, work, isIdle) => setTimer.call(clock, isIdle ? ms + 5_000 : ms, work, isIdle)
+      const { manifest } = s.replica(0).journal
+      const codec = messageCodec(manifest.clusterId)
+      const ask = async (node: number) => {
+        const links = s.replica(node).options.network.temporaryLinks(manifest)
+        const heard: string[] = []
+        await links.start({
+          connected: (signer) => signer === 0 && links.send(0, encodeMessage(codec, request as Message)),
+          disconnected: () => {},
+          message: (_, frame) => heard.push(decodeMessage(codec, frame).type),
+        })
+        return { links, heard }
+      }
+      const closing = await Promise.all(Array.from({ length: LIMITS.peers + 1 }, () => ask(1)))
+      await s.advance(1_000)
+      for (const { links } of closing) await links.stop()
+      await s.advance(100)
+      const { heard } = await ask(2)
+      await s.expect('a response arrives', () => heard.includes(response), 400_000)
+    }))
 
 test.run()

@@ -4,6 +4,7 @@
  * the signer that it asks sends a false snapshot or state. Of seven signers, one may be Byzantine
  * without the guard, and three with it.
  */
+import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromHex, toHex, utf8 } from '../../../src/lib/base/bytes.js'
@@ -14,12 +15,14 @@ import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { type StateStatement, stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
+import type { BatchTasks } from '../../../src/lib/execution/machine-runtime.js'
+import { SynchronousRuntime } from '../../../src/lib/execution/synchronous-runtime.js'
 import type { Position, Receipt } from '../../../src/lib/machines/state-machine.js'
 import { framed } from '../../../src/lib/protocols/state-sync/frames.js'
 import { HistoryDigest } from '../../../src/lib/protocols/state-sync/history-digest.js'
 import { LOOKBACK } from '../../../src/lib/protocols/state-sync/snapshot-verification.js'
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
-import { FAKE, HOP_MS, SmallCluster } from '../../core/small-cluster.js'
+import { batchOf, FAKE, HOP_MS, SmallCluster } from '../../core/small-cluster.js'
 import { longTest } from '../../long-run.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
@@ -514,7 +517,7 @@ test('a signer that is behind does not count as having another state, and is ask
   assert.equal(beside.suspected, [])
 })
 
-test('a signer that claims to have omitted an earlier batch is contradicted', () => {
+test('a signer that claims to have omitted an earlier batch does not end the turn', () => {
   const lie = (cluster: SmallCluster, told: number) =>
     bending(cluster, 'state', (message) =>
       message.executed < told + 2
@@ -529,7 +532,7 @@ test('a signer that claims to have omitted an earlier batch is contradicted', ()
     for (let i = 0; i < 2; i++) assert.ok(cluster.settle(cluster.propose(1, ['k1']).id))
   })
   assert.ok(beside.isOver)
-  suspects(beside, /a state that differs from/)
+  assert.equal(beside.suspected, [])
   assert.is(beside.asked.filter(({ message }) => message.type === 'lasting-snapshot-request').length, 1)
 })
 
@@ -583,6 +586,94 @@ test('an empty snapshot that claims to contain batches does not crash a peer', (
     machineBytes: 0,
   }))
   begins(cluster, { bend })
+})
+
+test('the source is not suspected if another signer leads the trial into a fatal transaction', () => {
+  const cluster = withBatches()
+  const machine = new MixingMachine()
+  const { start } = SynchronousRuntime.prototype
+  let isHalted = false
+  mock.method(SynchronousRuntime.prototype, 'start', function (this: SynchronousRuntime, batch: BatchTasks) {
+    if (!Object.is(this.machine, machine)) return start.call(this, batch)
+    for (const task of batch.tasks) batch.onFatal(task, 'it crashed')
+    isHalted = true
+  })
+  const beside = new BeginningBeside(cluster, {
+    trialMachine: () => (isHalted ? new MixingMachine() : machine),
+    bend: (from, message) => {
+      if (message.type === 'snapshot' && !isHalted) assert.ok(cluster.settle(cluster.propose(0, ['k0']).id))
+      return message.type === 'state' && from !== LIAR && !isHalted ? undefined : message
+    },
+  })
+  try {
+    beside.run(MINUTE_MS)
+  } finally {
+    mock.restoreAll()
+  }
+  assert.ok(isHalted && beside.isOver)
+  assert.equal(beside.suspected, [])
+})
+
+test('nobody is suspected if the source lacks a batch from before the lists of the others', () => {
+  const cluster = new SmallCluster({ n: 4, tolerance: '1/3' })
+  const [source, leftOut] = [3, cluster.propose(1, ['rare']).id]
+  cluster.cut(1, source)
+  cluster.delay = ({ to, message }) => (to === source && batchOf(message) === leftOut ? undefined : HOP_MS)
+  const commit = (key: string, times: number) => {
+    for (let i = 0; i < times; i++) {
+      const { id } = cluster.propose(0, [key])
+      assert.ok(cluster.runUntil(() => cluster.orderAt(0).includes(id)))
+    }
+  }
+  const [{ batches }, { idsPerState }] = [LOOKBACK, LIMITS]
+  try {
+    LOOKBACK.batches = 2
+    Object.assign(LIMITS, { idsPerState: 8 })
+    commit('k0', 8)
+    const beside = new BeginningBeside(cluster, {
+      first: source,
+      bend: (from, message) => {
+        if (from !== source || message.type !== 'snapshot') return message
+        assert.ok(message.executed > 4 && !cluster.orderAt(source).includes(leftOut))
+        commit('rare', 10)
+        return message
+      },
+    })
+    beside.run(5 * MINUTE_MS)
+    assert.ok(beside.isOver)
+    assert.equal(beside.suspected, [])
+  } finally {
+    LOOKBACK.batches = batches
+    Object.assign(LIMITS, { idsPerState })
+  }
+})
+
+test('a source cannot keep its turn with logs under which the certificates of the others decide nothing', () => {
+  const [cluster, twin] = [new SmallCluster({ n: 4, tolerance: '1/3' }), new SmallCluster({ n: 4, tolerance: '1/3' })]
+  assert.ok(twin.settle(twin.propose(1, ['k0']).id))
+  const forged = new BeginningBeside(twin, { first: LIAR })
+  forged.run(MINUTE_MS)
+  // Two votes on the second batch give the first by its height, and the others by its id.
+  const first = cluster.propose(0, ['k0']).id
+  cluster.delay = ({ to, message }) => (to > 1 && ['certificate', 'page'].includes(message.type) ? undefined : HOP_MS)
+  assert.ok(cluster.runUntil(() => cluster.orderAt(1).includes(first)))
+  cluster.delay = ({ to, message }) => (to > 1 && batchOf(message) === first ? undefined : HOP_MS)
+  const second = cluster.propose(0, ['k0']).id
+  assert.ok(cluster.runUntil(() => cluster.orderAt(0).includes(second)))
+  cluster.delay = () => HOP_MS
+  assert.ok(cluster.settle(first, second))
+  const beside = new BeginningBeside(cluster, {
+    first: LIAR,
+    bend: (from, message) =>
+      from === LIAR
+        ? forged.heard.find((one) => one.from === LIAR && one.message.type === message.type)?.message
+        : message,
+  })
+  beside.run(5000)
+  assert.equal([...beside.beginning.distrusted].sort(), [0, 1, 3])
+  beside.run(20 * MINUTE_MS)
+  assert.ok(beside.isOver, 'the source has kept its turn')
+  assert.equal(beside.suspected, [])
 })
 
 test.run()

@@ -140,4 +140,21 @@ test('an approved rival cannot take the place of such a reconfiguration', () => 
   assert.not.ok(amongEarlier.isOver)
 })
 
+test('a snapshot that claims another epoch gets no honest signer suspected', () => {
+  const [cluster, twin] = [new SmallCluster({ n: 6 }), new SmallCluster({ n: 6 })]
+  write(twin, ['a'], ['b'])
+  const { heard } = join(twin, (_, message) => message)
+  write(cluster, ['a'])
+  reconfigure(cluster, { type: 'retention', seconds: 3600 })
+  const beside = join(cluster, (from, message) => {
+    if (from !== LIAR || !['changes', 'snapshot', 'part'].includes(message.type)) return message
+    return heard.find((one) => one.from === LIAR && one.message.type === message.type)?.message
+  })
+  assert.is(beside.beginning.progress.phase, 'rehearsing')
+  assert.equal(beside.suspected, [])
+  beside.run(300_000)
+  assert.equal(beside.suspected, [])
+  assertSameEpochs(beside, cluster)
+})
+
 test.run()

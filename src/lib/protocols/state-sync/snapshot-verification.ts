@@ -50,7 +50,7 @@ export interface SnapshotVerificationOptions {
   isChainListed: boolean
   /** How many signers must have executed a batch before the trial does. */
   witnesses: number
-  /** Returns the signers from which the node may request a state digest. */
+  /** Returns the linked signers. */
   signers: () => Iterable<number>
   /** If the node is a signer, returns the other signers to which it has no link. */
   absent: () => number[]
@@ -375,10 +375,9 @@ export class SnapshotVerification {
   #tryApply(executed: ExecutedBatch): void {
     const { batch } = executed
     if (batch.keys.some((key) => this.#heldKeys.has(key))) {
-      // The signer skipped an earlier batch on one of these keys, which an honest signer never
-      // does.
+      // The list lacks an earlier batch on one of these keys. It may begin after that batch.
       this.#hold(executed)
-      return this.#finishTarget((signer) => this.#verdictsBySigner.contradicted.add(signer))
+      return this.#finishTarget(() => {})
     }
     if (!this.#hasWitnesses(executed)) {
       this.#hold(executed)
@@ -405,10 +404,8 @@ export class SnapshotVerification {
     if (!statement || this.executed < journal.epochStartPosition) return this.#finishTarget(() => {})
     // The signature covers the epoch, which only the point of the statement reveals.
     const signed = stateDigest(journal.manifest, statement)
-    if (!ctx.crypto.ed25519.verify(linkKeyOf(signer), signed, statement.signature)) {
-      ctx.suspect(signer, 'a statement of its state that it did not sign')
+    if (!ctx.crypto.ed25519.verify(linkKeyOf(signer), signed, statement.signature))
       return this.#finishTarget(() => unsound.add(signer))
-    }
     // Only the `epochsDigest` covers a reconfiguration that the history lacks (SNAP-33).
     if (statement.epochsDigest === undefined && !this.#options.isChainListed) return this.#finishTarget(() => {})
     const own = trial.digests()
@@ -448,10 +445,11 @@ export class SnapshotVerification {
   #succeed(): void {
     const { ctx, confirmed } = this.#options
     this.stop()
+    // Until now, the epoch under which the signatures were verified may have been false.
+    for (const signer of this.#verdictsBySigner.unsound)
+      ctx.suspect(signer, 'a statement of its state that it did not sign')
     // The state at an earlier point may have had a forgery that a later batch has overwritten.
-    const suspects = this.contradicted.filter(
-      (signer) => (this.#differedAt.get(signer) ?? this.executed) === this.executed,
-    )
+    const suspects = this.contradicted.filter((signer) => this.#differedAt.get(signer) === this.executed)
     for (const signer of suspects)
       ctx.suspect(
         signer,

@@ -118,6 +118,10 @@ export class SnapshotCache {
     if (!this.#isBusy) void this.#serveNext()
   }
 
+  onDisconnected(peer: number): void {
+    this.#requests.delete(peer)
+  }
+
   async #serveNext(): Promise<void> {
     const [next] = this.#requests
     this.#isBusy = next !== undefined

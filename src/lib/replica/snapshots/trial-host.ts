@@ -120,7 +120,8 @@ export class TrialHost implements TrialHandle {
     })
   }
 
-  discard(): void {
+  discard(error?: Error): void {
+    if (error) this.options.log.warn({ reason: error.message }, 'the snapshot is discarded, because its trial failed')
     this.#isDiscarded = true
     this.trial?.close()
     this.#finish(() => this.#close())
