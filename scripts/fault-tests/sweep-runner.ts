@@ -58,6 +58,7 @@ export interface SweepSummary {
   traits: Record<string, number>
   /** The number of inconclusive runs for each reason. A run can have several reasons. */
   reasons: Record<string, number>
+  inconclusiveSeeds: number[]
   failures: { seed: number; verdict: Verdict; violations: string[]; command: string | undefined }[]
 }
 
@@ -83,6 +84,7 @@ function addOutcome(summary: SweepSummary, sweep: Sweep, seed: number, outcome: 
     summary.failures.push({ seed, verdict, violations: violations.slice(0, 3), command })
   } else if (verdict === 'unknown' || count === 0) {
     summary.verdicts.unknown++
+    summary.inconclusiveSeeds.push(seed)
     increment(summary.reasons, [...reasons, ...(count === 0 ? [`no ${sweep.goal}`] : [])])
   } else {
     summary.verdicts.ok++
@@ -107,7 +109,15 @@ export async function runSweep(
   onProgress?: (summary: SweepSummary, seed: number) => void,
 ): Promise<SweepSummary> {
   const verdicts = { ok: 0, unsafe: 0, stuck: 0, unknown: 0 }
-  const summary: SweepSummary = { verdicts, count: 0, totals: {}, traits: {}, reasons: {}, failures: [] }
+  const summary: SweepSummary = {
+    verdicts,
+    count: 0,
+    totals: {},
+    traits: {},
+    reasons: {},
+    inconclusiveSeeds: [],
+    failures: [],
+  }
   for (const seed of seedsOf(options)) {
     const outcome = await outcomeOf(sweep, seed, options)
     const { verdict, violations } = outcome

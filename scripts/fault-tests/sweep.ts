@@ -110,6 +110,7 @@ async function main(): Promise<number> {
     printCounts('All runs together contain:', summary.totals)
     printCounts(`The conclusive runs have ${summary.count} ${sweep.goal}. Runs with:`, summary.traits)
     printCounts('Reasons for inconclusive runs:', summary.reasons)
+    if (summary.verdicts.unknown > 0) console.log(`Their seeds: ${summary.inconclusiveSeeds.join(', ')}`)
   }
   return summary.failures.length > 0 ? 1 : 0
 }
