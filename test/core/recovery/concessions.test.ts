@@ -40,7 +40,7 @@ function buildOppositeCycles(n: number, deltaMs: number, refusalsConceded = true
     after(c, b, backwards, forwards),
   ]
   const isExecuted = () => honest.every((signer) => cluster.orderAt(signer).length === 3)
-  return { story, cluster, cycle, opposite, isExecuted }
+  return { story, cluster, batches: [a, b, c], cycle, opposite, isExecuted }
 }
 
 /** The first signers accept the opposite cycle. They are just enough to block a quorum. */
@@ -163,6 +163,29 @@ test('a forced value does not prevail over a hidden certificate whose replacemen
   assert.equal(forced.value, withoutA.value)
   story.order(forced, signers, 3 * DELTA_MS)
   assert.not.ok(story.certified(forced))
+})
+
+test('NACK-10: in a long recovery, a signer concedes no cycle that contradicts its own ballots', () => {
+  const { story, cluster, batches, cycle, opposite, isExecuted } = buildOppositeCycles(6, 0)
+  const [minority, majority, ballot] = [[0, 1], [2, 3, 4], 12]
+  for (const order of cycle) story.order(order, majority, 0)
+  for (const order of opposite) story.order(order, minority, 0)
+  // The minority sees no forced value until every batch has reached a ballot of the liar.
+  story.isHeld = ({ to, message }) =>
+    message.type === 'timeout'
+      ? message.ballot === ballot
+      : minority.includes(to) && (message.type === 'order' || message.type === 'promise')
+  cluster.run(20 * ballot * cluster.manifest.timing.recoveryTimeoutMs)
+  for (const [i, batch] of batches.entries()) {
+    const accepted = present(opposite[i], 'an ORDER')
+    story.prepare(batch, ballot, [0, 1, 2, 3], 0)
+    const order = story.orderOfPromises(batch, ballot, [], { accepted })
+    assert.equal(order.value, accepted.value)
+    story.order(order, [2], 0)
+  }
+  assert.is(cluster.recordsOf(2, 'concede').length, 0)
+  story.isHeld = () => false
+  assert.ok(cluster.runUntil(isExecuted, 600_000))
 })
 
 test.run()

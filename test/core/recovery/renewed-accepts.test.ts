@@ -1,7 +1,7 @@
 // runs in CI
 /**
  * A Byzantine coordinator renews the outdated accepts of some signers in each of its ballots, so that
- * they cannot concede the forced values of the honest ballots in between (protocol/recovery.md, NACK-9).
+ * they cannot concede the forced values of the honest ballots in between (protocol/recovery.md, NACK-11).
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -85,9 +85,9 @@ function decideDespiteRenewals(changesValues: boolean): void {
   for (const [i, batch] of batches.entries()) assert.not.ok(attack.fork(batch, at(i + 1)))
 }
 
-test('NACK-9: a Byzantine coordinator cannot renew the accepts that block forced values', () =>
+test('NACK-11: a Byzantine coordinator cannot renew the accepts that block forced values', () =>
   decideDespiteRenewals(false))
 
-test('NACK-9: nor can it regain that chance by changing the forced values', () => decideDespiteRenewals(true))
+test('NACK-11: nor can it regain that chance by changing the forced values', () => decideDespiteRenewals(true))
 
 test.run()

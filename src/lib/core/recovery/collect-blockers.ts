@@ -5,6 +5,7 @@
 import type { Id } from '../../base/bytes.js'
 import { heightsOn } from '../model/arrival-view.js'
 import { justifiedBatchId } from '../model/certificate.js'
+import { isLongRecovery } from '../model/long-recovery.js'
 import type { SignedPromise } from '../model/message.js'
 import { MAX_BLOCKERS, promiseDigest } from '../model/signed-statement-digests.js'
 import type { Batch } from '../model/transaction.js'
@@ -46,7 +47,7 @@ export class BlockerCollector {
       return found !== undefined
     }
     const hasReports = furtherBlockers.size > 0 || [...promises.values()].some(({ backings }) => backings.length > 0)
-    const isOmitted = hasReports ? this.#omittedBy(batch, votes) : () => false
+    const isOmitted = hasReports ? this.#omittedBy(batch, ballot, votes) : () => false
     let isComplete = true
     for (const [signer, { backings }] of promises) {
       // Any blocker may void the certificate, which then does not determine the value (GUARD-26).
@@ -64,13 +65,17 @@ export class BlockerCollector {
     return { verified: [...verified.values()], isComplete }
   }
 
-  /** Returns whether the value from these votes omits a batch. Uncountable votes omit all. */
-  #omittedBy({ keys }: Batch, votes: readonly CountedView[]): (batchId: Id) => boolean {
+  /**
+   * Returns whether the value from these votes omits a batch, or in a long recovery whether a value
+   * from other votes could (NACK-12). Uncountable votes omit all.
+   */
+  #omittedBy({ keys }: Batch, ballot: number, votes: readonly CountedView[]): (batchId: Id) => boolean {
     const { journal, manifest } = this.ctx
     const { logs } = journal
     const tally = tallyOf(keys, votes, logs) ?? tallyOf(keys, votes, logs, heightsOn(journal.scopeOf(keys), logs))
     if (!tally || 'behindOn' in tally) return () => true
-    const value = slowValue(tally, manifest)
+    const inclusion = manifest.inclusion * (isLongRecovery(manifest, ballot) ? 2 : 1)
+    const value = slowValue(tally, { ...manifest, inclusion })
     return (batchId) => omitsBatch(value, batchId, logs)
   }
 

@@ -10,9 +10,10 @@ import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { type Order, stripOrder } from '../model/certificate.js'
+import { isLongRecovery } from '../model/long-recovery.js'
 import { forcedValue } from '../model/promise-validation.js'
 import { isSameValue } from '../model/signed-statement-digests.js'
-import type { Value } from '../model/vote-tally.js'
+import { omitsBatch, type Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { Justifications, StandingValue } from './justifications.js'
 
@@ -25,8 +26,6 @@ type FindUnordered = (known: KnownBatch, value: Value, standingValuesOf: Standin
 export class Concessions {
   /** For each undecided batch, the highest valid ORDER whose value counts as forced. */
   readonly #kept = new Map<Id, Order>()
-  /** For each undecided batch, the last ballots whose ORDER was allowed to displace the kept one. */
-  readonly #displacing = new Map<Id, number[]>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -43,27 +42,20 @@ export class Concessions {
 
   discard(batchId: Id): void {
     this.#kept.delete(batchId)
-    this.#displacing.delete(batchId)
   }
 
   /**
-   * Whether a validated ORDER may be kept or accepted (NACK-9). Either would keep this signer from
-   * conceding the kept one, which the same coordinators must not achieve again and again.
+   * Whether a validated ORDER may be kept, accepted or conceded (NACK-10). A signer can be sure
+   * only of its own ballots that their coordinator has left out no honest promise.
    */
-  admits({ batch, accepted }: KnownBatch, order: Order): boolean {
-    const { ballot, value } = order
-    const { clusterId, asyncByzantineBound } = this.ctx.manifest
-    const kept = this.#kept.get(batch.id)
-    if (!kept || !accepted || kept.ballot <= accepted.ballot || ballot < kept.ballot) return true
-    if ([accepted.value, value].some((other) => isSameValue(clusterId, kept.value, other))) return true
-    // Honest coordinators repeat a changed value, and would push the one that changed it off the list.
-    if (this.#isForced(order) && !isSameValue(clusterId, accepted.value, value)) return true
-    const last = this.#displacing.get(batch.id) ?? []
-    if (last.includes(ballot)) return true
-    const coordinator = this.ctx.coordinatorOf(batch, ballot)
-    if (last.some((earlier) => this.ctx.coordinatorOf(batch, earlier) === coordinator)) return false
-    this.#displacing.set(batch.id, [ballot, ...last].slice(0, asyncByzantineBound))
-    return true
+  admits({ orders }: KnownBatch, { batchId, ballot, value }: Order): boolean {
+    const { manifest, journal } = this.ctx
+    if (!isLongRecovery(manifest, ballot)) return true
+    const omitsBlocker = this.justifications
+      .verifiedFor(batchId)
+      .some(({ blockerId }) => !journal.isDecided(blockerId) && omitsBatch(value, blockerId, journal.logs))
+    const recent = [...orders.values()].filter((own) => 2 * own.ballot > ballot)
+    return !omitsBlocker || recent.every((own) => isSameValue(manifest.clusterId, own.value, value))
   }
 
   /**
@@ -76,8 +68,11 @@ export class Concessions {
     const standingValuesOf: StandingValues = (other) => {
       const order = planned.get(other.batch.id)
       if (order) return [{ value: order.value, justification: { type: 'order', order } }]
-      const isLastForced = other.accepted && this.#countsAsForced(other.accepted)
-      return this.justifications.standingValuesOf(isLastForced ? { ...other, superseded: [] } : other)
+      const forced = [other.accepted, this.justifications.ownOrderOf(other)]
+        .filter((one) => one !== undefined)
+        .filter((one) => this.#countsAsForced(one))
+      const superseded = (other.superseded ?? []).filter(({ ballot }) => forced.every((one) => one.ballot <= ballot))
+      return this.justifications.standingValuesOf({ ...other, superseded })
     }
     // The loop also visits the entries that it adds.
     for (const { batchId, value } of planned.values()) {
@@ -91,15 +86,11 @@ export class Concessions {
     return [...planned.values()].slice(1)
   }
 
-  #countsAsForced(order: Order): boolean {
-    if (order.proof.type === 'votes') return false
+  #countsAsForced({ batchId, proof }: Order): boolean {
+    if (proof.type === 'votes') return false
     // A fence may wait for the very batch that its outdated accept blocks (EPOCH-43), so too few
     // signers would ever accept a new value to force it.
-    return (this.ctx.isGuarded && this.ctx.journal.fences.includes(order.batchId)) || this.#isForced(order)
-  }
-
-  #isForced({ proof }: Order): boolean {
-    if (proof.type === 'votes') return false
+    if (this.ctx.isGuarded && this.ctx.journal.fences.includes(batchId)) return true
     return forcedValue(this.ctx, proof.promises, countSigners(proof.promises.statements)) !== undefined
   }
 
@@ -108,7 +99,7 @@ export class Concessions {
     const known = this.ctx.journal.get(batchId)
     const kept = this.#kept.get(batchId)
     if (!known?.accepted || !kept || kept.ballot <= known.accepted.ballot) return undefined
-    if (known.committed || known.lock || !this.ctx.maySign(known)) return undefined
+    if (known.committed || known.lock || !this.ctx.maySign(known) || !this.admits(known, kept)) return undefined
     // With more than f_a Byzantine signers, only the guard shows that the old value is not final.
     const mayBeFinal =
       this.ctx.isGuarded &&

@@ -11,8 +11,9 @@ import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import { HeldMessages } from '../held-messages.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import type { RequiredHeight } from '../model/arrival-view.js'
-import { type Justification, justifiedBatchId, rankOf, stripOrder } from '../model/certificate.js'
+import { type Justification, justifiedBatchId, type Order, rankOf, stripOrder } from '../model/certificate.js'
 import { maxMessageBytes } from '../model/cluster-size-limits.js'
+import { isLongRecovery } from '../model/long-recovery.js'
 import type { MessageOf } from '../model/message.js'
 import { justificationsWithin } from '../model/promise-size-limits.js'
 import { LIMITS } from '../model/protocol-limits.js'
@@ -86,7 +87,8 @@ export class Justifications {
 
   /**
    * Also returns the earlier values that may have a hidden lock (LOCK-10), or with the guard a
-   * hidden certificate that nothing has replaced yet (GUARD-43).
+   * hidden certificate that nothing has replaced yet (GUARD-43), and the value that this signer has
+   * proposed in a long recovery (NACK-11).
    */
   standingValuesOf(known: KnownBatch): StandingValue[] {
     const { isGuarded, rules } = this.ctx
@@ -99,9 +101,15 @@ export class Justifications {
     const earlier = isGuarded
       ? superseded.filter(({ ballot }) => !lock || ballot > rankOf(lock.certificate))
       : endorsed.slice(rules.endorsementsKept ? 0 : -1)
-    for (const order of earlier)
+    const own = this.ownOrderOf(known)
+    for (const order of own ? [...earlier, own] : earlier)
       values.push({ value: order.value, justification: { type: 'order', order: stripOrder(order) } })
     return values
+  }
+
+  /** Returns the last ORDER that this signer has sent for a batch, if that was in a long recovery. */
+  ownOrderOf({ orders }: KnownBatch): Order | undefined {
+    return [...orders.values()].findLast(({ ballot }) => isLongRecovery(this.ctx.manifest, ballot))
   }
 
   /** Returns the justifications that this signer has verified for the blockers of a batch. */
