@@ -83,6 +83,22 @@ test('a snapshot with fewer batches than a rollback has kept is refused, and no 
   assert.equal([types.has('vote'), types.has('certificate')], [true, false])
 })
 
+test('a certificate that was withdrawn does not execute, although the snapshot has its predecessors', () => {
+  const executed = history.findLastIndex(({ keys }) => keys.includes('hot'))
+  const { batch, certificate } = cluster.executed[1]?.[executed] ?? (assert.unreachable() as never)
+  const [committed, locked] = [
+    { type: 'certificate', certificate },
+    { type: 'lock', certificate },
+  ] as const
+  const executedAfter = (...records: DurableRecord[]) => {
+    const carried = carry(executed, [{ type: 'batch', batch }, ...records])
+    return replayed(restored(executed, carried?.kept), carried?.records ?? []).logs.from(executed)
+  }
+  assert.equal(executedAfter(committed), [batch.id])
+  assert.equal(executedAfter(committed, locked, committed), [batch.id])
+  assert.equal(executedAfter(committed, locked), [])
+})
+
 test('a repair hides no loss of records', () => {
   const isIntact = (records: readonly DurableRecord[], base = EMPTY) =>
     carry(history.length, records, { base })?.kept.isIntact === true

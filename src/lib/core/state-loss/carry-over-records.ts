@@ -83,6 +83,8 @@ class RecordReader {
   /** The epochs of all batches whose records are carried over. */
   readonly #epochOf = new Map<Id, number>()
   #carried: Carried[] = []
+  /** The batches with a certificate among those records. */
+  readonly #committed = new Set<Id>()
 
   constructor(
     private readonly journal: Journal,
@@ -172,7 +174,7 @@ class RecordReader {
   #onBatchRecord(record: BatchStateRecord): void {
     const batchId = batchIdIn(record)
     const [known, epoch] = [this.#undecided.get(batchId), this.#epochOf.get(batchId)]
-    if (epoch !== undefined) this.#carried.push({ record, epoch: Math.min(epoch, this.journal.manifest.epoch) })
+    if (epoch !== undefined) this.#carry(record, Math.min(epoch, this.journal.manifest.epoch))
     if (record.type === 'vote') this.#overtakenBy.delete(batchId)
     if (!known || record.type === 'closing') return
     if (record.type !== 'certificate' && record.type !== 'lock')
@@ -183,6 +185,17 @@ class RecordReader {
     if (record.type === 'lock') return
     if (isReconfiguration(known.batch.keys)) this.#ending = Math.max(this.#ending, known.batch.epoch)
     else this.#undecided.delete(batchId)
+  }
+
+  /** A lock withdraws a certificate that was waiting, and that the snapshot may now let execute. */
+  #carry(record: BatchStateRecord, epoch: number): void {
+    const batchId = batchIdIn(record)
+    if (record.type === 'certificate') this.#committed.add(batchId)
+    if (record.type === 'lock' && this.#committed.delete(batchId))
+      this.#carried = this.#carried.filter(
+        ({ record }) => record.type !== 'certificate' || batchIdIn(record) !== batchId,
+      )
+    this.#carried.push({ record, epoch })
   }
 
   #holdsFence(): boolean {
