@@ -329,4 +329,24 @@ for (const phase of ['choosing', 'rehearsing'])
       await s.commit(4)
     }))
 
+test('a repair must cover the batches of a snapshot, even if the signer had seen none of that epoch', () =>
+  scenario(CHEAP_SNAPSHOTS, async (s) => {
+    await s.commit(4)
+    await s.reconfigure('upgrade')
+    await s.expectCaughtUp()
+    s.kill(4)
+    await commitMany(s)
+    // Signer 3 reports the batches as pruned, and no batch of this epoch reaches signer 4.
+    s.loseStore(3)
+    await s.start(3)
+    await s.expect('signer 3 takes a snapshot', () => s.host(3).replica?.journal.stateSyncedCount)
+    const leadsToBatch = (message: Message) => 'batch' in message || message.type.startsWith('renewal')
+    tamper(s, (_, to, message) => (to === 'signer 4' && leadsToBatch(message) ? undefined : message))
+    await s.start(4)
+    await s.expectLog(4, /except for its statements/)
+    tamper(s, (_from, _to, message) => message)
+    await s.expectState(4, 'running')
+    assert.is([...s.replica(4).store.batchIdsOfBase()].length, MISSED)
+  }))
+
 test.run()

@@ -79,7 +79,9 @@ export function judgeWithinEpoch(
   // The signer could vote a second time on an executed batch that the snapshot lacks.
   if (executed !== logs.count) return 'discard'
   if (hasUnknownOwnBatch) return 'recover'
-  const { sequences, hasRejoined } = journal.snapshot()
+  const { sequences: used, hasRejoined } = journal.snapshot()
+  // With numbers of earlier epochs alone, the base would pass for the start of this epoch (DAMAGE-2).
+  const sequences = used.filter(({ place }) => place.startsWith(`${journal.manifest.epoch}/`))
   return { open: [...open.values()].map((known) => reopened(journal, known)), sequences, hasRejoined, isIntact: true }
 }
 
