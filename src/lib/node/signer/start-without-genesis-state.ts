@@ -9,6 +9,7 @@ import { missingGenesisState } from '../../replica/genesis-loader.js'
 import { type ConfirmedSnapshot, SnapshotFetcher } from '../../replica/snapshots/snapshot-fetcher.js'
 import { lossRecordsOf } from '../../replica/voting/state-loss-handler.js'
 import { voting } from '../../replica/voting/voting.js'
+import { isFirstStore } from '../../storage/first-store.js'
 import { openStore } from '../../storage/leveldb-record-store.js'
 import { systemClock } from '../../system/clock.js'
 import type { Incarnation } from '../process/node-supervisor.js'
@@ -16,9 +17,9 @@ import type { RunningSignerOptions } from './running-signer-options.js'
 import { SignerNetwork } from './signer-network.js'
 
 /**
- * Starts the state sync. The operator must have accepted the loss of the records, unless the signer
- * has its first store. Throws `NOT_FOUND` if the store has records, which a snapshot must not
- * replace. Returns undefined if the store has lost the file of its base, which a replica repairs.
+ * Starts the state sync if the operator has accepted the loss of the records, now or at an earlier
+ * start, or if a new signer has its first store. Otherwise throws `NOT_FOUND`. Returns undefined if
+ * the store has other records, which a snapshot must not replace, or has lost the file of its base.
  */
 export async function startWithoutGenesisState(options: RunningSignerOptions): Promise<Incarnation | undefined> {
   const { config, log, restart, failed } = options
@@ -31,7 +32,7 @@ export async function startWithoutGenesisState(options: RunningSignerOptions): P
   try {
     for (const record of await store.read()) {
       const { type } = decodeRecord(codec, record)
-      if (type !== 'loss' && type !== 'risk') throw missingGenesisState(config)
+      if (type !== 'loss' && type !== 'risk') return store.close().then(() => undefined)
       acceptsForkRisk = type === 'risk'
     }
     if (config.acceptLostHistory) {
@@ -39,7 +40,8 @@ export async function startWithoutGenesisState(options: RunningSignerOptions): P
       await store.append(lossRecordsOf(clusterId, acceptsForkRisk))
       store.acceptLoss()
     }
-    if (store.lost !== undefined) throw missingGenesisState(config)
+    const isNewcomer = config.self < 0 && isFirstStore(config.store)
+    if (store.lost !== undefined || (store.written === 0 && !isNewcomer)) throw missingGenesisState(config)
   } catch (error) {
     await store.close()
     throw error
