@@ -1,5 +1,32 @@
 /** Describes why a node has stopped executing, and what its operators can do about it. */
-import type { Halt } from '../contract/machine-status.js'
+import type { Id } from '../base/bytes.js'
+import type { FatalTransaction, Halt } from '../contract/machine-status.js'
+import { LIMITS } from '../core/model/protocol-limits.js'
+import type { StartedBatch } from './started-batch.js'
+
+/**
+ * Returns the fatal transactions that the next repair should list. If there are too many, the choice
+ * must not depend on the node's order, because a quorum has to name the same ones (UPGRADE-23).
+ */
+export function selectFatal(stuck: readonly StartedBatch[], needsRepair: (txId: Id) => boolean): FatalTransaction[] {
+  const all = stuck
+    .flatMap((batch) =>
+      [...batch.fatal].sort(([a], [b]) => a - b).map(([index, one]) => ({ one, rank: rankOf(batch, index) })),
+    )
+    .filter(({ one }) => needsRepair(one.txId))
+  if (all.length > LIMITS.transactionsPerRepair)
+    all.sort((a, b) => a.rank - b.rank || (a.one.txId < b.one.txId ? -1 : 1))
+  return all.slice(0, LIMITS.transactionsPerRepair).map(({ one }) => one)
+}
+
+/**
+ * No repair takes effect unless it lists a failed step. Old batches come next, so that new ones do
+ * not change the choice. Nodes may meet a transaction without keys in different batches.
+ */
+function rankOf({ reconfiguration, executed: { batch } }: StartedBatch, index: number): number {
+  if (reconfiguration) return -1
+  return batch.transactions[index]?.deps.length ? batch.time : Number.MAX_SAFE_INTEGER
+}
 
 /** Returns one clause that names the first fatal transaction and the way out. */
 export function describeHalt({ fatal, blocked }: Halt): string {

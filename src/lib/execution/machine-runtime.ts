@@ -37,6 +37,8 @@ export interface BatchTasks {
   number: number
   /** The transactions, without duplicates, expired transactions and reconfigurations. */
   tasks: readonly Task[]
+  /** The transactions that have expired. The node gives their receipts when the batch starts. */
+  expired?: readonly Id[]
   /** Whether the batch comes from the stored records, after a restart. */
   isReplay: boolean
   /** The batch's transaction, if it is a reconfiguration. The node gives its receipt. */

@@ -7,6 +7,7 @@ import { decodeSnapshot } from '../core/journal/snapshot.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { decodeReconfiguration } from '../core/model/reconfiguration.js'
 import { isMachineStep } from '../core/model/state-machine-steps.js'
+import { transactionId } from '../core/model/transaction.js'
 import { machineFileName } from '../execution/machine-code.js'
 import { findMachineFile } from '../execution/machine-files.js'
 import { describeMissingFile, InstalledVersion, type VersionOptions } from '../execution/versions/installed-version.js'
@@ -45,11 +46,13 @@ export interface ApplicationOptions {
 /** Starts the runtime of a node. Throws `NOT_FOUND`, and the errors of `openRuntime`. */
 export async function openApplication(options: ApplicationOptions): Promise<VersionedRuntime> {
   const { config, store, checkpoint, isSigner, hasReceipt, openRuntime, log, failed } = options
-  const name = machineAt(config.manifest, checkpoint)
+  const steps = stepsIn(config.manifest, checkpoint)
+  const name = steps.at(-1)?.machine ?? config.manifest.machine
   const openValues = () => store.values.open()
   const version = await openVersion(config, { name, isSigner, openRuntime, openValues, log, failed })
   return new VersionedRuntime(version, {
     hasReceipt,
+    earlierSteps: steps.map(({ txId }) => txId),
     onListedExecuted: options.onListedExecuted,
     onSwitched: ({ type, machine }, ms) => log.info({ machine, ms: Math.round(ms) }, `the ${type} has taken effect`),
     failed: (error) =>
@@ -68,16 +71,21 @@ export async function openVersion(
 }
 
 /**
- * Returns the name of the state machine whose state a checkpoint holds (UPGRADE-18). A snapshot
- * that cannot be decoded is reported when the node restores it.
+ * Returns the upgrades and repairs that a checkpoint covers (UPGRADE-18). A snapshot that cannot be
+ * decoded is reported when the node restores it.
  */
-function machineAt({ clusterId, machine }: Manifest, checkpoint: ApplicationOptions['checkpoint']): string {
+function stepsIn(
+  { clusterId }: Manifest,
+  checkpoint: ApplicationOptions['checkpoint'],
+): { txId: Id; machine: string }[] {
   try {
     const changes = checkpoint ? decodeSnapshot(clusterId, checkpoint.journal).changes : []
-    const steps = changes.map(({ transaction }) => decodeReconfiguration(transaction).step)
-    return steps.findLast(isMachineStep)?.machine ?? machine
+    return changes.flatMap(({ transaction }) => {
+      const { step } = decodeReconfiguration(transaction)
+      return isMachineStep(step) ? [{ txId: transactionId(clusterId, transaction), machine: step.machine }] : []
+    })
   } catch (error) {
-    if (error instanceof MusigError && error.code === 'BAD_ENCODING') return machine
+    if (error instanceof MusigError && error.code === 'BAD_ENCODING') return []
     throw error
   }
 }

@@ -30,11 +30,12 @@ export interface Tx {
   keys: string[]
   amount: number
   needs: number
+  isExpired?: true
 }
 
 export type Step =
   | { type: 'renew'; id: string }
-  | { type: 'upgrade'; id: string; version: Version }
+  | { type: 'upgrade'; id: string; version: Version; lacksReceipt?: true }
   | { type: 'repair'; id: string; version: Version; lists: string[] }
 
 /** A batch, or the reconfiguration that ends an epoch. */
@@ -69,7 +70,7 @@ export function expectedResults(genesis: Version, history: readonly Entry[]) {
     for (const id of entry.lists) if (!repairOf.has(id)) repairOf.set(id, at)
     // The repairs since a listed step are void.
     const listedStep = history.findIndex(({ id }) => entry.lists.includes(id))
-    if (listedStep >= 0) at = listedStep
+    if (listedStep >= 0) at = Math.min(at, listedStep)
   }
   const [receipts, values, levels] = [new Map<string, Receipt>(), new Map<string, number>(), new Map<string, number>()]
   let [floor, highest] = [-1, -1]
@@ -83,7 +84,8 @@ export function expectedResults(genesis: Version, history: readonly Entry[]) {
       if (number !== before.number) for (const [key, value] of values) values.set(key, migrated(value, number))
     }
     highest = Math.max(highest, floor)
-    for (const { id, keys, amount } of entry.type === 'batch' ? entry.txs : []) {
+    for (const { id, keys, amount, isExpired } of entry.type === 'batch' ? entry.txs : []) {
+      if (isExpired) continue
       const level = Math.max(floor, repairOf.get(id) ?? -1, ...keys.map((key) => levels.get(key) ?? -1))
       const { number } = versionAt(level)
       for (const key of keys) {
@@ -122,9 +124,15 @@ export function executedBatchOf(entry: Entry, nameOf: (version: Version) => stri
   const executed = {
     batch: { id: entry.id, epoch: 0, initiator: 0, sequence: 0, time: 0, bytes: [], keys, txIds, transactions },
     heights: new Map(keys.map((key) => [key, 1])),
-    skipped: new Map(),
+    skipped: skippedIn(entry),
   }
   return executed as unknown as ExecutedBatch
+}
+
+/** A step whose expiry is before the cut-off time counts as a duplicate, but takes effect. */
+function skippedIn(entry: Entry): ExecutedBatch['skipped'] {
+  if (entry.type !== 'batch') return new Map('lacksReceipt' in entry ? [[0, 'duplicate']] : [])
+  return new Map(entry.txs.flatMap(({ isExpired }, index) => (isExpired ? [[index, 'expired']] : [])))
 }
 
 function reconfigurationOf(entry: Step, nameOf: (version: Version) => string): Transaction {

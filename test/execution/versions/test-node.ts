@@ -51,15 +51,17 @@ export class TestNode {
     await this.stop()
     this.hasCrashed = false
     const before = this.journal.slice(0, this.#checkpoint)
-    const committed = new Set(before.flatMap((entry) => this.#executed.get(entry.id)?.batch.txIds ?? []))
-    const step = before.findLast((entry) => 'version' in entry)
-    this.#version = await this.disk.open(step?.version ?? this.genesis)
+    const answered = before.filter((entry) => !('lacksReceipt' in entry))
+    const committed = new Set(answered.flatMap((entry) => this.#executed.get(entry.id)?.batch.txIds ?? []))
+    const steps = before.filter((entry) => 'version' in entry)
+    this.#version = await this.disk.open(steps.at(-1)?.version ?? this.genesis)
     const failed = (error: unknown) => {
       this.#error ??= error
     }
     const hasReceipt = (txId: string) => committed.has(txId) || queue.earlyOutcomes.has(txId)
     const runtime = new VersionedRuntime(this.#version, {
       hasReceipt,
+      earlierSteps: steps.map(({ id }) => id),
       onSwitched() {},
       onListedExecuted: () => {
         this.needsBase = true
@@ -73,7 +75,7 @@ export class TestNode {
       commit: ({ outcomes, executed, reconfiguration }) => {
         target.executedBatches++
         for (const [index, txId] of executed.batch.txIds.entries()) {
-          committed.add(txId)
+          if (outcomes[index]) committed.add(txId)
           if (!reconfiguration) this.#give(txId, outcomes[index]?.receipt)
         }
         return outcomes.filter((outcome) => outcome !== undefined)

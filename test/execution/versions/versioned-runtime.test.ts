@@ -3,6 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { batch, type Entry, expectedResults, renew, repair, tx, upgrade, type Version } from './history.js'
 import { ModelDisk } from './model-disk.js'
@@ -10,6 +11,9 @@ import { checkSameResults } from './same-results.js'
 import { TestNode } from './test-node.js'
 
 const v = (number: number, more?: Partial<Version>): Version => ({ number, isKeyed: true, fixes: number, ...more })
+
+const { transactionsPerRepair } = LIMITS
+test.after.each(() => void Object.assign(LIMITS, { transactionsPerRepair }))
 
 async function nodeWith(...entries: Entry[]) {
   const disk = new ModelDisk(new SeededRandom(1), false)
@@ -176,6 +180,54 @@ for (const [what, stored, listed] of [
     await node.restart()
     await assertComplete()
   })
+
+test('a repair ignores a later transaction or renewal, also at a node that has its receipt already', async () => {
+  const [fatal, expired, renewal] = [tx('a', 1), { ...tx('b'), isExpired: true as const }, renew()]
+  const history = [batch(fatal), repair(v(1), fatal, expired, renewal), batch(expired, tx('a')), renewal]
+  await (await nodeWith(...history)).assertComplete()
+  for (const window of [1, undefined]) {
+    const lagging = await new TestNode(new ModelDisk(new SeededRandom(1), false), v(0), window).restart()
+    lagging.add(...history)
+    await lagging.assertResults(expectedResults(v(0), history))
+  }
+})
+
+test('a node halts at a repair that lists an executed upgrade, even if that has no receipt', async () => {
+  for (const restarts of [false, true]) {
+    const step = { ...upgrade(v(1)), lacksReceipt: true as const }
+    const obsolete = repair(v(0), step)
+    const { node, add, assertComplete } = await nodeWith()
+    node.takesCheckpoint = () => restarts
+    await add(batch(tx('a')), step)
+    if (restarts) await node.restart()
+    await add(obsolete, batch(tx('a')))
+    assert.equal(node.fatal, [obsolete.id])
+    await add(repair(v(2), obsolete))
+    await assertComplete()
+  }
+})
+
+test('a failed repair is named even if more transactions are fatal than a repair can list', async () => {
+  Object.assign(LIMITS, { transactionsPerRepair: 2 })
+  const fatal = [tx('a', 1), tx('b', 1)]
+  const { node, add, assertComplete } = await nodeWith(batch(...fatal), repair(v(1, { breaks: 'load' }), ...fatal))
+  for (const number of [2, 3]) await add(repair(v(number), ...node.fatal.map((id) => ({ id }))))
+  await assertComplete()
+})
+
+test('nodes with different orders name the same of too many fatal transactions', async () => {
+  Object.assign(LIMITS, { transactionsPerRepair: 2 })
+  for (const keys of [
+    ['a', 'b', 'c', 'd'],
+    ['', '', '', ''],
+  ]) {
+    const fatal = keys.map((key) => tx(key, 1))
+    const batches = [batch(...fatal.slice(0, 2)), batch(...fatal.slice(2))]
+    const [one, other] = [await nodeWith(...batches), await nodeWith(...batches.toReversed())]
+    assert.is(one.node.fatal.length, 2)
+    assert.equal(one.node.fatal, other.node.fatal)
+  }
+})
 
 test('no checkpoint is allowed between a listed transaction and its repair', async () => {
   const fatal = tx('a', 1)

@@ -11,8 +11,8 @@ import type { BatchTasks, Task } from '../machine-runtime.js'
 export interface PendingStep {
   readonly type: 'upgrade' | 'repair'
   readonly machine: string
-  /** The transactions that a repair lists. */
-  readonly transactions: readonly Id[]
+  /** The transactions that a repair lists, except those that have a receipt from a later batch. */
+  transactions: readonly Id[]
   readonly task: Task
   /** The number of batches before the step's batch. */
   readonly number: number
@@ -30,6 +30,12 @@ export class PendingSteps {
   readonly #repairOf = new Map<Id, PendingStep>()
   #repairs: PendingStep[] = []
   #running = -1
+  readonly #committed: Set<Id>
+
+  /** `earlier` are the transactions of the steps that the node's checkpoint covers. */
+  constructor(earlier: readonly Id[]) {
+    this.#committed = new Set(earlier)
+  }
 
   /** The batch number of the step whose file runs, or −1 if the node started with that file. */
   get running(): number {
@@ -40,11 +46,21 @@ export class PendingSteps {
    * Adds the next ordered reconfiguration, if it is an upgrade or a repair, and returns it then.
    */
   add(task: Task, number: number): PendingStep | undefined {
+    this.onAnswered([task.position.txId], number)
     const { step } = decodeReconfiguration(task.transaction)
     if (!isMachineStep(step)) return undefined
     this.#steps.push({ transactions: [], ...step, task, number })
     this.#index()
     return this.#steps.at(-1)
+  }
+
+  /**
+   * Notes receipts that do not wait for the steps before their batch. Only a node that lags has them
+   * when it reaches a repair, so they must not count under UPGRADE-15.
+   */
+  onAnswered(txIds: readonly Id[], number: number): void {
+    for (const step of this.#steps)
+      if (step.number < number) step.transactions = step.transactions.filter((txId) => !txIds.includes(txId))
   }
 
   /** Notes that the file of a step runs. Earlier steps that have not taken effect are void. */
@@ -54,7 +70,13 @@ export class PendingSteps {
   }
 
   onCommitted(number: number): void {
-    if (this.#steps[0]?.number === number) this.#steps.shift()
+    const step = this.#steps[0]?.number === number ? this.#steps.shift() : undefined
+    if (step) this.#committed.add(step.task.position.txId)
+  }
+
+  /** A step with an expiry may have no receipt that shows this (EPOCH-59). */
+  isCommitted(txId: Id): boolean {
+    return this.#committed.has(txId)
   }
 
   at(number: number): PendingStep | undefined {

@@ -24,6 +24,8 @@ import type { RunningVersion } from './running-version.js'
 export interface VersionedRuntimeOptions {
   /** Whether a transaction has a receipt at this node. */
   hasReceipt(txId: Id): boolean
+  /** The transactions of the upgrades and repairs that the node's checkpoint covers. */
+  earlierSteps: readonly Id[]
   /** Called when a step has taken effect, before its batch commits. */
   onSwitched(step: Pick<PendingStep, 'type' | 'machine'>, durationMs: number): void
   /** Called if the next start should execute a transaction again, because a repair lists it. */
@@ -47,7 +49,7 @@ const ABORT_POLL_MS = 1000
 
 export class VersionedRuntime implements MachineRuntime {
   upgrade: UpgradeResult | undefined
-  readonly #steps = new PendingSteps()
+  readonly #steps: PendingSteps
   /**
    * The batches that the running version has not started yet, each with the end of its deferral.
    */
@@ -71,7 +73,9 @@ export class VersionedRuntime implements MachineRuntime {
   constructor(
     private readonly version: RunningVersion,
     private readonly options: VersionedRuntimeOptions,
-  ) {}
+  ) {
+    this.#steps = new PendingSteps(options.earlierSteps)
+  }
 
   get machine(): MachineRuntime['machine'] {
     return this.version.runtime.machine
@@ -139,6 +143,7 @@ export class VersionedRuntime implements MachineRuntime {
     // A replay announces all stored repairs in one tick, and no listed task may run before that.
     const awaitsReplay = this.#committed === undefined && batch.isReplay && this.version.repairable
     this.#committed ??= batch.number
+    if (batch.expired?.length) this.#steps.onAnswered(batch.expired, batch.number)
     if (!step && !awaitsReplay && this.#waiting.length === 0) {
       this.#startTasks(batch)
       return
@@ -280,7 +285,8 @@ export class VersionedRuntime implements MachineRuntime {
     if (this.#isStored(repair)) return undefined
     const executed = repair.transactions.find((txId) => {
       const step = this.#steps.withId(txId)
-      return step ? step.number <= this.#steps.running || txId === repair.listedStored : this.options.hasReceipt(txId)
+      if (step) return step.number <= this.#steps.running || txId === repair.listedStored
+      return this.#steps.isCommitted(txId) || this.options.hasReceipt(txId)
     })
     if (executed) this.options.onListedExecuted?.()
     return (
