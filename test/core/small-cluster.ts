@@ -373,10 +373,14 @@ export class SmallCluster {
    * Starts a linearizable read of these keys at a signer, or of all keys if `keys` is null. Returns
    * a function that reports whether the read may proceed.
    */
-  read(signer: number, keys: readonly string[] | null, limitMs = 60_000): () => boolean {
+  read(
+    signer: number,
+    keys: readonly string[] | null,
+    limitMs = 60_000,
+    reached = (): ExecutedWatermark | undefined =>
+      (this.executed[signer] ?? []).reduce((all, { batch }) => all.with(batch), new ExecutedWatermark(0)),
+  ): () => boolean {
     const requestId = ++this.#number
-    const reached = () =>
-      (this.executed[signer] ?? []).reduce((all, { batch }) => all.with(batch), new ExecutedWatermark(0))
     this.#happen(signer, { type: 'level', now: this.now, requestId, keys, reached, limitMs })
     return () => this.done.some(({ effect }) => effect.type === 'level' && effect.requestId === requestId)
   }

@@ -60,7 +60,7 @@ export type Event =
       now: number
       requestId: number
       keys: readonly string[] | null
-      reached: () => ExecutedWatermark
+      reached: () => ExecutedWatermark | undefined
       limitMs: number
     }
   | { type: 'connected'; now: number; signer: number }

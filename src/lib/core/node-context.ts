@@ -3,7 +3,8 @@
  * manifest, the journal, timers, connections and the effects of the current step. It holds no
  * secret keys.
  */
-import type { Id } from '../base/bytes.js'
+import { type Id, utf8 } from '../base/bytes.js'
+import { sha256Id } from '../base/hash.js'
 import type { Crypto } from '../bls/backend.js'
 import type { Effect, ExecutedBatch, SuspicionKind } from './events-and-effects.js'
 import { Journal } from './journal/journal.js'
@@ -45,6 +46,7 @@ export class NodeContext {
   /** The wall clock in Unix milliseconds at its last reading, and the monotonic time of that. */
   #clock = { timeMs: 0, at: 0 }
   readonly #jumps = new ClockJumps()
+  #runId: number | undefined
 
   constructor({ manifest, crypto, journal, memory, rules }: NodeContextOptions) {
     this.crypto = crypto
@@ -82,6 +84,15 @@ export class NodeContext {
   /** The wall clock in whole Unix seconds. */
   get time(): number {
     return Math.floor(this.timeMs / 1000)
+  }
+
+  /**
+   * Identifies this run of the node, which a restart, a rollback or a new epoch ends. It is a hash
+   * of both clocks, whose readings never recur.
+   */
+  get runId(): number {
+    this.#runId ??= Number.parseInt(sha256Id(utf8(`${this.timeUs} ${this.now}`)).slice(0, 13), 16)
+    return this.#runId
   }
 
   /** The manifest of the current epoch. */

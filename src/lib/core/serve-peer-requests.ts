@@ -56,7 +56,7 @@ export class PeerService {
       case 'news-request':
         return this.ctx.isNonVoting
           ? undefined
-          : this.ctx.sendImmediately(from, buildReadBarrierResponse(journal, message))
+          : this.ctx.sendImmediately(from, buildReadBarrierResponse(this.ctx, message))
       default:
         return undefined
     }

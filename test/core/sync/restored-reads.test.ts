@@ -5,8 +5,9 @@ import { present } from '../../../src/lib/base/errors.js'
 import { computeWatermark } from '../../../src/lib/core/journal/compute-executed-watermark.js'
 import { encodeSnapshot, summarizeBatch } from '../../../src/lib/core/journal/snapshot.js'
 import { ExecutedWatermark } from '../../../src/lib/core/model/executed-batches-watermark.js'
+import { NodeContext } from '../../../src/lib/core/node-context.js'
 import { buildReadBarrierResponse } from '../../../src/lib/core/sync/read-barrier.js'
-import { batchOf, HOP_MS, SmallCluster } from '../small-cluster.js'
+import { batchOf, FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const READER = 4
 const journalOf = (cluster: SmallCluster, signer: number) => present(cluster.signers[signer], 'a signer').journal
@@ -39,7 +40,8 @@ function restartFromBase(cluster: SmallCluster, signer: number, isFromStateSync 
 
 function listedBy(cluster: SmallCluster, signer: number, reached: ExecutedWatermark | null = null): string[] {
   const request = { type: 'news-request', number: 1, heights: new Map(), reached } as const
-  return buildReadBarrierResponse(journalOf(cluster, signer), request).ids
+  const ctx = new NodeContext({ manifest: cluster.manifest, crypto: FAKE, journal: journalOf(cluster, signer) })
+  return buildReadBarrierResponse(ctx, request).ids
 }
 
 test('a reader that restarts from a base still asks for a batch that it has missed', () => {
