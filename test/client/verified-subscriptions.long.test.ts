@@ -56,6 +56,47 @@ test('the receipt of a transaction without keys comes from matching replies', as
   }
 })
 
+test('a resumption inside a batch does not skip a transaction without keys that the server omitted', async () => {
+  const cluster = await startProxiedCluster('omitted-keyless', { machine: 'append/3' })
+  try {
+    for (const [run, { deps, isProved }] of [
+      { deps: ['k'], isProved: false },
+      { deps: ['k'], isProved: true },
+      { deps: [], isProved: true },
+    ].entries()) {
+      cluster.reset()
+      let omitted: string | undefined
+      cluster.liar.lies.stream = (text) => {
+        const message = JSON.parse(text)
+        if (message.index === 0) omitted = message.txId
+        if (!message.batch) return message.index === 0 ? [] : [text]
+        if (!isProved) return [JSON.stringify({ ...message, proof: null })]
+        // The client lists the facts of repeated transactions last.
+        const renumber = (tree: unknown): unknown =>
+          Array.isArray(tree) ? tree.map(renumber) : typeof tree === 'number' ? [0, 3, 1, 2][tree] : tree
+        const proof = { ...message.proof, tree: renumber(message.proof.tree) }
+        return [JSON.stringify({ ...message, proof, repeated: [{ index: 0, txId: omitted }] })]
+      }
+      const [first, second] = [[] as ReceivedTransaction[], [] as ReceivedTransaction[]]
+      const { client, culprits } = cluster.connect()
+      await client.subscribe((result) => first.push(result), { warning: () => {} })
+      const fields = { payload: utf8('x'), client: null, expiry: null, signature: null }
+      const transactions = [[], deps, ['k']].map((deps, i) => ({ ...fields, deps, nonce: utf8(`${run} ${i}`) }))
+      await cluster.writer.submitAll(transactions, { to: 1 })
+      await until('the second transaction has arrived', () => first.some(({ index }) => index === 1))
+      const before = first.slice(0, first.findIndex(({ index }) => index === 1) + 1)
+      // An honest server does the same if it has executed the transaction in another batch.
+      assert.equal(culprits, [])
+      cluster.reset()
+      await cluster.connect().client.subscribe((result) => second.push(result), { after: before.at(-1)?.cursor })
+      await until('the last transaction has arrived', () => second.some(({ index }) => index === 2))
+      assert.is([...before, ...second].filter(({ index }) => index === 0).length, 1, `run ${run}`)
+    }
+  } finally {
+    await cluster.stop()
+  }
+})
+
 test('two archive nodes among four signers serve a cursor that the other two have pruned', async () => {
   const cluster = await startProxiedCluster('two-archives', { machine: 'documents/5' }, undefined, 4)
   try {

@@ -28,7 +28,8 @@ interface Held {
   number: number
   characters: number
   reply: string
-  /** Empty if the transaction has no keys. */
+  isKeyless: boolean
+  /** The names of the queues of its batch and of its keys. */
   queues: readonly string[]
 }
 
@@ -118,14 +119,14 @@ export class Witness {
   testify(txId: Id): { reply: string; isNext: boolean; isKeyless: boolean; mayRepeat: boolean } | undefined {
     const held = this.#held.get(txId)
     if (!held) return undefined
-    const isFirstIn = (ids: Iterable<Id> = []) => (this.#firstOf(ids)?.number ?? held.number) >= held.number
-    const isReconfiguration = held.queues.includes(EPOCH_KEY)
-    const isNext = isReconfiguration
-      ? isFirstIn(this.#held.keys())
-      : [EPOCH_KEY, ...held.queues].every((name) => isFirstIn(this.#queues.get(name)))
-    // The server may have attributed a transaction without keys to a batch before the cursor.
-    const mayRepeat = this.#mayRepeat || (isReconfiguration && this.#firstOf(this.#held.keys())?.queues.length === 0)
-    return { reply: held.reply, isNext, isKeyless: held.queues.length === 0, mayRepeat }
+    const { reply, isKeyless, number } = held
+    // The server may attribute a transaction without keys to another batch than the witness does.
+    const names = isKeyless ? [EPOCH_KEY] : [EPOCH_KEY, ...held.queues]
+    const queues = held.queues.includes(EPOCH_KEY) ? [this.#held.keys()] : names.map((name) => this.#queues.get(name))
+    const earlier = queues.flatMap((ids) => this.#firstOf(ids ?? []) ?? []).filter((first) => first.number < number)
+    // That batch may even lie before the cursor.
+    const mayRepeat = this.#mayRepeat || (earlier.length > 0 && earlier.every((first) => first.isKeyless))
+    return { reply, isNext: earlier.length === 0, isKeyless, mayRepeat }
   }
 
   /** Drops a transaction that the subscriber has received. */
@@ -155,8 +156,8 @@ export class Witness {
     if (result && this.isRepeat(result)) this.#lag = Math.max(0, this.#lag - 1)
     else if (result && !this.#held.has(result.txId)) {
       const keys = keysOf(result)
-      const queues = keys.length === 0 ? [] : [...keys, `\0${result.batchId}`]
-      this.#held.set(result.txId, { number, characters: message.length, reply: replyOf(result), queues })
+      const [isKeyless, queues] = [keys.length === 0, [...keys, `\0${result.batchId}`]]
+      this.#held.set(result.txId, { number, characters: message.length, reply: replyOf(result), isKeyless, queues })
       for (const name of queues) getOrAdd(this.#queues, name, () => new Set()).add(result.txId)
       this.#characters += message.length
     }

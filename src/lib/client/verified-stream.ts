@@ -212,7 +212,8 @@ export class VerifiedStream {
       isTrusted ||= !isSelfEvident && this.#outage !== undefined
       this.#witnesses.release(result.txId)
       const isLast = result === fresh.at(-1)
-      const isPlaced = proved !== undefined || keysOf(result).length > 0
+      // A place covers all lower indexes, and the server may falsely call a transaction repeated.
+      const isPlaced = keysOf(result).length > 0 || (proved !== undefined && !this.#lacksRepeated(batch, result.index))
       progress.record(checked, isPlaced)
       this.#recordSeen(checked, proved)
       if (isLast) {
@@ -269,8 +270,9 @@ export class VerifiedStream {
    * and only the node knows whether it has sent a `repeated` transaction to an earlier subscriber.
    * A cursor without a history could not show later that a batch with a covered number is missing.
    */
-  #cursorWith({ results, end }: StreamedBatch, batch: ProvedBatch): Cursor | undefined {
+  #cursorWith(streamed: StreamedBatch, batch: ProvedBatch): Cursor | undefined {
     const { progress } = this.options
+    const { results } = streamed
     if (!progress.cursor || results.some(({ position }) => Object.hasOwn(position, EPOCH_KEY))) return undefined
     const { history, partial } = progress.cursor
     const reached = parseWatermark(progress.cursor.reached)
@@ -278,12 +280,17 @@ export class VerifiedStream {
     const next = formatWatermark(reached.with(batch))
     // A watermark with too many gaps covers the oldest ones, which the server may be withholding.
     if (parseWatermark(next).size > reached.size + 1) return undefined
-    if (!end?.repeated.every(({ txId }) => progress.wasDelivered(txId))) return undefined
+    if (this.#lacksRepeated(streamed)) return undefined
     return {
       reached: next,
       history: historyText(historyBits(history) ^ historyBits(batch.batchId)),
       partial,
     }
+  }
+
+  /** Whether the server has left out a transaction below this index that was not delivered lately. */
+  #lacksRepeated({ end }: StreamedBatch, below = Number.POSITIVE_INFINITY): boolean {
+    return (end?.repeated ?? []).some(({ index, txId }) => index < below && !this.options.progress.wasDelivered(txId))
   }
 
   /** Whether a proved batch needs no witness: it directly follows what each of its keys had. */
