@@ -1,4 +1,5 @@
 /** A snapshot leaves a node without a watermark, which fresh reads without keys must do without. */
+// runs in CI
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
@@ -7,13 +8,12 @@ import { scenario } from './simulation/scenario.js'
 test('READ-25: a peer that has started from a snapshot serves reads without keys in a long epoch', () =>
   scenario({ overrides: [[LIMITS, { idsPerPage: 4 }]] }, async (s) => {
     for (let i = 0; i < 10; i++) await s.commit(0)
-    const peer = s.cluster.addPeer()
-    if (!peer.isUp) peer.start()
-    await s.expectCaughtUp(peer.name)
+    s.cluster.addPeer()
+    await s.expectCaughtUp('peer 0')
     await s.advance(3000)
     for (const root of [1, 2]) {
       const { txId } = await s.commit(root)
-      const replica = s.replica(peer.name)
+      const replica = s.replica('peer 0')
       assert.is(replica.executor.queue.orderedWatermark, undefined)
       assert.ok(await replica.readBarrier(null, 20_000))
       assert.ok(replica.journal.hasExecuted(txId))
