@@ -3,7 +3,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
-import { encodedReportsOf, makeBatch } from '../../../src/lib/core/model/transaction.js'
+import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
+import { RUN_BYTES, signReport } from '../../../src/lib/core/model/arrival-report.js'
+import { encodedReportsOf, makeBatch, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { FAKE, HOP_MS, SmallCluster, START_MS } from '../small-cluster.js'
 
 const FAIR = { n: 4, timeBoundMs: 10_000, order: 'fair' } as const
@@ -43,6 +45,42 @@ test('a transaction at one signer is relayed although a root keeps replaying old
     cluster.run(700)
   }
   assert.ok(journalOf(cluster, holder).hasExecuted(txId))
+})
+
+test('Byzantine reporters cannot arrange to be asked for the first transaction every time (REPORT-19)', () => {
+  const cluster = new SmallCluster({ ...FAIR, n: 7, tolerance: '1/3' })
+  const { manifest } = cluster
+  const liars = [2, 4]
+  // These signers come before, between and after the Byzantine ones.
+  const holders = [0, 3, 5]
+  cluster.delay = ({ from, to }) => (liars.includes(from) || liars.includes(to) ? undefined : HOP_MS)
+  // Each holder gets one transaction more than it can relay.
+  const unrelayed = holders.map((holder) => {
+    const transactions = Array.from({ length: relayWindowOf(7).count + 1 }, () => write(cluster))
+    cluster.inject(2, holder, { type: 'relay', transactions })
+    return transactionId(manifest.clusterId, present(transactions.at(-1), 'a transaction'))
+  })
+  const [txId = ''] = cluster.broadcast([write(cluster)], [0, 1, 3, 5, 6])
+  const isExecuted = () => journalOf(cluster, 1).hasExecuted(txId)
+  let seen = 0
+  while (!isExecuted() && cluster.now < 20_000) {
+    cluster.runUntil(() => cluster.sent.length > seen, 1000)
+    for (const { from, to: root, message } of cluster.sent.slice(seen)) {
+      seen++
+      if (message.type !== 'report') continue
+      // A supplier that follows from the attempt's number and the reporters is then Byzantine.
+      const place = holders.findIndex((holder, i) => holder !== root && i !== message.attempt % holders.length)
+      if (from !== holders[place]) continue
+      const listed = { txIds: unrelayed.slice(place, place + 1), timesUs: [1], upToUs: message.report.upToUs }
+      for (const signer of liars) {
+        const unsigned = { signer, run: new Uint8Array(RUN_BYTES), sequence: seen, root, ...listed }
+        const report = signReport(FAKE.ed25519, manifest, present(cluster.keys[signer], 'keys').link, unsigned)
+        cluster.inject(signer, root, { ...message, report })
+      }
+    }
+  }
+  assert.ok(cluster.sentOf('bodies-request').some(({ to }) => liars.includes(to)))
+  assert.ok(isExecuted())
 })
 
 test('a distant expiry that a wrong clock let in stops no report once the clock is right (REPORT-4)', () => {

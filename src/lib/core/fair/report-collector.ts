@@ -24,12 +24,14 @@ interface Attempt {
   responded: Set<number>
   reports: ArrivalReport[]
   /** Set once the reports are complete, while transactions are fetched from `supplier`. */
-  fetch?: { order: MajorityTime[]; supplier: number }
+  fetch?: { order: MajorityTime[]; supplier: number; askedAt: number }
 }
 
 export class ReportCollector {
   #attempt: Attempt | undefined
   #attempts = 0
+  /** When each signer that has been asked for transactions has its next turn (REPORT-19). */
+  readonly #supplierTurns = new Map<number, number>()
 
   /** `onEnd` gets the content of the batch, or undefined if the attempt yields none. */
   constructor(
@@ -88,7 +90,7 @@ export class ReportCollector {
   }
 
   #deriveOrder(attempt: Attempt, hasAllReports: boolean): void {
-    const { journal, manifest, batchSize, fairThresholds, self, timers } = this.ctx
+    const { journal, manifest, batchSize, fairThresholds, self, timers, now } = this.ctx
     timers.clear('late reports')
     const order = fairOrderOf(attempt.reports, fairThresholds).slice(0, batchSize)
     const [first] = order
@@ -96,11 +98,12 @@ export class ReportCollector {
       return this.#awaitsReports(attempt, hasAllReports) ? undefined : this.#end()
     const content = this.#contentOf(attempt, order)
     if (content) return this.#end(content)
-    // The signers take turns as the supplier, because some of them may be Byzantine.
+    // Byzantine signers choose which transaction is first and who holds it, but not their turns.
+    const turnOf = (signer: number) => this.#supplierTurns.get(signer) ?? 0
     const holders = attempt.reports.filter(({ signer, txIds }) => signer !== self && txIds.includes(first.txId))
-    const supplier = holders.map(({ signer }) => signer).sort((a, b) => a - b)[attempt.number % holders.length]
+    const [supplier] = holders.map(({ signer }) => signer).sort((a, b) => turnOf(a) - turnOf(b))
     if (supplier === undefined) return this.#end()
-    attempt.fetch = { order, supplier }
+    attempt.fetch = { order, supplier, askedAt: now }
     const txIds = order.map(({ txId }) => txId).filter((txId) => !this.pool.get(txId))
     this.ctx.sendImmediately(supplier, {
       type: 'bodies-request',
@@ -137,6 +140,11 @@ export class ReportCollector {
   }
 
   #end(content?: BatchContent): void {
+    const [{ manifest, now }, fetch] = [this.ctx, this.#attempt?.fetch]
+    if (fetch) {
+      const waitedMs = content ? now - fetch.askedAt : manifest.timing.hopTimeoutMs
+      this.#supplierTurns.set(fetch.supplier, now + manifest.n * waitedMs)
+    }
     this.#attempt = undefined
     for (const name of ['reports', 'late reports']) this.ctx.timers.clear(name)
     this.onEnd(content)
