@@ -1,4 +1,5 @@
 /** Renders the description of the API as the page docs/reference/routes.md. */
+import { anchorOf, PrintedRows } from '../repeated-rows.js'
 import { type DescribedRoute, describedRoutes, HEADERS, SHARED_ERRORS } from './document.js'
 import type { Response } from './operation.js'
 import { type JsonSchema, NAMED_SCHEMAS, nameOf } from './schema.js'
@@ -9,9 +10,64 @@ const INTRODUCTION = `# Routes
 
 This page lists every route, parameter and field of the [HTTP API](docs/api.md). [openapi.json](../../openapi.json) has the same content for [tools](docs/api.md#routes). A *flag* is on if the URL has it, whatever its value. A *role* is the least that a token needs over \`https://\`.`
 
+/** Other sections link to these for the rows that they have in common. */
+const MAIN_SECTIONS = [
+  'GET /api/transactions/{id}',
+  'GET /api/query',
+  'GET /api/subscribe',
+  'GET /api/batches/{id}',
+  'TransactionResult',
+  'ResultList',
+  'PackedResults',
+  'Transaction',
+  'SignerStatus',
+  'BatchDescription',
+]
+
+type Table = readonly [head: string[], rows: string[][]]
+
+/** A route or a schema, as its paragraphs and tables. */
+interface Section {
+  title: string
+  blocks: (string | Table | undefined)[]
+}
+
+function line(cells: string[]): string {
+  return `| ${cells.join(' | ')} |`
+}
+
 function table(head: string[], rows: string[][]): string {
-  const line = (cells: string[]) => `| ${cells.join(' | ')} |`
   return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n')
+}
+
+/** Returns the title of a table's first column, in the plural for several rows. */
+function labelOf([title = '']: string[], count: number): string {
+  return count === 1 ? title : `${title}${title.endsWith('s') ? 'es' : 's'}`
+}
+
+/** Renders the sections. The rows of a table that a main section has are replaced by a link. */
+function render(sections: Section[]): string[] {
+  const printed = new PrintedRows()
+  const renderSection = ({ title, blocks }: Section) => {
+    const ownRows: string[] = []
+    const texts = blocks.flatMap((block) => {
+      if (typeof block !== 'object') return block || []
+      const [head, rows] = block
+      const { own, linked } = printed.split(rows.map(line))
+      ownRows.push(...own)
+      const among = (lines: string[]) => rows.filter((row) => lines.includes(line(row)))
+      const links = linked.map(({ section, rows }) => {
+        const names = among(rows).map(([name]) => name)
+        return `${labelOf(head, names.length)} ${names.join(', ')}: as in [${section}](#${anchorOf(section)}).`
+      })
+      return own.length > 0 ? [table(head, among(own)), ...links] : links
+    })
+    if (MAIN_SECTIONS.includes(title)) printed.add(title, ownRows)
+    return [`### ${title}`, ...texts].join('\n\n')
+  }
+  const main = MAIN_SECTIONS.flatMap((name) => sections.filter(({ title }) => title === name))
+  const texts = new Map(main.map((section) => [section, renderSection(section)]))
+  return sections.map((section) => texts.get(section) ?? renderSection(section))
 }
 
 function typeOf(schema: JsonSchema): string {
@@ -48,7 +104,8 @@ function bodyOf({ content = {} }: Response): string {
   return forms.join(', or ')
 }
 
-function routeSection({ method, path, summary, description, parameters, body, responses, errors }: DescribedRoute) {
+function routeSection(route: DescribedRoute): Section {
+  const { method, path, summary, description, parameters, body, responses, errors } = route
   const parameterRows = parameters?.map(({ name, required, schema, description }) => {
     const notes = [
       schema.type === 'boolean' ? 'flag' : typeOf(schema),
@@ -63,29 +120,26 @@ function routeSection({ method, path, summary, description, parameters, body, re
     ...Object.entries(responses).map(([status, response]) => [status, bodyOf(response), response.description]),
     ...Object.entries(errors).map(([status, causes]) => [status, 'error', causes]),
   ]
-  return [
-    `### ${method} ${path}`,
+  const blocks: Section['blocks'] = [
     [summary, description].filter(Boolean).join(' '),
-    parameterRows && table(['Parameter', 'Type', 'Meaning'], parameterRows),
+    parameterRows && [['Parameter', 'Type', 'Meaning'], parameterRows],
     body && `The body is ${bodyOf(body)}. ${body.description}`,
-    table(['Status', 'Body', 'Meaning'], statusRows),
+    [['Status', 'Body', 'Meaning'], statusRows],
   ]
+  return { title: `${method} ${path}`, blocks }
 }
 
-function schemaSection([name, schema]: [string, JsonSchema]) {
-  const form = schema.properties ? table(['Field', 'Type', 'Meaning'], fieldRows(schema)) : `Type: ${typeOf(schema)}.`
-  return [`### ${name}`, schema.description, form]
+function schemaSection([name, schema]: [string, JsonSchema]): Section {
+  const fields: Table = [['Field', 'Type', 'Meaning'], fieldRows(schema)]
+  return { title: name, blocks: [schema.description, schema.properties ? fields : `Type: ${typeOf(schema)}.`] }
 }
 
 /** Returns the text of the page. */
 export function referencePage(): string {
   const routes = describedRoutes()
   const overview = routes.map(({ method, path, role, summary }) => {
-    const anchor = `${method} ${path}`
-      .toLowerCase()
-      .replace(/[^\w -]/g, '')
-      .replace(' ', '-')
-    return [`[\`${method} ${path}\`](#${anchor})`, role ? `\`${role}\`` : 'none', summary]
+    const title = `${method} ${path}`
+    return [`[\`${title}\`](#${anchorOf(title)})`, role ? `\`${role}\`` : 'none', summary]
   })
   const blocks = [
     INTRODUCTION,
@@ -101,10 +155,10 @@ export function referencePage(): string {
       Object.entries(HEADERS).map(([name, { description }]) => [`\`${name}\``, description]),
     ),
     '## Requests',
-    ...routes.flatMap(routeSection),
+    ...render(routes.map(routeSection)),
     '## Schemas',
-    ...[...NAMED_SCHEMAS].sort(([a], [b]) => (a < b ? -1 : 1)).flatMap(schemaSection),
+    ...render([...NAMED_SCHEMAS].sort(([a], [b]) => (a < b ? -1 : 1)).map(schemaSection)),
   ]
   // Links in descriptions are relative to the folder of the package.
-  return `${blocks.filter(Boolean).join('\n\n').replaceAll('](docs/', '](../')}\n`
+  return `${blocks.join('\n\n').replaceAll('](docs/', '](../')}\n`
 }
