@@ -5,7 +5,7 @@ import { toHex } from '../../../src/lib/base/bytes.js'
 import { hasOutcome } from '../../../src/lib/core/events-and-effects.js'
 import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
 import { ownerOfTurn } from '../../../src/lib/core/fair/turns.js'
-import { arrivalsPerReport, signReport } from '../../../src/lib/core/model/arrival-report.js'
+import { arrivalsPerReport, RUN_BYTES, signReport } from '../../../src/lib/core/model/arrival-report.js'
 import { signTransaction, type Transaction } from '../../../src/lib/core/model/transaction.js'
 import { longTest } from '../../long-run.js'
 import { FAKE, HOP_MS, SmallCluster, type SmallClusterOptions, START_MS } from '../small-cluster.js'
@@ -144,6 +144,33 @@ test('a quick report that holds the watermark back does not exclude a slow hones
     return HOP_MS
   }
   waitFor(cluster.broadcast(make(1)))
+})
+
+test('a signer that holds the watermark back and disconnects does not exclude the last honest report', () => {
+  const { cluster, make } = fairCluster({ n: 4, tolerance: '1/3' })
+  const [liar, honest] = [3, [0, 1, 2]]
+  const link = cluster.keys[liar]?.link ?? new Uint8Array()
+  cluster.delay = ({ from, to }) => (from === liar || to === liar ? undefined : HOP_MS)
+  const [txId = ''] = cluster.broadcast(make(1), honest)
+  let seen = 0
+  const attack = () => {
+    for (const { from: root, to, message } of cluster.sent.slice(seen)) {
+      seen++
+      if (message.type !== 'report-request' || to !== liar) continue
+      const number = { signer: liar, run: new Uint8Array(RUN_BYTES), sequence: seen }
+      const empty = { ...number, root, upToUs: 0, txIds: [], timesUs: [] }
+      const report = signReport(FAKE.ed25519, cluster.manifest, link, empty)
+      cluster.inject(liar, root, { type: 'report', epoch: 0, attempt: message.attempt, report })
+      cluster.cut(liar, root)
+    }
+    // The liar is back in time for the root's next attempt.
+    for (const root of honest) {
+      const signer = cluster.signers[root]
+      if (!signer?.connected.has(liar) && !signer?.components.fairProposer?.collector.isActive) cluster.join(liar, root)
+    }
+    return cluster.signers[0]?.journal.hasExecuted(txId) === true
+  }
+  assert.ok(cluster.runUntil(attack, 2 * TURN_MS))
 })
 
 longTest('signers whose pools are full of different transactions execute them all', () => {

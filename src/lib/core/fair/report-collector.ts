@@ -65,7 +65,8 @@ export class ReportCollector {
     if (problem !== undefined) return this.ctx.suspect(from, problem)
     attempt.reports.push(report)
     if (attempt.reports.length < fairThresholds.quorum) return
-    if (attempt.responded.size > connected.size) return this.#deriveOrder(attempt, true)
+    // A count would not do, because a signer can disconnect after its response.
+    if ([self, ...connected].every((signer) => attempt.responded.has(signer))) return this.#deriveOrder(attempt, true)
     // A Byzantine signer may be among the first, with a report that holds the watermark back.
     const graceMs = Math.max(MIN_GRACE_MS, now - attempt.startedAt)
     timers.setIfEarlier('late reports', now + graceMs, () => this.#deriveOrder(attempt, false))
