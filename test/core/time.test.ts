@@ -246,4 +246,14 @@ test('a cluster without a time bound neither sends nor accepts the new fields', 
   assert.match(validateVoteSet(FAKE, cluster.manifest, batch.id, { ...certificate.votes, entries }) ?? '', 'time bound')
 })
 
+test('a restated view brings no verdict into a cluster without a time bound (TIME-1)', () => {
+  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: 100 })
+  const batch = story.batch(3, [4])
+  story.arrive(batch, story.honest)
+  story.prepare(batch, 1, story.honest)
+  const view = { heights: new Map(), pending: [] }
+  assert.not.ok(story.orderOfPromises(batch, 1, [], { restated: view }).value.untimely)
+  assert.throws(() => story.orderOfPromises(batch, 1, [], { restated: { ...view, untimely: true } }), /time bound/)
+})
+
 test.run()
