@@ -8,6 +8,8 @@ import { connect as connectTls } from 'node:tls'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { linkCertificate } from '../../../src/lib/crypto/link-certificate.js'
+import { createLinkServer } from '../../../src/lib/node/links/link-tls.js'
+import { SmallCluster } from '../../core/small-cluster.js'
 import { type ClusterFiles, clusterFiles } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
 
@@ -103,5 +105,24 @@ test('the TLS link port: a request for another path does not crash the signer, a
     assert.equal(uncaught, [])
     assert.is(await Promise.race([closed, sleep(60_000, 'kept', { ref: false })]), 'closed')
   }))
+
+test('the TLS link port: a request that arrives after the transport has stopped is closed', async () => {
+  const { manifest } = new SmallCluster({ n: 1 })
+  const server = createLinkServer({ self: 0, manifest, linkSecretKey: Uint8Array.from(randomBytes(32)) })
+  // A further `upgrade` listener would stand for a transport.
+  const upgraded = new Promise<Socket>((resolve) => server.once('secureConnection', resolve))
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const { port } = server.address() as AddressInfo
+  const certificate = linkCertificate(Uint8Array.from(randomBytes(32)))
+  const secure = connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false, ...certificate })
+  secure.on('error', () => {})
+  secure.write(upgrade(`${port}`).replace('/nothing', '/peer'))
+  const accepted = await upgraded
+  while (!accepted.destroyed && accepted.bytesRead === 0) await sleep(10)
+  const wasClosed = accepted.destroyed
+  for (const socket of [secure, accepted]) socket.destroy()
+  server.close()
+  assert.ok(wasClosed, 'the signer still holds the connection')
+})
 
 test.run()

@@ -84,9 +84,12 @@ export function createLinkServer(options: LinkServerOptions): LinkServer {
       socket,
     )
   })
-  // After the upgrade, `accept-incoming-connections.ts` counts the connection against its own
-  // limit.
-  server.prependListener('upgrade', ({ socket }: IncomingMessage) => pending.delete(remoteEndpointOf(socket)))
+  server.prependListener('upgrade', ({ socket }: IncomingMessage) => {
+    // After the upgrade, `accept-incoming-connections.ts` counts the connection against its own limit.
+    pending.delete(remoteEndpointOf(socket))
+    // Once the transport has stopped, nothing else would close the socket, not even a restart.
+    if (server.listenerCount('upgrade') === 1) socket.destroy()
+  })
   server.on('request', (_request, response) => response.writeHead(404, { connection: 'close' }).end())
   closeLateHandshakes(server)
   return server
