@@ -18,6 +18,7 @@ import {
   validateAccepts,
   validateVoteSet,
 } from './certificate.js'
+import { isFence, isVersion1Reconfiguration } from './dependency-keys.js'
 import { validateEndorsements } from './lock.js'
 import type { Manifest } from './manifest.js'
 import { validatePromiseSignatures } from './promise-validation.js'
@@ -173,18 +174,24 @@ export function findVoteContradiction(
   const isNamed = other.view.pending.includes(one.batch.id)
   if (names && isNamed) return 'each of two batches before the other one'
   if (names || isNamed) return undefined
+  const [keys, otherKeys] = [keysAgainst(one.batch, other.batch), keysAgainst(other.batch, one.batch)]
   let conflict = false
   let at = 0
   // Both key lists are sorted, so a single pass suffices. This loop runs for every pair of votes
   // that might contradict each other.
-  for (const key of one.batch.keys) {
-    while (at < other.batch.keys.length && compareText(other.batch.keys[at] ?? '', key) < 0) at++
-    if (other.batch.keys[at] !== key) continue
+  for (const key of keys) {
+    while (at < otherKeys.length && compareText(otherKeys[at] ?? '', key) < 0) at++
+    if (otherKeys[at] !== key) continue
     const height = one.view.heights.get(key) ?? 0
     if (height !== (other.view.heights.get(key) ?? 0) || (height > 0 && deltaMs > 0)) return undefined
     conflict = true
   }
   return conflict ? 'neither of two conflicting batches before the other one' : undefined
+}
+
+/** A vote on a version 1 reconfiguration can name a fence by the height of any key of that fence. */
+function keysAgainst({ keys }: Voted['batch'], rival: Voted['batch']): readonly string[] {
+  return isVersion1Reconfiguration(keys) && isFence(rival.keys) ? rival.keys : keys
 }
 
 /** Why votes that releases up to 0.3.0 accepted as evidence prove nothing. */
