@@ -13,8 +13,8 @@ import type { SignerContext } from '../shared-signer-state.js'
 import type { LogSync } from '../sync/log-sync.js'
 import { MAX_LISTED_BATCHES, POLL_INTERVAL_MS, RETRY_HOPS, type StateRecoveryProgress } from './state-recovery.js'
 
-/** A position beyond every log, so that a response lists only unexecuted batches. */
-const END_OF_LOG = 2 ** 48
+/** A position beyond every log, so that a response lists only the ids of unexecuted batches. */
+export const END_OF_LOG = 2 ** 48
 
 /** One signer's response to RECALL, as far as it has arrived. */
 interface Response {
