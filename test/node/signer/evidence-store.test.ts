@@ -78,4 +78,22 @@ test('proofs are kept, and the signer with the most proofs against it leaves roo
   }
 })
 
+test('a proof that is padded beyond 16 MiB is not stored, because its JSON may be too long to build', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'musig-evidence-'))
+  try {
+    const evidence = new EvidenceStore(folder, clusterId, () => {})
+    const padded = view(
+      [],
+      Array.from({ length: 15_000 }, (_, i) => [`${i}`.padStart(LIMITS.keyBytes, 'k'), 1]),
+    )
+    const first = liars.votes(ID, [[1, padded]])
+    const second = { ...first, entries: Array.from({ length: 8 }, () => first.entries).flat() }
+    const isKept = evidence.keep({ type: 'double-vote', batchId: ID, first, second }, [1], [ID])
+    await evidence.flushed()
+    assert.not.ok(isKept)
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+})
+
 test.run()

@@ -23,7 +23,11 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import { makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { readLimited } from '../../system/size-limited-read.js'
 
-/** The maximum size of a proof's file. JSON needs a little more than two characters per byte. */
+/**
+ * The maximum size of a stored proof in CBOR, and of its file. A Byzantine signer can pad a proof so
+ * that JSON needs eleven characters per byte, and a longer text could not even be built.
+ */
+const MAX_PROOF_BYTES = 2 * LIMITS.messageBytes
 const MAX_FILE_BYTES = 3 * LIMITS.recordBytes
 
 /** Verifies a stored proof. `epoch` is the epoch that its file names, if any. */
@@ -66,7 +70,7 @@ export class EvidenceStore {
     const bytes = toCbor(codec, evidence)
     const name = `${evidence.type}-${toHex(digestOf(bytes)).slice(0, 16)}.json`
     if (this.#holds(name)) return true
-    if (bytes.length > LIMITS.recordBytes) return false
+    if (bytes.length > MAX_PROOF_BYTES) return false
     const text = `${JSON.stringify({ schema: 1, clusterId: this.#clusterId, epoch, reconfigurations, evidence: toJson(codec, evidence) }, null, 2)}\n`
     if (!this.#hasRoom(evidence.type, keys, text.length)) return false
     this.#hold(
@@ -80,7 +84,7 @@ export class EvidenceStore {
 
   /**
    * Whether the limits allow another proof against these signers. The first proof against a signer
-   * is always allowed.
+   * always has room.
    */
   #hasRoom(kind: EvidenceKind, keys: readonly string[], bytes: number): boolean {
     const against = keys.map((key) => this.#kinds.get(key) ?? [])
