@@ -1,13 +1,15 @@
 /** A signer's records are carried over to a snapshot, and compared with their replay. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
 import { finishSteps } from '../../../src/lib/base/interruptible-computation.js'
 import { Journal } from '../../../src/lib/core/journal/journal.js'
 import { type Snapshot, snapshotAfterStateSync, summarizeBatch } from '../../../src/lib/core/journal/snapshot.js'
 import { idsAbove } from '../../../src/lib/core/model/arrival-view.js'
 import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
 import { carryOverRecords, type OwnRecords } from '../../../src/lib/core/state-loss/carry-over-records.js'
-import { SmallCluster } from '../small-cluster.js'
+import { change } from '../membership/eviction.js'
+import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 /** Conflicting batches cross on their way, so that some of them need the slow path. */
 const cluster = new SmallCluster({ n: 5, delay: ({ from, to }) => 5 + ((7 * from + 11 * to) % 5) * 9 })
@@ -97,6 +99,55 @@ test('a certificate that was withdrawn does not execute, although the snapshot h
   assert.equal(executedAfter(committed), [batch.id])
   assert.equal(executedAfter(committed, locked, committed), [batch.id])
   assert.equal(executedAfter(committed, locked), [])
+})
+
+test('a batch that a lock reopens after a loss of records stays forgotten', () => {
+  const executed = history.findLastIndex(({ keys }) => keys.includes('hot'))
+  const { batch, certificate } = cluster.executed[1]?.[executed] ?? (assert.unreachable() as never)
+  const records: DurableRecord[] = [
+    { type: 'loss' },
+    { type: 'risk' },
+    { type: 'batch', batch },
+    { type: 'certificate', certificate },
+    { type: 'return', initiator: 0, next: 100 },
+    { type: 'lock', certificate },
+  ]
+  const first = history.findLastIndex(({ keys }, i) => i < executed && keys.includes('hot'))
+  assert.ok(replayed(restored(first), records).get(batch.id)?.isForgotten, 'without a repair')
+  for (const count of [first, executed]) {
+    const carried = carry(count, records)
+    assert.ok(replayed(restored(count, carried?.kept), carried?.records ?? []).get(batch.id)?.isForgotten)
+  }
+})
+
+test('a signer keeps its batch that was committed behind a fence, to propose the transactions again', () => {
+  const small = new SmallCluster({ n: 5, entersEpochs: true })
+  const journal = () => present(small.signers[0], 'a signer').journal
+  small.propose(0, ['executed'])
+  small.run(1000)
+  // Signer 0 does not pause, and proposes while the fence is on its way.
+  small.delay = ({ message }) => (message.type === 'rest' ? undefined : HOP_MS)
+  small.submit(1, change(small, { type: 'renew', time: 1 }, small.manifest, 2).transaction)
+  assert.ok(small.runUntil(() => small.signers[1]?.journal.fences.length === 1))
+  const { id } = small.propose(0, ['late'])
+  assert.ok(small.runUntil(() => journal().manifest.epoch === 1))
+  assert.ok(journal().abandonedBatches()[0]?.committed)
+  const records = small.records[0] ?? []
+  const summaries = (small.executed[0] ?? []).filter(({ batch }) => batch.epoch === 0).map(summarizeBatch)
+  const snapshot = new Journal(small.manifest)
+  snapshot.restore(summaries, { ...EMPTY, executed: summaries.length, changes: [...journal().epochs.reconfigurations] })
+  const publicKey = small.manifest.signers[0]?.publicKey ?? new Uint8Array()
+  const beforeEpoch = records.slice(
+    0,
+    records.findIndex(({ type }) => type === 'epoch'),
+  )
+  const carried = finishSteps(
+    carryOverRecords(snapshot, { publicKey, base: EMPTY, batchIds: [], records: beforeEpoch }),
+  )
+  assert.equal(
+    carried?.kept.open.map(({ batch }) => batch.id),
+    [id],
+  )
 })
 
 test('a repair hides no loss of records', () => {

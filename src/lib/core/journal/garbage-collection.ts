@@ -7,6 +7,7 @@
 import { concat, type Id } from '../../base/bytes.js'
 import { inChunks } from '../../base/collections.js'
 import { present } from '../../base/errors.js'
+import { isReconfiguration } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { decodeReconfiguration } from '../model/reconfiguration.js'
 import { KeyLogs, type RestartRule } from '../ordering/dependency-key-logs.js'
@@ -16,7 +17,7 @@ import type { KnownBatch } from './batch-state.js'
 import type { Epochs } from './epochs.js'
 import type { ExecutedIds } from './executed-transactions.js'
 import type { EntrySummary, HistoryEntry } from './execution-history-entries.js'
-import { applyHistoryEntry } from './journal.js'
+import { applyHistoryEntry, type Journal } from './journal.js'
 import { type JournalMemory, PLAIN_MEMORY } from './storage-interfaces.js'
 
 /**
@@ -26,6 +27,16 @@ export interface GcHorizon {
   change: Id
   /** Transactions that expire before this Unix time, in seconds, can no longer be executed. */
   time: number
+}
+
+/** Whether the cluster can still execute a transaction of this abandoned batch. */
+export function hasOpenTransaction(journal: Journal, { batch: { keys, transactions, txIds } }: KnownBatch): boolean {
+  const isOpen = (expiry: number | null) =>
+    expiry === null ? journal.manifest.retentionSeconds === undefined : expiry >= journal.epochs.renewedAt
+  return (
+    !isReconfiguration(keys) &&
+    txIds.some((txId, i) => isOpen(transactions[i]?.expiry ?? null) && !journal.hasExecuted(txId))
+  )
 }
 
 /**

@@ -8,6 +8,7 @@ import { present } from '../../base/errors.js'
 import type { Steps } from '../../base/interruptible-computation.js'
 import { applyToBatch, type BatchStateRecord, batchIdIn, type KnownBatch } from '../journal/batch-state.js'
 import { SequenceIndex } from '../journal/batches-by-sequence-number.js'
+import { hasOpenTransaction } from '../journal/garbage-collection.js'
 import type { Journal } from '../journal/journal.js'
 import type { Snapshot } from '../journal/snapshot.js'
 import { PLAIN_MEMORY } from '../journal/storage-interfaces.js'
@@ -80,6 +81,8 @@ class RecordReader {
   readonly #open = new Map<Id, KnownBatch>()
   /** For those without a view: the conflicting batches in the snapshot that arrived later. */
   readonly #overtakenBy = new Map<Id, Set<Id>>()
+  /** The signer's batches of earlier epochs whose transactions it must propose again (EPOCH-21). */
+  readonly #abandoned = new Map<Id, KnownBatch>()
   /** The epochs of all batches whose records are carried over. */
   readonly #epochOf = new Map<Id, number>()
   #carried: Carried[] = []
@@ -164,9 +167,16 @@ class RecordReader {
   }
 
   #enter(known: KnownBatch): void {
-    const { id, epoch } = known.batch
+    const { journal } = this
+    const { batch } = known
+    const { id, epoch } = batch
     this.#undecided.set(id, { ...known, orders: new Map() })
-    if (epoch !== this.journal.manifest.epoch || this.journal.isExecuted(id)) return
+    if (epoch > journal.manifest.epoch || journal.isExecuted(id)) return
+    if (epoch < journal.manifest.epoch) {
+      if (batch.initiator === this.#indexIn(epoch) && hasOpenTransaction(journal, known))
+        this.#abandoned.set(id, { batch, frozen: emptyView(), promised: 0, orders: new Map() })
+      return
+    }
     this.#open.set(id, known)
     this.#epochOf.set(id, epoch)
   }
@@ -190,11 +200,15 @@ class RecordReader {
   /** A lock withdraws a certificate that was waiting, and that the snapshot may now let execute. */
   #carry(record: BatchStateRecord, epoch: number): void {
     const batchId = batchIdIn(record)
+    const known = this.#open.get(batchId)
     if (record.type === 'certificate') this.#committed.add(batchId)
-    if (record.type === 'lock' && this.#committed.delete(batchId))
+    if (known && record.type === 'lock' && this.#committed.delete(batchId)) {
+      // Without the certificate, the replay of the lock cannot conclude this. A vote record undoes it.
+      if (this.#hasRejoined && !known.vote) known.isForgotten = true
       this.#carried = this.#carried.filter(
         ({ record }) => record.type !== 'certificate' || batchIdIn(record) !== batchId,
       )
+    }
     this.#carried.push({ record, epoch })
   }
 
@@ -218,14 +232,9 @@ class RecordReader {
       if (later) known.frozen = this.#viewOf(known.batch, later)
     }
     if (!this.#canBeReplayed()) return undefined
-    // The signer proposes the transactions of its abandoned batches again (EPOCH-21).
-    const abandoned = [...this.#undecided.values()]
-      .filter(({ batch }) => batch.epoch < epoch && batch.initiator === this.#indexIn(batch.epoch))
-      .filter(({ batch }) => !isReconfiguration(batch.keys) && !this.journal.isExecuted(batch.id))
-      .map(({ batch }): KnownBatch => ({ batch, frozen: emptyView(), promised: 0, orders: new Map() }))
     return {
       kept: {
-        open: [...abandoned, ...this.#open.values()],
+        open: [...this.#abandoned.values(), ...this.#open.values()],
         sequences: this.#sequences.used.filter(({ place }) => place.startsWith(`${epoch}/`)),
         hasRejoined: this.#hasRejoined,
         ...(this.#loss === 'none' && { isIntact: true }),

@@ -5,10 +5,9 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { KnownBatch } from '../../core/journal/batch-state.js'
-import { findGcHorizon, type GcHorizon } from '../../core/journal/garbage-collection.js'
+import { findGcHorizon, type GcHorizon, hasOpenTransaction } from '../../core/journal/garbage-collection.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { encodeSnapshot, type Snapshot } from '../../core/journal/snapshot.js'
-import { isReconfiguration } from '../../core/model/dependency-keys.js'
 
 export const POLL_MS = 250
 /** A node that has executed nothing for `QUIET_MS` takes a checkpoint after less work. */
@@ -190,16 +189,6 @@ export class PruningPolicy {
     journal.prepareRecordDeletion(due.records, due.open)
     return this.candidates.shift()
   }
-}
-
-/** Whether the cluster can still execute a transaction of this abandoned batch. */
-function hasOpenTransaction(journal: Journal, { batch: { keys, transactions, txIds } }: KnownBatch): boolean {
-  const isOpen = (expiry: number | null) =>
-    expiry === null ? journal.manifest.retentionSeconds === undefined : expiry >= journal.epochs.renewedAt
-  return (
-    !isReconfiguration(keys) &&
-    txIds.some((txId, i) => isOpen(transactions[i]?.expiry ?? null) && !journal.hasExecuted(txId))
-  )
 }
 
 /**
