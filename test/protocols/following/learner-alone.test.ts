@@ -390,4 +390,16 @@ test('a batch that was delivered at a different position than it has now is not 
   assert.equal(alone.executed, idsOf(B, elsewhere))
 })
 
+test('a signer whose certificate was contradicted is not the source of every rebuild', () => {
+  const peer = new Alone({ confirm: 2 })
+  const [liar, replaced] = [1, slow(batchOn('k'), value([]))]
+  const sources = [2, 0].map((honest) => {
+    peer.tell(liar, replaced)
+    peer.forgetSent()
+    peer.all([liar, honest], NOT_THIS)
+    return peer.sent('sync').map(({ to }) => to)
+  })
+  assert.equal(sources, [[liar], [0]])
+})
+
 test.run()

@@ -106,7 +106,7 @@ export class CertificateAttestations {
    * Restarts the response timeout, so that the wait continues as long as responses keep arriving.
    */
   #restartTimeout(): void {
-    this.ctx.setAdaptiveTimer('vouchers', 2 * this.ctx.manifest.timing.hopTimeoutMs, () => this.#onTimeout())
+    this.ctx.setAdaptiveTimer('vouchers', 2 * this.ctx.manifest.timing.hopTimeoutMs, () => this.stopWaiting())
   }
 
   /**
@@ -181,9 +181,10 @@ export class CertificateAttestations {
 
   /**
    * Stops waiting for responses. Certificates with too few attestations are verified locally. The
-   * collected attestations are kept, because the batches may arrive much later.
+   * collected attestations are kept, because the batches may arrive much later. A stalled scan
+   * calls this too, because Byzantine signers can renew the timeout for ever (SYNC-13).
    */
-  #onTimeout(): void {
+  stopWaiting(): void {
     const late = [...this.#queries].filter(([, { awaited }]) => awaited.size > 0)
     for (const [, { awaited }] of late) {
       for (const signer of awaited) this.#unresponsive.add(signer)

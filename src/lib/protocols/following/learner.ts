@@ -81,6 +81,8 @@ export class Learner implements Steppable {
   /** While the peer rebuilds a contradicted log, the only signer whose certificates it accepts. */
   #resyncSource: number | undefined
   #resyncAttempts = 0
+  /** For each signer that has been the source of a rebuild, the number of its latest attempt. */
+  readonly #resyncTurns = new Map<number, number>()
   /** Batches that were ordered, but not delivered, before a restart. */
   readonly #restored = new Map<Id, ExecutedBatch>()
   /** Whether a batch was delivered since the peer started to rebuild its log. */
@@ -441,11 +443,13 @@ export class Learner implements Steppable {
 
   /**
    * Rebuilds the local log. More signers than can be Byzantine report a different log, so the local
-   * one was derived from a certificate that did not become final. The peer resynchronizes from one
-   * of these signers at a time, in rotation; at least one of them is honest.
+   * one was derived from a certificate that did not become final. The peer resynchronizes from the
+   * one whose turn was longest ago. At least one is honest, but Byzantine signers influence the list.
    */
   #resynchronize(signers: readonly number[]): void {
-    this.#resyncSource = [...signers].sort((a, b) => a - b)[this.#resyncAttempts++ % signers.length]
+    const turnOf = (signer: number) => this.#resyncTurns.get(signer) ?? 0
+    this.#resyncSource = [...signers].sort((a, b) => turnOf(a) - turnOf(b) || a - b)[0]
+    if (this.#resyncSource !== undefined) this.#resyncTurns.set(this.#resyncSource, ++this.#resyncAttempts)
     this.#hasDeliveredSinceResync = false
     this.#confirmations.beforeRebuild()
     // Replace the journal before the record is written. Applying the record to the old journal
