@@ -42,6 +42,36 @@ for (const lost of ['lock', 'accept'] as const)
       assert.not.ok(cluster.done.some(({ effect }) => effect.type === 'accuse'))
     })
 
+for (const isOrderFirst of [true, false])
+  test(`LOCK-17: one signer returns an ORDER ${isOrderFirst ? 'before' : 'after'} another returns its endorsements`, () => {
+    const cluster = new SmallCluster({ n: 5, tolerance: '1/3', fanout: 4 })
+    cluster.delay = ({ message }) => (message.type === 'vote' ? undefined : HOP_MS)
+    const { id, tree } = cluster.propose(0, ['k'])
+    const victims = tree.permutation.slice(0, 3)
+    const [endorser, witness] = tree.permutation.slice(3).sort((a, b) => (isOrderFirst ? a - b : b - a))
+    // The witness misses ballot 1. The lock stays with its coordinator, and forces the ORDER of
+    // ballot 2, which the endorser misses.
+    cluster.delay = ({ to, message }) => {
+      if (message.type === 'order') return to === (message.order.ballot === 1 ? witness : endorser) ? undefined : HOP_MS
+      const isLost = ['vote', 'lock'].includes(message.type) || (message.type === 'endorse' && message.ballot > 1)
+      return isLost ? undefined : HOP_MS
+    }
+    assert.ok(cluster.runUntil(() => cluster.recordsOf(present(witness, 'a witness'), 'endorse').length > 0))
+    const before = present(cluster.recordsOf(0, 'endorse')[0], 'an endorsement')
+    for (const signer of cluster.signers.keys()) cluster.crash(signer)
+    for (const signer of victims)
+      cluster.records[signer]?.splice(0, Number.POSITIVE_INFINITY, { type: 'loss' }, { type: 'risk' })
+    cluster.delay = () => HOP_MS
+    for (const signer of cluster.signers.keys()) cluster.restart(signer)
+    assert.ok(
+      cluster.runUntil(() => cluster.signers[0]?.hasLostRecords === false, 120_000),
+      'it never resumes',
+    )
+    assert.equal(cluster.recordsOf(0, 'endorse')[0], before)
+    assert.ok(cluster.settle(id))
+    assert.not.ok(cluster.done.some(({ effect }) => effect.type === 'accuse'))
+  })
+
 test('a slow certificate with its accept tells a signer that it has lost the lock', () => {
   const cluster = new SmallCluster({ n: 4, tolerance: '1/3', fanout: 3 })
   cluster.crash(3)

@@ -223,12 +223,14 @@ export class StateRecovery {
       needs: 0,
       hasRecords: false,
     })
+    const endorsed = this.#rebuilder.lackingOrders.slice(0, LIMITS.idsPerPage)
     this.ctx.send(signer, {
       type: 'recall',
       epoch: manifest.epoch,
       question: requestNumber,
       from: this.logSync.cursorOf(signer),
       about: [...requestedIds],
+      ...(endorsed.length > 0 && { endorsed }),
     })
   }
 
@@ -308,12 +310,12 @@ export class StateRecovery {
     const { now, manifest } = this.ctx
     this.#beganAt = now + MAX_WAIT_HOPS * manifest.timing.hopTimeoutMs
     this.#discardResponses()
+    this.#rebuilder.restart()
   }
 
   #discardResponses(): void {
     this.#responses.clear()
     this.#answered.clear()
-    this.#rebuilder = new RecordRebuilder(this.ctx)
     this.#preLossBatches = undefined
   }
 
@@ -326,6 +328,7 @@ export class StateRecovery {
     const next = journal.nextSequence(self) + manifest.window + this.#extraSequenceSkip()
     this.ctx.persist({ type: 'return', initiator: self, next })
     this.#discardResponses()
+    this.#rebuilder = new RecordRebuilder(this.ctx)
     this.onStateRecovered()
   }
 
