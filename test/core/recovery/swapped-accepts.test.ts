@@ -21,10 +21,13 @@ interface Side {
   ballot: number
   holders: number[]
   omitting: Order
+  /** The value of the other signers, if they have one. */
+  listing?: Order
 }
 
-test('NACK-11: a Byzantine coordinator cannot keep two values that omit each other forced in turn', () => {
-  const attack = new Attack({ n: N, liars: [LIAR] })
+/** With the guard, the moved signer is offered a forced value to concede while it waits to accept it. */
+function decideDespiteSwaps(deltaMs: number): void {
+  const attack = new Attack({ n: N, liars: [LIAR], deltaMs })
   const { cluster, honest } = attack
   const { recoveryTimeoutMs } = cluster.manifest.timing
   const [a, b] = [attack.batch(LIAR), attack.batch(LIAR)]
@@ -33,13 +36,17 @@ test('NACK-11: a Byzantine coordinator cannot keep two values that omit each oth
   attack.arrive(a, [3, 4])
   // The network loses messages until each batch has reached a ballot of the liar.
   attack.isHeld = ({ message }) => message.type === 'promise' || (message.type === 'timeout' && message.ballot === N)
-  const sideOf = (batch: Batch, holders: number[]): Side => {
+  const sideOf = (batch: Batch, other: Batch, holders: number[]): Side => {
     const omitting = attack.orderOfVotes(batch, attack.votes(batch, [1, 2, 3, 4, LIAR]))
     assert.equal(omitting.value.predecessors, [])
     attack.order(omitting, holders, 0)
-    return { batch, ballot: N, holders, omitting }
+    if (deltaMs === 0) return { batch, ballot: N, holders, omitting }
+    const listing = attack.orderOfVotes(batch, attack.votes(batch, [1, 2, 3, 4, LIAR], [other]))
+    const outsiders = honest.filter((signer) => !holders.includes(signer))
+    attack.order(listing, outsiders, 0)
+    return { batch, ballot: N, holders, omitting, listing }
   }
-  let [held, next] = [sideOf(a, [0, 1, 2]), sideOf(b, [3, 4])]
+  let [held, next] = [sideOf(a, b, [0, 1, 2]), sideOf(b, a, [3, 4])]
   cluster.run(16 * N * recoveryTimeoutMs)
   /** Builds an ORDER of the liar's current ballot without the promise of one signer. */
   const orderWithout = (signer: number, { batch, ballot }: Side, listed: Batch[], accepted?: Order) => {
@@ -54,11 +61,12 @@ test('NACK-11: a Byzantine coordinator cannot keep two values that omit each oth
     attack.prepare(side.batch, side.ballot, honest, 0)
     const outsider = honest.find((signer) => !side.holders.includes(signer))
     return {
-      leave: orderWithout(present(side.holders[0], 'a holder'), side, [other]),
+      leave: orderWithout(present(side.holders[0], 'a holder'), side, [other], side.listing),
       join: orderWithout(present(outsider, 'a signer'), side, [], side.omitting),
     }
   }
   let { join } = coordinate(next, held.batch)
+  cluster.run(2 * deltaMs)
   const isAnyDecided = () => [a, b].some((batch) => attack.committed(batch).some((value) => value !== undefined))
   const runHonestBallots = (side: Side) => {
     const [batchId, ballot] = [side.batch.id, side.ballot + 1]
@@ -86,6 +94,11 @@ test('NACK-11: a Byzantine coordinator cannot keep two values that omit each oth
   const isDecided = (batch: Batch) => !attack.committed(batch).includes(undefined)
   assert.ok(cluster.runUntil(() => [a, b].every(isDecided), 64 * recoveryTimeoutMs))
   assert.not.ok(attack.fork(a, b))
-})
+}
+
+test('NACK-11: a Byzantine coordinator cannot keep two values that omit each other forced in turn', () =>
+  decideDespiteSwaps(0))
+
+test('NACK-11: nor by making a signer concede another value than that of its own ballot', () => decideDespiteSwaps(50))
 
 test.run()

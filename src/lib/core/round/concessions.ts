@@ -23,6 +23,10 @@ export type StandingValues = (other: KnownBatch) => readonly StandingValue[]
 /** Finds the batches that a value would leave unordered against the given batch. */
 type FindUnordered = (known: KnownBatch, value: Value, standingValuesOf: StandingValues) => ReadonlyMap<Id, unknown>
 
+function standingValueIn(order: Order): StandingValue {
+  return { value: order.value, justification: { type: 'order', order } }
+}
+
 export class Concessions {
   /** For each undecided batch, the highest valid ORDER whose value counts as forced. */
   readonly #kept = new Map<Id, Order>()
@@ -67,16 +71,22 @@ export class Concessions {
     const planned = new Map([[proposed.batchId, proposed]])
     const standingValuesOf: StandingValues = (other) => {
       const order = planned.get(other.batch.id)
-      if (order) return [{ value: order.value, justification: { type: 'order', order } }]
+      if (order) return [standingValueIn(order)]
       const forced = [other.accepted, this.justifications.ownOrderOf(other)]
         .filter((one) => one !== undefined)
         .filter((one) => this.#countsAsForced(one))
       const superseded = (other.superseded ?? []).filter(({ ballot }) => forced.every((one) => one.ballot <= ballot))
       return this.justifications.standingValuesOf({ ...other, superseded })
     }
+    // A concession replaces accepts, but not what this signer has proposed itself (NACK-11).
+    const ownValuesOf: StandingValues = (other) => {
+      const own = this.justifications.ownOrderOf(other)
+      return own && !other.committed ? [standingValueIn(own)] : []
+    }
     // The loop also visits the entries that it adds.
     for (const { batchId, value } of planned.values()) {
       const known = present(this.ctx.journal.get(batchId), 'the batch of a validated ORDER')
+      if (findUnordered(known, value, ownValuesOf).size > 0) return undefined
       for (const named of findUnordered(known, value, standingValuesOf).keys()) {
         const replacement = planned.has(named) ? undefined : this.#replacementFor(named)
         if (!replacement) return undefined
