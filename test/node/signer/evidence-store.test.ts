@@ -96,4 +96,27 @@ test('a proof that is padded beyond 16 MiB is not stored, because its JSON may b
   }
 })
 
+test('a proof that is too large to forward leaves room for an ordinary one of its kind', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'musig-evidence-'))
+  try {
+    const keep = (store: EvidenceStore, keys: number) => {
+      const heights = Array.from({ length: keys }, (_, i): [string, number] => [`${i}`.padStart(LIMITS.keyBytes), 1])
+      const votes = liars.votes(ID, [[1, view([], heights)]])
+      return store.keep({ type: 'double-vote', batchId: ID, first: votes, second: votes }, [1], [ID])
+    }
+    const before = new EvidenceStore(folder, clusterId, () => {})
+    assert.ok(keep(before, 5000))
+    await before.flushed()
+    const after = new EvidenceStore(folder, clusterId, () => {})
+    await after.load(() => ({ type: 'guilty', signers: [1], batchIds: [ID], text: '' }))
+    for (const store of [before, after]) {
+      const kept = [5001, 1, 2].map((keys) => keep(store, keys))
+      await store.flushed()
+      assert.equal(kept, [false, true, false])
+    }
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+})
+
 test.run()

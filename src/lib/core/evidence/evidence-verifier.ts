@@ -7,7 +7,7 @@
 import { setBitsOf } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
-import { type Evidence, EXPLAINED_BY_ROLLBACK, verifyEvidence } from '../model/evidence.js'
+import { type Evidence, type EvidenceSlot, EXPLAINED_BY_ROLLBACK, slotOf, verifyEvidence } from '../model/evidence.js'
 import { isValidSignedStatement } from '../model/evidence-gossip-messages.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -68,7 +68,7 @@ export class EvidenceVerifier {
    * already been reported for the same contradiction, or for the maximum number of violations of
    * this kind.
    */
-  isAlreadyReported(kind: Evidence['type'], batchIds: readonly Id[], signers: readonly number[]): boolean {
+  isAlreadyReported(kind: EvidenceSlot, batchIds: readonly Id[], signers: readonly number[]): boolean {
     return signers.every((signer) => {
       const reported = this.#reported.get(`${signer} ${kind}`)
       return reported !== undefined && (reported.has(batchIds.join()) || reported.size >= LIMITS.proofsOfAKind)
@@ -96,10 +96,12 @@ export class EvidenceVerifier {
     if (verdict.type === 'fault')
       return verdict.fault === EXPLAINED_BY_ROLLBACK || this.#isValidInEarlierEpoch(evidence)
     const { signers, batchIds } = verdict
-    if (this.isAlreadyReported(evidence.type, batchIds, signers)) return true
-    for (const signer of signers)
-      getOrAdd(this.#reported, `${signer} ${evidence.type}`, () => new Set()).add(batchIds.join())
+    const slot = slotOf(manifest.clusterId, evidence)
+    if ([evidence.type, slot].some((kind) => this.isAlreadyReported(kind, batchIds, signers))) return true
+    for (const signer of signers) getOrAdd(this.#reported, `${signer} ${slot}`, () => new Set()).add(batchIds.join())
     this.ctx.effect({ type: 'accuse', evidence })
+    // The accused may have padded this proof, so the search for one that can be sent goes on (EVID-31).
+    if (slot !== evidence.type) return true
     const isFirst = signers.some((signer) => !faultySigners.has(signer))
     for (const signer of signers) faultySigners.add(signer)
     if (isFirst) this.onFirstEvidence(evidence, signers, isForwarded)

@@ -102,7 +102,15 @@ export type Evidence = Decoded<ReturnType<typeof tagged<ReturnType<typeof varian
  * or one statement is invalid on its own.
  */
 export type EvidenceKind = Evidence['type']
+/** What the limits on stored evidence count: the kind, with large proofs apart (EVID-31). */
+export type EvidenceSlot = EvidenceKind | `large ${EvidenceKind}`
 export type SignedPromises = Decoded<typeof promisesCodec>
+
+/** Returns the slot of a proof, which is its kind unless it is too large to forward. */
+export function slotOf(clusterId: Id, evidence: Evidence): EvidenceSlot {
+  const isLarge = toCbor(evidenceCodec(clusterId), evidence).length > LIMITS.proofBytes
+  return isLarge ? `large ${evidence.type}` : evidence.type
+}
 
 /**
  * The result of verifying evidence: the provably faulty signers and a description of the violation,

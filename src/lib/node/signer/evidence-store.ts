@@ -18,7 +18,13 @@ import { digestOf } from '../../base/hash.js'
 import { parseJson } from '../../base/json-depth.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import type { EvidenceSummary } from '../../contract/status.js'
-import { type Evidence, type EvidenceKind, type EvidenceVerdict, evidenceCodec } from '../../core/model/evidence.js'
+import {
+  type Evidence,
+  type EvidenceSlot,
+  type EvidenceVerdict,
+  evidenceCodec,
+  slotOf,
+} from '../../core/model/evidence.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { readLimited } from '../../system/size-limited-read.js'
@@ -44,8 +50,8 @@ interface EvidenceOrigin {
 
 export class EvidenceStore {
   readonly held: EvidenceSummary[] = []
-  /** For each accused signer, the kind of each proof against it. */
-  readonly #kinds = new Map<string, EvidenceKind[]>()
+  /** For each accused signer, the slot of each proof against it. */
+  readonly #slots = new Map<string, EvidenceSlot[]>()
   readonly #folder: string
   readonly #clusterId: Id
   readonly #failed: (error: unknown) => void
@@ -72,9 +78,11 @@ export class EvidenceStore {
     if (this.#holds(name)) return true
     if (bytes.length > MAX_PROOF_BYTES) return false
     const text = `${JSON.stringify({ schema: 1, clusterId: this.#clusterId, epoch, reconfigurations, evidence: toJson(codec, evidence) }, null, 2)}\n`
-    if (!this.#hasRoom(evidence.type, keys, text.length)) return false
+    const slot = slotOf(this.#clusterId, evidence)
+    if (!this.#hasRoom(slot, keys, text.length)) return false
     this.#hold(
       { kind: evidence.type, signers, batchIds, file: join('evidence', name), since: new Date().toISOString() },
+      slot,
       keys,
       text.length,
     )
@@ -84,20 +92,21 @@ export class EvidenceStore {
 
   /**
    * Whether the limits allow another proof against these signers. The first proof against a signer
-   * always has room.
+   * always has room, and so does the first that is not large.
    */
-  #hasRoom(kind: EvidenceKind, keys: readonly string[], bytes: number): boolean {
-    const against = keys.map((key) => this.#kinds.get(key) ?? [])
-    if (against.some(({ length }) => length === 0)) return true
+  #hasRoom(slot: EvidenceSlot, keys: readonly string[], bytes: number): boolean {
+    const against = keys.map((key) => this.#slots.get(key) ?? [])
+    const isLarge = (one: EvidenceSlot) => one.startsWith('large ')
+    if (against.some((held) => held.every((one) => isLarge(one) && !isLarge(slot)))) return true
     return (
       this.held.length < LIMITS.accusations &&
       this.#bytes + bytes <= LIMITS.evidenceBytes &&
-      against.some((held) => held.filter((one) => one === kind).length < LIMITS.proofsOfAKind)
+      against.some((held) => held.filter((one) => one === slot).length < LIMITS.proofsOfAKind)
     )
   }
 
-  #hold(held: EvidenceSummary, keys: readonly string[], bytes: number): void {
-    for (const key of keys) getOrAdd(this.#kinds, key, () => []).push(held.kind)
+  #hold(held: EvidenceSummary, slot: EvidenceSlot, keys: readonly string[], bytes: number): void {
+    for (const key of keys) getOrAdd(this.#slots, key, () => []).push(slot)
     this.held.push(held)
     this.#bytes += bytes
   }
@@ -127,10 +136,12 @@ export class EvidenceStore {
     const verdict = verify(evidence, Number.isInteger(json.epoch) ? json.epoch : undefined)
     if (verdict.type === 'fault') throw new MusigError('BAD_INPUT', `${path} is not a valid proof: ${verdict.fault}`)
     const { signers, batchIds, keys = signers.map(String) } = verdict
+    const slot = slotOf(this.#clusterId, evidence)
     // The signer may have obtained the same proof again while this file was being read.
-    if (this.#holds(name) || !this.#hasRoom(evidence.type, keys, size)) return
+    if (this.#holds(name) || !this.#hasRoom(slot, keys, size)) return
     this.#hold(
       { kind: evidence.type, signers, batchIds, file: join('evidence', name), since: mtime.toISOString() },
+      slot,
       keys,
       size,
     )
