@@ -10,6 +10,7 @@ import { type Moves, variationOf } from '../../scripts/fault-tests/general/varia
 import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
 import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { bitmapOf } from '../../src/lib/base/bitmap.js'
+import { present } from '../../src/lib/base/errors.js'
 import { fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
 import { emptyView } from '../../src/lib/core/model/arrival-view.js'
 import { makeBatch } from '../../src/lib/core/model/transaction.js'
@@ -34,6 +35,11 @@ test('the messages that bypass a late signer do not make a run stuck', async () 
   const sweep = SWEEPS['crashes']
   assert.ok(sweep)
   assert.equal((await runSweep(sweep, { first: 250_978_405, seeds: 1, priority: 'epoch' })).failures, [])
+})
+
+test('an epoch that a Byzantine signer gets by claiming a loss is no violation', async () => {
+  const options = { first: 3_541_906_971, seeds: 1, priority: 'epoch', isOneThird: true } as const
+  assert.is((await runSweep(present(SWEEPS['general'], 'the sweep'), options)).verdicts.ok, 1)
 })
 
 test('a value omits a blocker whose fast certificate was replaced by one that lists the batch', () => {
