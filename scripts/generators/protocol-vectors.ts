@@ -758,8 +758,12 @@ export function protocolVectors(crypto: Crypto) {
     'news-request': [
       { type: 'news-request', number: 1, heights, reached: null },
       { type: 'news-request', number: 2, heights: new Map(), reached: new ExecutedWatermark(0).with(batch) },
+      { type: 'news-request', number: 3, heights, reached: new ExecutedWatermark(0), prefix: { run: 7, length: 2 } },
     ],
-    news: [{ type: 'news', number: 1, ids: [batch.id], isAll: true }],
+    news: [
+      { type: 'news', number: 1, ids: [batch.id], isAll: true },
+      { type: 'news', number: 3, ids: [batch.id], isAll: true, log: { run: 7, from: 2, ids: [digest] } },
+    ],
     'certified-request': [{ type: 'certified-request', ids: [batch.id, digest] }],
     certified: [
       {

@@ -115,8 +115,10 @@ test('each limit of a message may be reached, and not exceeded', () => {
 test('a message with a missing field is rejected', () => {
   for (const frame of frames) {
     const fields = [...(decodeCbor(frame, LIMITS.messageBytes) as Map<string, Plain>)]
-    for (let i = 0; i < fields.length; i++)
-      isCode(() => read(encodeCbor(new Map(fields.filter((_, at) => at !== i)))), 'BAD_ENCODING')
+    const isNews = fields.some(([name, value]) => name === 'type' && (value === 'news' || value === 'news-request'))
+    const optional = isNews ? ['prefix', 'log'] : []
+    for (const [missing] of fields.filter(([name]) => !optional.includes(name)))
+      isCode(() => read(encodeCbor(new Map(fields.filter(([name]) => name !== missing)))), 'BAD_ENCODING')
   }
 })
 
