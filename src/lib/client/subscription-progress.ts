@@ -54,6 +54,11 @@ export class SubscriptionProgress {
    */
   readonly #heights = new Map<string, { height: number; isComplete: boolean; isBatchDone: boolean }>()
 
+  /** Whether places in batches exclude transactions without keys too (READ-26). */
+  placesCoverKeyless = true
+  /** Whether witnesses have failed to agree on a batch that has a transaction without keys. */
+  hasKeylessDispute = false
+
   /** Throws `BAD_INPUT` if `after` is neither empty nor a cursor. */
   constructor(after = '') {
     this.cursor = after === '' ? undefined : readCursor(after)
@@ -86,6 +91,7 @@ export class SubscriptionProgress {
 
   /** Whether the subscriber has received this transaction. */
   isRepeat(result: TransactionResult): boolean {
+    if (!this.placesCoverKeyless && !hasKeys(result.position)) return this.#recent.has(result.txId)
     if (this.#isKnown(result, this.#savedPartial) || this.#isBelow(result, true)) return true
     // A node may skip a transaction without keys, so a later index does not show that it was sent.
     return hasKeys(result.position) && this.#isKnown(result, this.cursor?.partial)

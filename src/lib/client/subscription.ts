@@ -293,6 +293,8 @@ export class Subscription {
     const canRestart = this.#progress.cursor !== undefined && (this.#lastNode ?? this.options.missed) !== undefined
     // Several nodes must agree if there are several, because some may be Byzantine.
     const enough = Math.min(this.verification?.verifier.replies().needed ?? 2, this.#endpoints.length)
+    // The signers may disagree on whether a transaction without keys lies before a place.
+    if (this.#progress.hasKeylessDispute) this.#progress.placesCoverKeyless = false
     const isDiverged = count('diverged') >= enough
     if (!isDiverged && count('unverified') > 0) {
       this.#allowUnverified = true

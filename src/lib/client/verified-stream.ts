@@ -205,7 +205,9 @@ export class VerifiedStream {
     const fresh = results.filter((result) => !progress.isRepeat(result))
     let isTrusted = false
     for (const result of fresh) {
-      const checked = isSelfEvident ? { ...result, verified: true } : await this.#confirm(result, proved !== undefined)
+      const checked = isSelfEvident
+        ? { ...result, verified: true }
+        : await this.#confirm(result, batch, proved !== undefined)
       if (this.#isClosed) return
       if (progress.isOvertaken(result))
         return this.options.missed(`transaction ${result.txId} arrived after a later one on its keys`)
@@ -300,7 +302,7 @@ export class VerifiedStream {
     return results.every((result) => keysOf(result).length > 0 && progress.isNextOnKeys(result, offset))
   }
 
-  async #confirm(result: StreamedResult, isProved: boolean): Promise<ReceivedTransaction> {
+  async #confirm(result: StreamedResult, batch: StreamedBatch, isProved: boolean): Promise<ReceivedTransaction> {
     // Replies are compared as JSON text, which must show everything that the subscriber sees.
     if (!isHashedExactly({ ...receiptFactOf(result), receipt: result.receipt }))
       throw this.#report('a receipt is not plain JSON')
@@ -309,6 +311,8 @@ export class VerifiedStream {
       this.#isUnwitnessed = false
       return { ...result, receipt: verdict.value ?? result.receipt, verified: verdict.value !== undefined }
     }
+    if (verdict.type === 'unconfirmed' && (keysOf(result).length === 0 || this.#lacksRepeated(batch)))
+      this.options.progress.hasKeylessDispute = true
     const mayTrust = this.#mayTrust(verdict)
     if (mayTrust || verdict.type === 'pruned') {
       const hasProof = isProved && keysOf(result).length > 0

@@ -15,6 +15,19 @@ export function isAppliedAt({ executor }: NodeState, { id, txIds }: Batch, index
   return outcome?.batchId === id && outcome.index === index
 }
 
+/** Returns the transactions without keys that got their receipts elsewhere, or are among `received`. */
+export function repeatedIn(
+  state: NodeState,
+  { batch, committed }: KnownBatch,
+  received?: ReadonlySet<Id>,
+): EndOfBatch['repeated'] {
+  if (committed?.value.untimely) return []
+  return batch.txIds.flatMap((txId, index) => {
+    const isKeyless = batch.transactions[index]?.deps.length === 0
+    return isKeyless && (received?.has(txId) || !isAppliedAt(state, batch, index)) ? [{ index, txId }] : []
+  })
+}
+
 export class BatchProofs {
   /** The messages whose certificates are being requested. Subscribers who keep up share them. */
   readonly #pending = new Map<Id, Promise<EndOfBatch>>()
@@ -26,24 +39,25 @@ export class BatchProofs {
 
   /**
    * Returns the message for the committed batch at a position, or undefined if the batch is pruned
-   * or has no key that passes the filter.
+   * or has no key that passes the filter. The transactions in `received` count as repeated.
    */
-  at(position: number, filter: KeyFilter | undefined): Promise<EndOfBatch> | undefined {
+  at(position: number, filter: KeyFilter | undefined, received?: ReadonlySet<Id>): Promise<EndOfBatch> | undefined {
     const { journal } = this.state
     const [batchId = ''] = journal.logs.from(position, position + 1)
     const known = journal.get(batchId)
     if (!known) return undefined
     if (filter) return filter(known.batch.keys) ? this.#build(known, filter) : undefined
+    if (received) return this.#build(known, undefined, received)
     return getOrAdd(this.#pending, batchId, () => this.#build(known).finally(() => this.#pending.delete(batchId)))
   }
 
-  async #build({ batch, committed }: KnownBatch, filter?: KeyFilter): Promise<EndOfBatch> {
+  async #build(known: KnownBatch, filter?: KeyFilter, received?: ReadonlySet<Id>): Promise<EndOfBatch> {
+    const { batch } = known
     const { id: batchId, epoch, initiator, sequence, txIds, transactions } = batch
-    const sent: number[] = []
-    const repeated: EndOfBatch['repeated'] = []
-    for (const [index, txId] of txIds.entries())
-      if (isAppliedAt(this.state, batch, index)) sent.push(index)
-      else if (transactions[index]?.deps.length === 0 && !committed?.value.untimely) repeated.push({ index, txId })
+    const sent = txIds.flatMap((txId, index) =>
+      isAppliedAt(this.state, batch, index) && !received?.has(txId) ? [index] : [],
+    )
+    const repeated = repeatedIn(this.state, known, received)
     const all = [...sent, ...repeated.map(({ index }) => index)]
     // No filter accepts a transaction without keys, and only those are repeated.
     const indexes = filter ? sent.filter((index) => filter(transactions[index]?.deps ?? [])) : all

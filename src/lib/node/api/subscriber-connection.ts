@@ -12,6 +12,7 @@ import type { EndOfBatch } from '../../contract/proofs.js'
 import { formatWatermark } from '../../contract/session-token.js'
 import type { Batch } from '../../core/model/transaction.js'
 import { awaitTurn } from '../../system/shared-turns.js'
+import { findCoveredDuplicates } from './covered-duplicates.js'
 import { type BatchProofs, isAppliedAt } from './prove-batches-for-subscribers.js'
 import { API_LIMITS } from './request-validation.js'
 import { type NodeState, type SharedBatchFields, transactionResponse, withContent } from './response-builders.js'
@@ -81,14 +82,17 @@ export class SubscriberConnection {
   #received: ResumePoint['received']
   /** Runs while the cursor covers batches that the filter skipped since the last message. */
   #cursorTimer: NodeJS.Timeout | undefined
+  /** The transactions without keys that the cursor covers in another batch. Found when first needed. */
+  #duplicates: ReadonlySet<Id> | undefined
   #isSending = false
   #unansweredPings = 0
 
   constructor(
     private readonly channel: SubscriberChannel,
     private readonly options: SubscriberOptions,
-    { backlog, next, received }: ResumePoint,
+    private readonly start: ResumePoint,
   ) {
+    const { backlog, next, received } = start
     this.#backlog = backlog.values()
     this.#next = next
     this.#received = received
@@ -138,6 +142,11 @@ export class SubscriberConnection {
       this.#lookAhead()
       const next = this.#ahead.shift()
       if (!next) break
+      if (this.#mayHaveDuplicates(next.position)) {
+        const { state, proofs } = this.options
+        this.#duplicates ??= await findCoveredDuplicates(state, this.start, () => channel.isOpen)
+        if (this.#duplicates.size > 0) next.end = proofs?.at(next.position, undefined, this.#duplicates)
+      }
       for (const message of this.#messagesAt(next.position, next.end && (await next.end))) {
         this.#stopCursorTimer()
         if (channel.bufferedBytes + message.text.length <= API_LIMITS.subscriberBytes) channel.send(message)
@@ -147,6 +156,14 @@ export class SubscriberConnection {
       if (count % BATCHES_PER_TURN === 0) await awaitTurn()
     }
     this.#isSending = false
+  }
+
+  /** Whether a batch has a transaction without keys that the cursor may cover in another batch. */
+  #mayHaveDuplicates(position: number): boolean {
+    const { state, filter } = this.options
+    if (filter || position >= this.start.next || this.#duplicates?.size === 0) return false
+    const known = state.journal.get(state.journal.logs.idAt(position) ?? '')
+    return known?.batch.transactions.some(({ deps }) => deps.length === 0) === true
   }
 
   /**
@@ -166,7 +183,7 @@ export class SubscriberConnection {
     const batch = batchId === undefined ? undefined : state.journal.get(batchId)?.batch
     const isSkipped = batch !== undefined && filter !== undefined && !filter(batch.keys)
     if (!batch || (proofs && !end && !isSkipped)) return this.#passPruned(position)
-    const wanted = isSkipped ? [] : this.#wantedIn(batch)
+    const wanted = isSkipped ? [] : this.#wantedIn(batch, position)
     const last = end ? undefined : wanted.pop()
     const cursor = end ? undefined : this.#cursorInsideBatch()
     for (const { txId, index } of wanted) {
@@ -182,14 +199,15 @@ export class SubscriberConnection {
   }
 
   /** Returns the transactions of a batch that pass the filter and that the subscriber lacks. */
-  #wantedIn(batch: Batch): { txId: Id; index: number }[] {
+  #wantedIn(batch: Batch, position: number): { txId: Id; index: number }[] {
     const { state, proofs, filter, partial } = this.options
     const lastReceived = (proofs ? undefined : partial.get(prefixOf(batch))) ?? -1
     const { txIds, transactions } = batch
+    const duplicates = position < this.start.next ? this.#duplicates : undefined
     return txIds
       .map((txId, index) => ({ txId, index }))
       .filter(({ index }) => index > lastReceived && (filter?.(transactions[index]?.deps ?? []) ?? true))
-      .filter(({ index }) => isAppliedAt(state, batch, index))
+      .filter(({ txId, index }) => isAppliedAt(state, batch, index) && !duplicates?.has(txId))
   }
 
   /** Moves the cursor past a batch. */

@@ -1,0 +1,94 @@
+/** READ-26: half of the signers execute a transaction without keys in one batch, and half in another. */
+// runs in CI
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { utf8 } from '../../src/lib/base/bytes.js'
+import { present } from '../../src/lib/base/errors.js'
+import { type ReceivedTransaction, Subscription } from '../../src/lib/client/subscription.js'
+import type { StreamVerification } from '../../src/lib/client/verified-stream.js'
+import { CURSOR_ID_DIGITS, cursorText, readCursor } from '../../src/lib/contract/cursor.js'
+import type { Certifier } from '../../src/lib/node/api/add-proofs.js'
+import { presentCursor } from '../../src/lib/node/api/subscription-resume-point.js'
+import type { Fact } from '../../src/lib/protocols/results/facts.js'
+import type { FactAddress } from '../../src/lib/protocols/results/result-certificate.js'
+import { afterTest, batchOf, cleanUp, honestNode, newBatch } from '../node/subscription-fixture.js'
+import { until } from '../until.js'
+
+test.after.each(cleanUp)
+
+const keyless = { deps: [], payload: utf8('x'), client: null, nonce: utf8('n'), expiry: null, signature: null }
+const first = batchOf(0, [keyless, ...newBatch(0).transactions])
+const second = batchOf(1, [keyless, ...newBatch(1).transactions])
+const [keylessId, firstId] = first.txIds
+const secondId = second.txIds[1]
+
+/** In place of a signature, a proof lists the indexes of its facts. */
+const indexesOf = (facts: readonly (Fact | FactAddress)[]) =>
+  facts.flatMap((fact) => ('index' in fact ? [fact.index] : []))
+const certifier = { certify: async () => ({ prove: (facts: FactAddress[]) => ({ tree: indexesOf(facts) }) }) }
+
+/** Subscribes at these signers, and returns what arrives until the cursor covers both batches. */
+async function resume(after: string, servers: readonly number[]): Promise<ReceivedTransaction[]> {
+  const orders = [
+    [first, second],
+    [first, second],
+    [second, first],
+    [second, first],
+  ]
+  const nodes = await Promise.all(
+    orders.map((order) => honestNode(order, { certifier: certifier as unknown as Certifier })),
+  )
+  const culprits: string[] = []
+  const verification = {
+    isPinned: servers.length === 1,
+    nodes: {
+      culprits: { has: () => false, report: (_: unknown, reason: string) => new Error(`${culprits.push(reason)}`) },
+      session: { recordProved() {} },
+    },
+    verifier: {
+      manifest: { ...nodes[0]?.state.manifest, n: 4 },
+      signers: { find: async () => {}, list: () => nodes.map(({ place }) => place) },
+      replies: () => ({ needed: 3 }),
+      heights: { recordPosition() {} },
+      verify: async (_: unknown, facts: Fact[], { tree }: { tree: number[] }) => assert.equal(indexesOf(facts), tree),
+    },
+  } as unknown as StreamVerification
+  const received: ReceivedTransaction[] = []
+  const candidates = servers.map((server) => present(nodes[server], 'a node').place)
+  const options = { after, warning: () => {} }
+  const subscription = new Subscription(
+    candidates,
+    (one) => received.push(one),
+    options,
+    { witnessPatienceMs: 1000 },
+    verification,
+  )
+  afterTest(() => subscription.close())
+  await until('the second batch has arrived', () => received.some(({ txId }) => txId === secondId), 15_000)
+  const third = newBatch(2)
+  for (const node of nodes) node.execute(third)
+  const end = presentCursor(present(nodes[0], 'a node').state)
+  await until('the cursor covers all batches', () => received.at(-1)?.cursor === end, 15_000)
+  assert.equal(culprits, [])
+  assert.ok(received.every(({ verified }) => verified))
+  return received.slice(0, -1)
+}
+
+for (const servers of [[0, 1, 2, 3], [0], [2]]) {
+  test(`a cursor between the two batches continues exactly, at signers ${servers}`, async () => {
+    const after = present(presentCursor((await honestNode([first])).state), 'a cursor')
+    assert.equal(
+      (await resume(after, servers)).map(({ txId }) => txId),
+      [secondId],
+    )
+  })
+
+  test(`a cursor inside the first batch continues, at signers ${servers}`, async () => {
+    const start = readCursor(present(presentCursor((await honestNode()).state), 'a cursor'))
+    const after = cursorText({ ...start, partial: new Map([[first.id.slice(0, CURSOR_ID_DIGITS), 0]]) })
+    const txIds = (await resume(after, servers)).map(({ txId }) => txId)
+    assert.equal(txIds.filter((txId) => txId !== keylessId).sort(), [firstId, secondId].sort())
+  })
+}
+
+test.run()
