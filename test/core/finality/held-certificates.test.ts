@@ -11,6 +11,7 @@ import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews } from '../../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
+import { RETRIES_PER_BATCH } from '../../../src/lib/core/sync/batch-fetcher.js'
 import { Attack } from '../attack.js'
 import { view } from '../model/evidence-samples.js'
 import { fastWith } from './votes-with-heights.js'
@@ -189,6 +190,33 @@ for (const type of ['certificate', 'have'] as const)
     assert.is(story.committed(batch)[AWAY], '')
     story.isHeld = ({ message }) => message.type === 'certificate'
     story.assertAgreement()
+  })
+
+for (const orders of [1, RETRIES_PER_BATCH])
+  test(`GUARD-11: votes that decide nothing stop no batch once they can be counted, behind ${orders} ORDERs`, () => {
+    const story = new Attack({ n: 7, liars: [6], deltaMs: DELTA_MS })
+    const { cluster } = story
+    const onKey = (sequence: number) => story.batchWith(6, sequence, cluster.transaction(['k']))
+    const [first, b, u] = [onKey(0), onKey(1), onKey(1)]
+    const voters = [1, 2, 3, 4, 5]
+    story.arrive(first, story.honest)
+    const certificate = story.fast(first, story.honest)
+    story.isHeld = ({ to }) => to === 0
+    story.give(certificate, voters)
+    cluster.run(2 * cluster.manifest.timing.reachBackMs)
+    story.arrive(u, [1, 2, 3])
+    story.arrive(b, story.honest)
+    const indecisive = fastWith(story, b, [...voters, 6], view([], [['k', 1]]))
+    if (indecisive.type !== 'fast') throw new Error('there are no votes')
+    story.give(indecisive, [0])
+    // The ORDER waits for the same batch as the certificate, and each copy takes a place.
+    const value = { base: new Map([['k', 1]]), predecessors: [], tallies: null }
+    const order = story.forged(b, value, { type: 'votes', votes: indecisive.votes })
+    for (let i = 0; i < orders; i++) cluster.inject(6, 0, { type: 'order', order })
+    assert.equal(cluster.orderAt(0), [])
+    story.isHeld = () => false
+    story.give(certificate, [0])
+    assert.ok(cluster.runUntil(() => story.honest.every((signer) => cluster.orderAt(signer).includes(b.id)), 300_000))
   })
 
 test.run()
