@@ -12,8 +12,8 @@ const ONE_THIRD = { a: 1, b: 3 }
 const HALF = { a: 1, b: 2 }
 const TWO_THIRDS = { a: 2, b: 3 }
 
-/** The cluster sizes for which the page compares tolerance 2/3 with tolerance 1/2. */
-const COMPARED = [4, 5, 7, 9, 13, 16, 21, 25, 31, 40, 49, 64, 81, 100]
+/** The cluster sizes for which the page lists the bounds of the tolerance 2/3. */
+const TWO_THIRDS_SIZES = [4, 5, 7, 9, 13, 16, 21, 25, 31, 40, 49, 64, 81, 100]
 
 /** The cluster sizes for which the page lists the bounds of the tolerance 1/3. */
 const ONE_THIRD_SIZES = [4, 5, 6, 7, 8, 9, 10, 13, 16, 22, 31, 64, 100]
@@ -30,7 +30,7 @@ function cells({ quorum, crashBound, asyncByzantineBound, syncByzantineBound, in
 /** Returns the Markdown text of docs/reference/bounds.md. */
 export function boundsPage(): string {
   const rows = Array.from({ length: 100 }, (_, i) => `| ${i + 1} | ${cells(boundsOf(i + 1, HALF))} |`)
-  const compared = COMPARED.map((n) => `| ${n} | ${cells(boundsOf(n, HALF))} | ${cells(boundsOf(n, TWO_THIRDS))} |`)
+  const twoThirdsRows = TWO_THIRDS_SIZES.map((n) => `| ${n} | ${cells(boundsOf(n, TWO_THIRDS))} |`)
   return `# Quorums and bounds
 
 This page lists the quorum size and the fault bounds for each cluster size. [The protocol](../protocol.md#parameters-and-quorums) gives the formulas, and [Guarantees](../guarantees.md) states what holds within the bounds. \`scripts/generators/bounds-page.ts\` generates this page.
@@ -53,13 +53,13 @@ With the default tolerance t = 1/2, a cluster needs at least 4k + 1 signers to m
 |--:|--:|--:|--:|--:|--:|
 ${rows.join('\n')}
 
-## Tolerance 1/2 compared with 2/3
+## Bounds with the tolerance 2/3
 
-A higher tolerance needs larger quorums. The cluster then tolerates more Byzantine signers, but fewer signers can be down. The table gives the same five bounds twice: first for the tolerance t = 1/2, and then for t = 2/3.
+A higher tolerance needs larger quorums. The cluster then tolerates more Byzantine signers, but fewer signers can be down.
 
-| Signers (n) | Quorum, t = 1/2 | May be down, t = 1/2 | Byzantine in any network, t = 1/2 | Byzantine with timely messages, t = 1/2 | Inclusion threshold, t = 1/2 | Quorum, t = 2/3 | May be down, t = 2/3 | Byzantine in any network, t = 2/3 | Byzantine with timely messages, t = 2/3 | Inclusion threshold, t = 2/3 |
-|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|
-${compared.join('\n')}
+| Signers (n) | Quorum (q) | May be down (n − q) | Byzantine, in any network (f_a) | Byzantine, with timely messages (f_s) | Inclusion threshold (c) |
+|--:|--:|--:|--:|--:|--:|
+${twoThirdsRows.join('\n')}
 
 ## Bounds with the tolerance 1/3
 

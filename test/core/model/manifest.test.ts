@@ -100,17 +100,17 @@ test('docs/reference/bounds.md is up to date, and its rows are the bounds', () =
     return /^\d+$/.test(cells[1] ?? '') ? [cells.slice(1, -1).map(Number)] : []
   })
   assert.equal(
-    rows.filter((row) => row.length === 6).map(([n]) => n),
+    rows.slice(0, 100).map(([n]) => n),
     Array.from({ length: 100 }, (_, i) => i + 1),
   )
-  for (const [n = 0, ...cells] of rows) {
+  for (const [index, [n = 0, ...cells]] of rows.entries()) {
     const row = (tolerance: { a: number; b: number }) => {
       const { quorum, crashBound, asyncByzantineBound, syncByzantineBound, inclusion } = boundsOf(n, tolerance)
       return [quorum, crashBound, asyncByzantineBound, syncByzantineBound, inclusion]
     }
     const third = boundsOf(n, { a: 1, b: 3 })
     if (cells.length === 4) assert.equal(cells, [third.quorum, third.crashBound, third.fastQuorum, third.inclusion])
-    else assert.equal(cells, cells.length === 5 ? row(HALF) : [...row(HALF), ...row({ a: 2, b: 3 })])
+    else assert.equal(cells, row(index < 100 ? HALF : { a: 2, b: 3 }))
   }
 })
 
