@@ -3,6 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
+import { Attack } from '../attack.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 /** Stops a batch of signer 0 where this message is lost. The signers then lose their stores. */
@@ -71,6 +72,41 @@ for (const isOrderFirst of [true, false])
     assert.ok(cluster.settle(id))
     assert.not.ok(cluster.done.some(({ effect }) => effect.type === 'accuse'))
   })
+
+test('LOSS-5: the statements of many later ballots do not displace an accept from a response', () => {
+  const cluster = new SmallCluster({ n: 4, tolerance: '1/3', fanout: 3 })
+  // Signer 1 alone gets the lock of ballot 0, and no other lock is delivered.
+  cluster.delay = ({ to, message }) => {
+    if (message.type === 'lock') return to === 1 && message.lock.ballot === 0 ? HOP_MS : undefined
+    return message.type === 'vote' && cluster.sentOf('vote', message.batchId)[0]?.message === message
+      ? undefined
+      : HOP_MS
+  }
+  const { id } = cluster.propose(0, ['k'])
+  const known = () => present(cluster.signers[1]?.journal.get(id), 'the batch')
+  assert.ok(cluster.runUntil(() => cluster.recordsOf(1, 'endorse').length > 10, 3_600_000))
+  const { promised } = known()
+  cluster.crash(1)
+  cluster.records[1]?.splice(0, Number.POSITIVE_INFINITY, { type: 'loss' }, { type: 'risk' })
+  cluster.restart(1)
+  assert.ok(cluster.runUntil(() => cluster.signers[1]?.hasLostRecords === false))
+  assert.ok(known().acceptedLock, 'its next promise would deny its accept')
+  assert.ok(known().promised >= promised)
+})
+
+test('LOCK-17: another ORDER of the root signer does not hide the endorsed one from a response', () => {
+  const attack = new Attack({ n: 4, liars: [3], tolerance: '1/3' })
+  const { cluster } = attack
+  const batch = attack.batch(3)
+  attack.arrive(batch, [0, 1, 2])
+  const order = attack.orderOfVotes(batch, attack.votes(batch, [0, 1, 3]))
+  attack.order(attack.forged(batch, { ...order.value, tallies: null }, order.proof), [1])
+  attack.order(order, [1])
+  const endorsed = [{ batchId: batch.id, ballot: 0 }]
+  cluster.inject(0, 1, { type: 'recall', epoch: 0, question: 1, from: 0, about: [], endorsed })
+  const said = cluster.sent.flatMap(({ message }) => (message.type === 'recalled' ? message.said : []))
+  assert.ok(said.some(({ orders }) => orders.some(({ value }) => value.tallies !== null)))
+})
 
 test('a slow certificate with its accept tells a signer that it has lost the lock', () => {
   const cluster = new SmallCluster({ n: 4, tolerance: '1/3', fanout: 3 })
