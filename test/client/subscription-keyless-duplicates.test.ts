@@ -7,6 +7,9 @@ import { present } from '../../src/lib/base/errors.js'
 import { type ReceivedTransaction, Subscription } from '../../src/lib/client/subscription.js'
 import type { StreamVerification } from '../../src/lib/client/verified-stream.js'
 import { CURSOR_ID_DIGITS, cursorText, readCursor } from '../../src/lib/contract/cursor.js'
+import { approve, makeReconfigurationTransaction } from '../../src/lib/core/model/reconfiguration.js'
+import type { Batch } from '../../src/lib/core/model/transaction.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import type { Certifier } from '../../src/lib/node/api/add-proofs.js'
 import { presentCursor } from '../../src/lib/node/api/subscription-resume-point.js'
 import type { Fact } from '../../src/lib/protocols/results/facts.js'
@@ -27,14 +30,9 @@ const indexesOf = (facts: readonly (Fact | FactAddress)[]) =>
   facts.flatMap((fact) => ('index' in fact ? [fact.index] : []))
 const certifier = { certify: async () => ({ prove: (facts: FactAddress[]) => ({ tree: indexesOf(facts) }) }) }
 
-/** Subscribes at these signers, and returns what arrives until the cursor covers both batches. */
-async function resume(after: string, servers: readonly number[]): Promise<ReceivedTransaction[]> {
-  const orders = [
-    [first, second],
-    [first, second],
-    [second, first],
-    [second, first],
-  ]
+/** Subscribes at these of four signers, which have executed the batches in these orders. */
+async function subscribe(after: string, servers: readonly number[], half: Batch[], otherHalf: Batch[]) {
+  const orders = [half, half, otherHalf, otherHalf]
   const nodes = await Promise.all(
     orders.map((order) => honestNode(order, { certifier: certifier as unknown as Certifier })),
   )
@@ -64,6 +62,12 @@ async function resume(after: string, servers: readonly number[]): Promise<Receiv
     verification,
   )
   afterTest(() => subscription.close())
+  return { nodes, culprits, received }
+}
+
+/** Returns what arrives until the cursor covers both batches. */
+async function resume(after: string, servers: readonly number[]): Promise<ReceivedTransaction[]> {
+  const { nodes, culprits, received } = await subscribe(after, servers, [first, second], [second, first])
   await until('the second batch has arrived', () => received.some(({ txId }) => txId === secondId), 15_000)
   const third = newBatch(2)
   for (const node of nodes) node.execute(third)
@@ -90,5 +94,22 @@ for (const servers of [[0, 1, 2, 3], [0], [2]]) {
     assert.equal(txIds.filter((txId) => txId !== keylessId).sort(), [firstId, secondId].sort())
   })
 }
+
+test('a cursor inside a batch that also repeats an older transaction continues past a reconfiguration', async () => {
+  const older = { ...keyless, nonce: utf8('older') }
+  const [earlier, inside, other] = [batchOf(0, [older]), batchOf(1, [older, keyless]), batchOf(2, [keyless])]
+  const { state } = await honestNode([earlier])
+  const [crypto, step] = [loadCrypto(), { type: 'renew', time: 1 } as const]
+  const approvals = new Map([[0, approve(crypto.bls, state.manifest, step, new Uint8Array(32).fill(1))]])
+  const renewal = makeReconfigurationTransaction(crypto, state.manifest, step, approvals, utf8('r'))
+  const last = batchOf(3, [present(renewal, 'a renewal')])
+  const start = readCursor(present(presentCursor(state), 'a cursor'))
+  const after = cursorText({ ...start, partial: new Map([[inside.id.slice(0, CURSOR_ID_DIGITS), 1]]) })
+  const half = [earlier, inside, other, last]
+  const { culprits, received } = await subscribe(after, [0], half, [earlier, other, inside, last])
+  await until('the reconfiguration has arrived', () => received.at(-1)?.txId === last.txIds[0], 15_000)
+  assert.equal(culprits, [])
+  assert.ok(received.every(({ verified }) => verified))
+})
 
 test.run()

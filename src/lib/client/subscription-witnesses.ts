@@ -226,8 +226,7 @@ export class Witnesses {
       if (connected >= wanted || tried.has(signer) || (this.#witnesses.has(signer) && !hasEnded(signer))) continue
       tried.add(signer)
       const isRepeat = (result: StreamedResult) => this.options.progress.isRepeat(result)
-      const from = this.options.progress.placesCoverKeyless ? cursor : { ...cursor, partial: new Map() }
-      this.#witnesses.set(signer, new Witness(this.options, signer, from, isRepeat, () => this.#wake()))
+      this.#witnesses.set(signer, new Witness(this.options, signer, cursor, isRepeat, () => this.#wake()))
       connected++
     }
     return connected

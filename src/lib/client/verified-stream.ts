@@ -91,6 +91,8 @@ export class VerifiedStream {
   readonly #recentBatches = new Set<Id>()
   /** The delivered batches that the cursor's watermark does not cover yet, each with its `keyless`. */
   readonly #unsettled = new Map<Id, ProvedBatch | undefined>()
+  /** Whether an unsettled batch lacks a transaction without keys, which witnesses may still hold. */
+  #lacksKeyless = false
   /** Why the witnesses could not serve the cursor, and until when that is assumed to last. */
   #outage: { verdict: Verdict<never>; until: number } | undefined
 
@@ -202,12 +204,11 @@ export class VerifiedStream {
       keyless: results.some(({ position }) => hasKeys(position)) ? undefined : proved,
       built,
     }
+    this.#lacksKeyless ||= this.#lacksRepeated(batch)
     const fresh = results.filter((result) => !progress.isRepeat(result))
     let isTrusted = false
     for (const result of fresh) {
-      const checked = isSelfEvident
-        ? { ...result, verified: true }
-        : await this.#confirm(result, batch, proved !== undefined)
+      const checked = isSelfEvident ? { ...result, verified: true } : await this.#confirm(result, proved !== undefined)
       if (this.#isClosed) return
       if (progress.isOvertaken(result))
         return this.options.missed(`transaction ${result.txId} arrived after a later one on its keys`)
@@ -302,7 +303,7 @@ export class VerifiedStream {
     return results.every((result) => keysOf(result).length > 0 && progress.isNextOnKeys(result, offset))
   }
 
-  async #confirm(result: StreamedResult, batch: StreamedBatch, isProved: boolean): Promise<ReceivedTransaction> {
+  async #confirm(result: StreamedResult, isProved: boolean): Promise<ReceivedTransaction> {
     // Replies are compared as JSON text, which must show everything that the subscriber sees.
     if (!isHashedExactly({ ...receiptFactOf(result), receipt: result.receipt }))
       throw this.#report('a receipt is not plain JSON')
@@ -311,7 +312,7 @@ export class VerifiedStream {
       this.#isUnwitnessed = false
       return { ...result, receipt: verdict.value ?? result.receipt, verified: verdict.value !== undefined }
     }
-    if (verdict.type === 'unconfirmed' && (keysOf(result).length === 0 || this.#lacksRepeated(batch)))
+    if (verdict.type === 'unconfirmed' && (keysOf(result).length === 0 || this.#lacksKeyless))
       this.options.progress.hasKeylessDispute = true
     const mayTrust = this.#mayTrust(verdict)
     if (mayTrust || verdict.type === 'pruned') {
@@ -355,6 +356,7 @@ export class VerifiedStream {
       for (const id of passed) this.#witnesses.expect(id)
       progress.advance(agreed, [...passed, ...others])
       this.#unsettled.clear()
+      this.#lacksKeyless = false
     } else if (built) {
       if (!keyless) this.#witnesses.expect(batchId)
       progress.advance(built, [batchId])
