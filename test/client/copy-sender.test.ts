@@ -7,7 +7,7 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import { CopySender, MAX_COPIES_IN_FLIGHT } from '../../src/lib/client/copy-sender.js'
 import { FailureDetector } from '../../src/lib/client/failure-detector.js'
 import { ConnectionFailed } from '../../src/lib/client/http-call.js'
-import type { SendOptions } from '../../src/lib/client/pending-transaction.js'
+import { PendingTransaction, type SendOptions } from '../../src/lib/client/pending-transaction.js'
 import { SignerSelector } from '../../src/lib/client/signer-selection.js'
 import { TransactionSender } from '../../src/lib/client/transaction-sender.js'
 import type { OrderRules } from '../../src/lib/contract/fair-order-header.js'
@@ -205,6 +205,25 @@ test('a transaction that all signers refused is sent to all of them again', asyn
   })
   await submit(1)
   assert.equal(seen.map(({ kind }) => kind).sort(), [...Array(8).fill('copy'), 'to all', 'to all'])
+})
+
+test('a signer that refuses a copy has received it, and may hold one that was sent twice', async () => {
+  for (const isRepeated of [false, true]) {
+    const copies = new CopySender({
+      signers: () => [0, 1],
+      rules: () => ({ order: 'fair', n: 2, quorum: 2 }),
+      post: async (_, { onRepeat }) => {
+        if (isRepeated) onRepeat?.()
+        return { refused: [0] }
+      },
+    })
+    const bytes = new Uint8Array()
+    const transaction = { deps: ['k'], payload: bytes, client: null, nonce: bytes, expiry: null, signature: null }
+    const options = { to: undefined, timeoutMs: 60_000, wait: 'executed', again: false } as const
+    const pending = new PendingTransaction(transaction, options, () => {})
+    await copies.send([pending], 0, bytes)?.answered
+    assert.equal([pending.wasReceived, pending.again], [true, isRepeated])
+  }
 })
 
 test.run()

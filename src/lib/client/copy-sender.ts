@@ -18,7 +18,7 @@ import {
   type SentCopies,
   takeNextRequest,
 } from './pending-transaction.js'
-import { mayHaveTakenEffect } from './retry-policy.js'
+import { isResponse, mayHaveTakenEffect } from './retry-policy.js'
 
 /** The most unanswered requests with copies to one signer. Further copies are combined. */
 export const MAX_COPIES_IN_FLIGHT = 16
@@ -119,13 +119,18 @@ export class CopySender {
     const outbox = this.#outboxOf(signer)
     outbox.inFlight++
     for (const pending of transactions) pending.copies++
+    const onRepeat = () => {
+      for (const pending of transactions) pending.again = true
+    }
     try {
-      const { refused } = (await this.options.post(signer, request)) as { refused?: unknown }
+      const { refused } = (await this.options.post(signer, { ...request, onRepeat })) as { refused?: unknown }
+      for (const pending of transactions) pending.wasReceived = true
       if (Array.isArray(refused) && refused.length > 0) {
         const indexes = new Set(refused)
         for (const [index, pending] of transactions.entries()) if (indexes.has(index)) pending.copies--
       }
     } catch (error) {
+      if (isResponse(error as Error)) for (const pending of transactions) pending.wasReceived = true
       if (!mayHaveTakenEffect(error as Error)) for (const pending of transactions) pending.copies--
     }
     outbox.inFlight--

@@ -6,7 +6,7 @@ import { ConnectionFailed } from './http-response.js'
 import { platform } from './platform/node.js'
 import type { CallOptions } from './platform/platform.js'
 
-export { ConnectionFailed, errorIn, NO_RESPONSE, Unauthorized } from './http-response.js'
+export { ConnectionFailed, errorIn, NO_RESPONSE, RequestUnread, Unauthorized } from './http-response.js'
 export type { CallOptions }
 
 /**
@@ -21,6 +21,7 @@ export async function call(options: CallOptions): Promise<unknown> {
   } catch (error) {
     if (!(error instanceof ConnectionFailed) || !error.wasStale) throw error
   }
+  options.onRepeat?.()
   try {
     return await platform.send({
       ...options,

@@ -40,6 +40,13 @@ export class ConnectionFailed extends Error {
   }
 }
 
+/** A node's claim that it has not read a request. A Byzantine signer may have read it anyway. */
+export class RequestUnread extends ConnectionFailed {
+  constructor() {
+    super('the signer was too busy to read the request', false)
+  }
+}
+
 /** The error of a node that does not accept the client's token. Other nodes may accept it. */
 export class Unauthorized extends MusigError {
   constructor(host: string, reason: string) {
@@ -68,7 +75,7 @@ export async function readResponse(
     chunks.push(chunk)
   }
   // Node.js itself sends 408 for a request that was not read in time, so the signer never saw it.
-  if (response.status === 408) throw new ConnectionFailed('the signer was too busy to read the request', false)
+  if (response.status === 408) throw new RequestUnread()
   const document = documentOf(response, host, chunks)
   const error = errorIn(document)
   if (error) throw response.status === 401 ? new Unauthorized(host, error.message) : error

@@ -6,7 +6,7 @@ import { MusigError } from '../base/errors.js'
 import { listOf } from '../base/normalize-user-input.js'
 import { Unsupported } from '../contract/capabilities.js'
 import { Unproved } from './culprits.js'
-import { ConnectionFailed, NO_RESPONSE, Unauthorized } from './http-call.js'
+import { ConnectionFailed, NO_RESPONSE, RequestUnread, Unauthorized } from './http-call.js'
 
 /** Ranks an error. If every node fails, the client reports the error with the highest priority. */
 export function errorPriority(error: Error | undefined): number {
@@ -26,6 +26,11 @@ export function shouldTryAnotherNode(error: Error, tryOthersIfNotFound = false):
   // A halted node refuses the request outright, but the other nodes may not be halted.
   if (error.code === 'MACHINE_FAILED') return error.definite
   return error.code === 'BUSY' || error.code === 'UNREACHABLE' || (tryOthersIfNotFound && error.code === 'NOT_FOUND')
+}
+
+/** Whether an error may be a node's response, so that the node may have kept the request. */
+export function isResponse(error: Error): boolean {
+  return error instanceof MusigError || error instanceof RequestUnread
 }
 
 /** Whether the request may have taken effect despite this error. */

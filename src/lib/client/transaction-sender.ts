@@ -34,6 +34,7 @@ import {
   differentReasons,
   errorForCaller,
   errorPriority,
+  isResponse,
   mayHaveTakenEffect,
   shouldTryAnotherNode,
   unreachableError,
@@ -335,6 +336,9 @@ export class TransactionSender {
         // A proof would not cover the receipt of a transaction without keys.
         prove: this.verifies && transactions.some(({ transaction }) => transaction.deps.length > 0),
         onPart,
+        onRepeat: () => {
+          for (const pending of transactions) pending.again = true
+        },
       })
       if (response) receive(response)
       if (checks.length > 0) await Promise.all(checks)
@@ -433,7 +437,7 @@ export class TransactionSender {
     }
     for (const pending of unsettled) {
       pending.request = undefined
-      pending.wasReceived ||= error instanceof MusigError
+      pending.wasReceived ||= isResponse(error)
       const isLate = error instanceof MusigError && (error.code === 'TIMED_OUT' || error.code === 'NO_QUORUM')
       const isTimeLeft = pending.deadline - performance.now() > MIN_RETRY_TIME_MS
       if (!shouldTryAnotherNode(error) && !(isLate && isTimeLeft)) {

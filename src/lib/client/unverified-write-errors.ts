@@ -24,16 +24,22 @@ export function ownObjection({ ed25519 }: Crypto, { clusterId }: Manifest, trans
   return problem === undefined ? undefined : new MusigError('REJECTED', `the transaction was rejected: ${problem}`)
 }
 
-/** Returns the error for a transaction whose poll has ended without a result. */
+/**
+ * Returns the error for a transaction whose poll has ended without a result. The poll keeps only
+ * the latest reply of each signer, so its `attempts` show who may have the transaction.
+ */
 export function errorWithoutResult(
   { nodes, verifier }: Verification,
   poll: SignerPoll,
   { first, outcome }: { first: PendingTransaction; outcome: Outcome | undefined },
+  attempts: readonly PendingTransaction[],
 ): Error {
   const errors = [...poll.replies].filter((entry): entry is [Endpoint, Error] => entry[1] instanceof Error)
   const all = [...(outcome instanceof Error ? [outcome] : []), ...errors.map(([, error]) => error)]
-  const mayBeAdmitted = first.again || poll.isWaiting || poll.claimants.length > 0 || all.some(mayHaveTakenEffect)
-  const wasReceived = first.wasReceived || errors.some(([, error]) => error instanceof MusigError)
+  const sent = [first, ...attempts]
+  const mayBeAdmitted =
+    sent.some(({ again }) => again) || poll.isWaiting || poll.claimants.length > 0 || all.some(mayHaveTakenEffect)
+  const wasReceived = sent.some((one) => one.wasReceived) || errors.some(([, error]) => error instanceof MusigError)
   const rejections = errors.filter(([, error]) => hasCode(error, 'REJECTED'))
   const rejection = commonest(rejections, ({ message }) => message)
   if (rejection && poll.isRejected) {

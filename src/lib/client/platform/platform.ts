@@ -74,6 +74,8 @@ export interface CallOptions {
   /** The request body: bytes are sent as CBOR, and any other value as JSON. */
   body?: unknown
   token?: string | undefined
+  /** Called before the request is sent again, although the node may have received it. */
+  onRepeat?: (() => void) | undefined
   /** Called with the response headers. */
   onHeaders?: (headers: ResponseHeaders) => void
   /** Aborts the call, which then fails as if the connection was lost. */

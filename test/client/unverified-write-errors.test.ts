@@ -1,0 +1,132 @@
+/** CLIENT-9 and CLIENT-10: a signer's later reply does not hide that it has received a transaction. */
+// runs in CI
+import { once as event } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { MusigError } from '../../src/lib/base/errors.js'
+import { Culprits } from '../../src/lib/client/culprits.js'
+import type { Endpoint } from '../../src/lib/client/endpoints.js'
+import { FailureDetector } from '../../src/lib/client/failure-detector.js'
+import { ConnectionFailed } from '../../src/lib/client/http-call.js'
+import { MatchingReplies } from '../../src/lib/client/matching-replies.js'
+import { NodeConnections, type SubmitRequest } from '../../src/lib/client/node-connections.js'
+import { SignerSelector } from '../../src/lib/client/signer-selection.js'
+import type { Verification } from '../../src/lib/client/verify-results.js'
+import { VerifyingSender } from '../../src/lib/client/verifying-sender.js'
+import type { Manifest } from '../../src/lib/core/model/manifest.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
+
+const SIGNERS = [0, 1, 2, 3]
+const TRANSACTION = {
+  deps: ['k'],
+  payload: new Uint8Array(),
+  client: null,
+  nonce: Uint8Array.of(1),
+  expiry: null,
+  signature: null,
+}
+const BUSY = new MusigError('BUSY', 'later', { isMaybe: false })
+const REFUSED = new ConnectionFailed('the connection was refused', false)
+const RESET = new ConnectionFailed('the connection was reset', true)
+
+type Post = (request: SubmitRequest) => Promise<unknown>
+
+/** Posts once for each response of a server that reads every request. It resets the connection before the last. */
+function answeredWith(...responses: [status: number, document: object][]): Post {
+  return async (request) => {
+    const count = responses.length
+    let isReset = count === 1
+    const server = createServer((incoming, response) =>
+      incoming.resume().on('end', () => {
+        if (responses.length === 1 && !isReset) {
+          isReset = true
+          return incoming.socket.destroy()
+        }
+        const [status = 500, document] = responses.shift() ?? []
+        response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(document))
+      }),
+    )
+    await event(server.listen(0, '127.0.0.1'), 'listening')
+    const nodes = new NodeConnections({ addresses: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`] })
+    try {
+      for (let i = 1; i < count; i++) await nodes.post(0, request).catch(() => {})
+      return await nodes.post(0, request)
+    } finally {
+      nodes.close()
+      server.close()
+    }
+  }
+}
+
+/**
+ * Signer 1 fails with `once`, and is down afterwards. The others fail with `usual`, but signer 0,
+ * which is asked first, only after signer 1 was asked again.
+ */
+async function errorAfter(once: Error | Post, usual: Error): Promise<MusigError> {
+  const endpoints = SIGNERS.map(
+    (node) => ({ node, name: `signer ${node}`, publicKey: `0${node}`, url: new URL(`mock:${node}`) }) as Endpoint,
+  )
+  const signers = SIGNERS.map((signer) => ({ publicKey: Uint8Array.of(signer) }))
+  const manifest = { clusterId: '00'.repeat(32), resultThreshold: 3, signers } as unknown as Manifest
+  const canCommit = async () => true
+  const verification = {
+    nodes: {
+      culprits: new Culprits(),
+      order: () => endpoints,
+      endpointOf: (signer: number) => endpoints[signer],
+      indexOf: ({ node }: Endpoint) => node,
+      canCommit,
+    },
+    verifier: { manifest, crypto: async () => loadCrypto(), replies: () => new MatchingReplies(() => manifest) },
+  } as unknown as Verification
+  let [requests, release] = [0, () => {}]
+  const askedAgain = new Promise<void>((resolve) => {
+    release = resolve
+  })
+  const selector = new SignerSelector(() => SIGNERS, canCommit)
+  const sender = new VerifyingSender(verification, {
+    signers: () => SIGNERS,
+    selector,
+    failureDetector: new FailureDetector(canCommit),
+    post: async (signer, request) => {
+      if (signer === 0) await askedAgain
+      if (signer !== 1) throw usual
+      if (++requests === 1) return once instanceof Error ? Promise.reject(once) : once(request)
+      release()
+      throw REFUSED
+    },
+    checkSigner: () => {},
+    onExecuted: () => {},
+    describeSigners: () => 'a signer',
+  })
+  const options = { to: 0, timeoutMs: 10_000, wait: 'executed', again: false } as const
+  const error = await sender.submit(TRANSACTION, options).catch((thrown: unknown) => thrown)
+  sender.close()
+  selector.close()
+  assert.instance(error, MusigError)
+  return error as MusigError
+}
+
+test('an error is not definite if a signer may have admitted the transaction before it went down', async () => {
+  const busy: [number, object] = [429, { error: { code: 'BUSY', message: 'later', definite: true } }]
+  const firsts = [REFUSED, answeredWith(busy), RESET, answeredWith(busy, busy)]
+  const errors = await Promise.all(firsts.map((once) => errorAfter(once, BUSY)))
+  assert.equal(
+    errors.map(({ definite }) => definite),
+    [true, true, false, false],
+  )
+})
+
+test('a cluster is not definitely unreachable if a signer has received the transaction', async () => {
+  const errors = await Promise.all(
+    [REFUSED, RESET, BUSY, answeredWith([408, {}])].map((once) => errorAfter(once, REFUSED)),
+  )
+  assert.equal(
+    errors.map(({ definite }) => definite),
+    [true, false, false, false],
+  )
+})
+
+test.run()
