@@ -283,4 +283,11 @@ test('running signers reject a revoked token shortly afterwards', async () => {
   assert.is(await answerOf('GET', '/api/status', { token: TOKEN }), 200)
 })
 
+test('status does not count a remote signer that has stopped', async () => {
+  assert.is((await connect('stopped', bench.file('operator.token', TOKEN))).code, 0)
+  await running.shift()?.stop()
+  const { stdout } = await bench.musig(['cluster', 'status', '--cluster', 'stopped'])
+  assert.match(stdout, new RegExp(`: ${N - 1} of \\d signers respond, `), stdout)
+})
+
 test.run()
