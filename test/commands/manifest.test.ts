@@ -105,6 +105,16 @@ test('a manifest has a retention period of one day by default, which deploy chec
   assert.not.match((await bench.musig(deploy('off', 'silent', '--retention', 'off'))).stderr, /no retention period/)
 })
 
+test('the deploy command that show suggests has a file for a custom state machine', async () => {
+  const out = join(bench.home, 'suggested')
+  const machine = bench.file('suggested.mjs', 'export const apply = () => ({ ok: true, result: null })')
+  assert.is((await create(far[0] ?? '', '--machine', machine, '--out', out)).code, 0)
+  const [manifest, approval] = [join(out, 'manifest.json'), join(out, 'approval.json')]
+  await bench.musig(['manifest', 'approve', manifest, '--keys', keys, '--key', 'bank-0', '--out', approval])
+  const { stdout } = await bench.musig(['manifest', 'show', manifest, approval])
+  assert.match(stdout, /musig deploy systemd .* --machine-file FILE\n/)
+})
+
 longTest('deploy includes every version of a custom state machine', async () => {
   const files = [1, 2].map((version) => join(bench.home, `version-${version}.mjs`))
   for (const file of files) writeFileSync(file, `// ${file}\nexport const apply = () => ({ ok: true, result: null })`)

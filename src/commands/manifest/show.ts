@@ -16,7 +16,7 @@ import { loadManifest, type Manifest, manifestToJson } from '../../lib/core/mode
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { manifestLines, signerRows, spellingWarning } from '../../lib/inspect/manifest/format-manifest.js'
 import { approvalText, reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
-import { sandboxOf } from '../../lib/machines/state-machine-versions.js'
+import { isMachineFile, sandboxOf } from '../../lib/machines/state-machine-versions.js'
 import { type Approvals, genesisSubject, readApprovals } from '../../lib/node/keys/manifest-approvals.js'
 
 export default class ManifestShow extends MusigCommand {
@@ -63,7 +63,7 @@ export default class ManifestShow extends MusigCommand {
     this.log(approvalText(approved, others.length, others))
     if (others.length === 0)
       this.log(
-        'Next, each operator: musig deploy systemd --manifest manifest.json --addresses addresses.json --out bank',
+        `Next, each operator: musig deploy systemd --manifest manifest.json --addresses addresses.json --out bank${isMachineFile(manifest.machine) ? ' --machine-file FILE' : ''}`,
       )
     return { ...document, approved, missing: others.length }
   }
