@@ -13,9 +13,11 @@ import { ConnectionFailed } from '../../src/lib/client/http-call.js'
 import { MatchingReplies } from '../../src/lib/client/matching-replies.js'
 import { NodeConnections, type SubmitRequest } from '../../src/lib/client/node-connections.js'
 import { SignerSelector } from '../../src/lib/client/signer-selection.js'
+import type { TransactionSenderOptions } from '../../src/lib/client/transaction-sender.js'
 import type { Verification } from '../../src/lib/client/verify-results.js'
 import { VerifyingSender } from '../../src/lib/client/verifying-sender.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
+import type { Transaction } from '../../src/lib/core/model/transaction.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 
 const SIGNERS = [0, 1, 2, 3]
@@ -60,11 +62,8 @@ function answeredWith(...responses: [status: number, document: object][]): Post 
   }
 }
 
-/**
- * Signer 1 fails with `once`, and is down afterwards. The others fail with `usual`, but signer 0,
- * which is asked first, only after signer 1 was asked again.
- */
-async function errorAfter(once: Error | Post, usual: Error): Promise<MusigError> {
+/** Submits these transactions together to signer 0, and returns the error of the first. */
+async function errorOf(transactions: Transaction[], post: TransactionSenderOptions['post']): Promise<MusigError> {
   const endpoints = SIGNERS.map(
     (node) => ({ node, name: `signer ${node}`, publicKey: `0${node}`, url: new URL(`mock:${node}`) }) as Endpoint,
   )
@@ -81,32 +80,42 @@ async function errorAfter(once: Error | Post, usual: Error): Promise<MusigError>
     },
     verifier: { manifest, crypto: async () => loadCrypto(), replies: () => new MatchingReplies(() => manifest) },
   } as unknown as Verification
-  let [requests, release] = [0, () => {}]
-  const askedAgain = new Promise<void>((resolve) => {
-    release = resolve
-  })
   const selector = new SignerSelector(() => SIGNERS, canCommit)
   const sender = new VerifyingSender(verification, {
     signers: () => SIGNERS,
     selector,
     failureDetector: new FailureDetector(canCommit),
-    post: async (signer, request) => {
-      if (signer === 0) await askedAgain
-      if (signer !== 1) throw usual
-      if (++requests === 1) return once instanceof Error ? Promise.reject(once) : once(request)
-      release()
-      throw REFUSED
-    },
+    post,
     checkSigner: () => {},
     onExecuted: () => {},
     describeSigners: () => 'a signer',
   })
   const options = { to: 0, timeoutMs: 10_000, wait: 'executed', again: false } as const
-  const error = await sender.submit(TRANSACTION, options).catch((thrown: unknown) => thrown)
+  const [error] = await Promise.all(
+    transactions.map((one) => sender.submit(one, options).catch((thrown: unknown) => thrown)),
+  )
   sender.close()
   selector.close()
   assert.instance(error, MusigError)
   return error as MusigError
+}
+
+/**
+ * Signer 1 fails with `once`, and is down afterwards. The others fail with `usual`, but signer 0,
+ * which is asked first, only after signer 1 was asked again.
+ */
+function errorAfter(once: Error | Post, usual: Error): Promise<MusigError> {
+  let [requests, release] = [0, () => {}]
+  const askedAgain = new Promise<void>((resolve) => {
+    release = resolve
+  })
+  return errorOf([TRANSACTION], async (signer, request) => {
+    if (signer === 0) await askedAgain
+    if (signer !== 1) throw usual
+    if (++requests === 1) return once instanceof Error ? Promise.reject(once) : once(request)
+    release()
+    throw REFUSED
+  })
 }
 
 test('an error is not definite if a signer may have admitted the transaction before it went down', async () => {
@@ -127,6 +136,14 @@ test('a cluster is not definitely unreachable if a signer has received the trans
     errors.map(({ definite }) => definite),
     [true, false, false, false],
   )
+})
+
+test('a signer that calls a whole request malformed has received its valid transactions', async () => {
+  let requests = 0
+  const error = await errorOf([TRANSACTION, { ...TRANSACTION, deps: ['k'.repeat(5000)] }], async () => {
+    throw ++requests === 1 ? new MusigError('BAD_ENCODING', 'a key is too long') : REFUSED
+  })
+  assert.equal([error.code, error.definite], ['UNREACHABLE', false])
 })
 
 test.run()

@@ -423,6 +423,7 @@ export class TransactionSender {
   }
 
   #handleError(at: number, unsettled: readonly PendingTransaction[], error: Error, hasResponse: boolean): void {
+    if (isResponse(error)) for (const pending of unsettled) pending.wasReceived = true
     // One undecodable transaction makes the whole request fail, so split the request to isolate it.
     const isSplit =
       error instanceof MusigError &&
@@ -437,7 +438,6 @@ export class TransactionSender {
     }
     for (const pending of unsettled) {
       pending.request = undefined
-      pending.wasReceived ||= isResponse(error)
       const isLate = error instanceof MusigError && (error.code === 'TIMED_OUT' || error.code === 'NO_QUORUM')
       const isTimeLeft = pending.deadline - performance.now() > MIN_RETRY_TIME_MS
       if (!shouldTryAnotherNode(error) && !(isLate && isTimeLeft)) {
