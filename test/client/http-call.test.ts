@@ -9,6 +9,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { ConnectionFailed, call } from '../../src/lib/client/http-call.js'
+import { API_LIMITS } from '../../src/lib/contract/api-constants.js'
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => void
 
@@ -93,6 +94,21 @@ test('a request on a dead keep-alive connection is retried on a new connection',
     )
     assert.is(heard[1]?.port, heard[0]?.port)
     assert.is.not(heard[2]?.port, heard[0]?.port)
+  }))
+
+test('a connection that has been idle for as long as a node allows is not used', () =>
+  withServer([good, good, good], async ({ post, heard }) => {
+    const { now } = Date
+    await post()
+    await post()
+    Date.now = () => now() + API_LIMITS.idleMs
+    try {
+      await post()
+    } finally {
+      Date.now = now
+    }
+    const [first, second, third] = heard.map(({ port }) => port)
+    assert.equal([second === first, third === first], [true, false])
   }))
 
 test('of several dead connections the second one is not tried', () =>

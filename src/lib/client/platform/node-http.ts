@@ -1,8 +1,9 @@
 /** Sends an HTTP request with Node.js, and determines whether a failed one can have arrived. */
 import { Agent as HttpAgent, request, STATUS_CODES } from 'node:http'
 import { request as secureRequest } from 'node:https'
+import type { Socket } from 'node:net'
 import { MusigError } from '../../base/errors.js'
-import { CBOR_TYPE } from '../../contract/api-constants.js'
+import { API_LIMITS, CBOR_TYPE } from '../../contract/api-constants.js'
 import { LinkAgent } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../http-response.js'
@@ -10,6 +11,11 @@ import type { Agent, Agents, AgentsOptions, CallOptions } from './platform.js'
 
 /** How long a TLS handshake may take. */
 const HANDSHAKE_MS = 5_000
+/** A connection is not reused after this time, because the node is about to close it. */
+const MAX_IDLE_MS = API_LIMITS.idleMs - 1_000
+
+/** When each connection was last used, by the wall clock, which also runs while the host sleeps. */
+const lastUsedAt = new WeakMap<Socket, number>()
 
 /** Implements `Platform.createAgents`. A remote node must prove that it holds its link key. */
 export function createAgents({ url, name, linkKey, connections }: AgentsOptions): Agents {
@@ -38,10 +44,21 @@ export function nodeAgent(agent: Agent | false): HttpAgent | false {
   return agent as HttpAgent | false
 }
 
+/**
+ * A program that has blocked its event loop has not noticed that the node closed these connections.
+ * A request on one would fail, and the client could not tell whether it had arrived (CLIENT-10).
+ */
+function closeIdleConnections({ freeSockets }: HttpAgent): void {
+  const oldest = Date.now() - MAX_IDLE_MS
+  for (const sockets of Object.values(freeSockets))
+    for (const socket of sockets ?? []) if ((lastUsedAt.get(socket) ?? oldest) < oldest) socket.destroy()
+}
+
 /** Implements `Platform.send`. */
 export function send(options: CallOptions): Promise<unknown> {
   const { url, method, timeoutMs, body, token, onHeaders, isDownload, whenConnected, isBackground, signal } = options
   const agent = nodeAgent(options.agent)
+  if (agent) closeIdleConnections(agent)
   const isCbor = body instanceof Uint8Array
   const content = body === undefined || isCbor ? body : Buffer.from(JSON.stringify(body))
   const headers = {
@@ -71,6 +88,7 @@ export function send(options: CallOptions): Promise<unknown> {
     if (isBackground) timer.unref()
     sent.on('socket', (socket) => {
       if (isBackground) socket.unref()
+      sent.once('close', () => lastUsedAt.set(socket, Date.now()))
       const begin = () => {
         mayHaveArrived = true
         void whenConnected?.().then(() => sent.end(content))
