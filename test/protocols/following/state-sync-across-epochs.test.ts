@@ -1,20 +1,25 @@
 // runs in CI
 /**
  * Confirmations cover the epoch of each entry of a snapshot, and each reconfiguration that its
- * history lacks (SNAP-32 and SNAP-33).
+ * history lacks (SNAP-32 and SNAP-33). What a later epoch drops has no effect after them (SNAP-36).
  */
+import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { concat } from '../../../src/lib/base/bytes.js'
+import { concat, fromHex, type Id, toHex } from '../../../src/lib/base/bytes.js'
 import { present } from '../../../src/lib/base/errors.js'
 import { decodeEntry, encodeEntry, type HistoryEntry } from '../../../src/lib/core/journal/execution-history-entries.js'
 import type { Journal } from '../../../src/lib/core/journal/journal.js'
 import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
+import { type StateStatement, stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { transactionId } from '../../../src/lib/core/model/transaction.js'
 import { FrameReader, framed } from '../../../src/lib/protocols/state-sync/frames.js'
+import { HistoryDigest } from '../../../src/lib/protocols/state-sync/history-digest.js'
 import { endsEpoch } from '../../../src/lib/protocols/state-sync/snapshot-history.js'
+import { SnapshotTrial } from '../../../src/lib/replica/snapshots/snapshot-trial.js'
 import { change } from '../../core/membership/eviction.js'
 import { withExpiry } from '../../core/membership/with-expiry.js'
-import { SmallCluster } from '../../core/small-cluster.js'
+import { FAKE, SmallCluster } from '../../core/small-cluster.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
 type Bend = NonNullable<BesideOptions['bend']>
@@ -155,6 +160,142 @@ test('a snapshot that claims another epoch gets no honest signer suspected', () 
   beside.run(300_000)
   assert.equal(beside.suspected, [])
   assertSameEpochs(beside, cluster)
+})
+
+const [HONEST, ACCOMPLICE] = [0, 3]
+const NOW = 1_700_000_000
+
+/** Two of the seven signers may be Byzantine, so a snapshot needs three confirmations. */
+function underRetention(...keyLists: string[][]): SmallCluster {
+  const cluster = new SmallCluster({ n: 7, tolerance: '1/3' })
+  write(cluster, ...keyLists)
+  reconfigure(cluster, { type: 'retention', seconds: 3600 })
+  return cluster
+}
+
+const renew = (cluster: SmallCluster) => reconfigure(cluster, { type: 'renew', time: NOW - 1000 })
+
+function signed<M extends StateStatement>(cluster: SmallCluster, signer: number, message: M) {
+  const { link } = present(cluster.keys[signer], 'a key')
+  return { ...message, signature: FAKE.ed25519.sign(link, stateDigest(journalOf(cluster).manifest, message)) }
+}
+
+/** The Byzantine source changes the entries of its history, and signs the result. */
+function forging(cluster: SmallCluster, forge: (entries: HistoryEntry[]) => void): Bend {
+  const heard = join(cluster, (_, message) => message).heard.map(({ message }) => message)
+  const [offer, part] = [heard.find(({ type }) => type === 'snapshot'), heard.find(({ type }) => type === 'part')]
+  assert.ok(offer?.type === 'snapshot' && part?.type === 'part')
+  const entries = [...new FrameReader().read(part.bytes.slice(0, offer.pastBytes))].map(decodeEntry)
+  forge(entries)
+  const digest = new HistoryDigest(cluster.manifest.clusterId)
+  for (const entry of entries) digest.add(encodeEntry(entry))
+  const forged = signed(cluster, LIAR, { ...offer, pastDigest: digest.digest() })
+  const snapshot = toHex(stateDigest(journalOf(cluster).manifest, forged))
+  const bytes = concat(...entries.map((entry) => framed(encodeEntry(entry))), part.bytes.slice(offer.pastBytes))
+  return (from, message) => {
+    if (from !== LIAR) return message
+    return message.type === 'snapshot' ? forged : message.type === 'part' ? { ...part, snapshot, bytes } : message
+  }
+}
+
+/** An honest signer is asked after a renewal, and the second Byzantine signer after `later`. */
+function confirmInTurn(cluster: SmallCluster, bend: Bend, later: () => void): BeginningBeside {
+  const beside = new BeginningBeside(cluster, { first: LIAR, bend })
+  for (const signer of cluster.signers.keys()) if (signer !== LIAR) beside.setLink(signer, 'disconnected')
+  beside.run(2000)
+  assert.is(beside.beginning.progress.phase, 'rehearsing')
+  renew(cluster)
+  beside.setLink(HONEST, 'connected')
+  beside.run(10_000)
+  later()
+  beside.setLink(ACCOMPLICE, 'connected')
+  beside.run(20_000)
+  return beside
+}
+
+function assertTrueState(beside: BeginningBeside, cluster: SmallCluster): void {
+  for (const signer of [1, 4]) beside.setLink(signer, 'connected')
+  beside.run(30_000)
+  const { epoch } = journalOf(cluster).manifest
+  const { executor } = beside.nextLife(cluster.executed[HONEST]?.filter(({ batch }) => batch.epoch === epoch))
+  assert.is(executor.machineDigest, beside.digestsOf(HONEST).machineDigest)
+}
+
+for (const isForged of [true, false])
+  test(`after a renewal, a trial ${isForged ? 'skips nothing for a forged id' : 'still skips a duplicate'}`, () => {
+    const cluster = underRetention(['a'])
+    const transaction = cluster.transaction(['b'], '', { expiry: NOW + 30 })
+    const txId = transactionId(cluster.manifest.clusterId, transaction)
+    const bend = forging(cluster, ([first]) => {
+      if (isForged && first?.type === 'batch') first.transactions.txIds = fromHex(txId)
+    })
+    const beside = confirmInTurn(cluster, bend, () => {
+      for (const signer of isForged ? [0] : [0, 1]) cluster.submit(signer, transaction)
+      cluster.run(1000)
+      const last = present(cluster.executed[ACCOMPLICE]?.at(-1), 'the batch')
+      assert.equal([last.batch.txIds, last.skipped.size], [[txId], isForged ? 0 : 1])
+      last.skipped = new Map([[0, 'duplicate']])
+    })
+    assertTrueState(beside, cluster)
+    assert.is(beside.beginning.turnCount > 1, isForged)
+  })
+
+test('a trial skips nothing for the cut-off time of a rival renewal that the chain has dropped', () => {
+  const cluster = underRetention(['a'])
+  const rival = { ...approved(cluster, { type: 'renew', time: NOW + 100 }), expiry: 1 }
+  renew(cluster)
+  const bend: Bend = (from, message) =>
+    from === LIAR && message.type === 'changes' ? { ...message, changes: message.changes.with(1, rival) } : message
+  const beside = confirmInTurn(cluster, bend, () => {
+    cluster.submit(0, cluster.transaction(['b'], '', { expiry: NOW + 30 }))
+    cluster.run(1000)
+    present(cluster.executed[ACCOMPLICE]?.at(-1), 'the batch').skipped = new Map([[0, 'duplicate']])
+  })
+  assertTrueState(beside, cluster)
+})
+
+test('a trial leaves out no batch whose id the snapshot has given to an old batch without keys', () => {
+  const proposeTwo = (cluster: SmallCluster): Id[] => {
+    for (let i = 0; i < 2; i++) {
+      cluster.submit(LIAR, cluster.transaction(['b'], '', { expiry: NOW + 30 }))
+      cluster.run(5)
+    }
+    cluster.run(1000)
+    return cluster.orderAt(HONEST).slice(-2)
+  }
+  const [cluster, twin] = [underRetention([], []), underRetention([], [])]
+  renew(twin)
+  const [leftOut = ''] = proposeTwo(twin)
+  const forge = forging(cluster, (entries) => {
+    const [first, second] = entries.filter((entry) => entry.type === 'batch')
+    assert.ok(first && second)
+    second.id = (BigInt(`0x${first.id}`) ^ BigInt(`0x${second.id}`) ^ BigInt(`0x${leftOut}`))
+      .toString(16)
+      .padStart(64, '0')
+    first.id = leftOut
+  })
+  const execute = mock.method(SnapshotTrial.prototype, 'execute')
+  const close = mock.method(SnapshotTrial.prototype, 'close')
+  const bend: Bend = (from, message) => {
+    if (from !== ACCOMPLICE) return forge(from, message)
+    if (message.type === 'state-epochs') return undefined
+    const trial = execute.mock.calls.at(-1)?.this
+    if (message.type !== 'state' || close.mock.callCount() > 0 || !(trial instanceof SnapshotTrial)) return message
+    // The accomplice can compute what the trial reports, and first leads it past the second batch.
+    const { epochsDigest, ...own } = present(trial.digests(), 'the digests')
+    const ids = message.ids.filter((id) => id !== leftOut)
+    return own.executed < message.executed - 1
+      ? { ...message, ids }
+      : signed(cluster, from, { ...message, ...own, ids })
+  }
+  try {
+    assertTrueState(
+      confirmInTurn(cluster, bend, () => assert.is(proposeTwo(cluster)[0], leftOut)),
+      cluster,
+    )
+  } finally {
+    mock.restoreAll()
+  }
 })
 
 test.run()

@@ -15,6 +15,7 @@ import {
   toRestorableSummaries,
 } from '../../core/journal/execution-history-entries.js'
 import { encodeSnapshot, snapshotAfterStateSync } from '../../core/journal/snapshot.js'
+import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import type { BatchSummary } from '../../core/model/transaction.js'
 import type { DurableRecord } from '../../core/model/write-ahead-log-records.js'
 import type { KeptState } from '../../core/state-loss/return-by-state-sync.js'
@@ -29,6 +30,7 @@ import type { MachineState } from '../../storage/checkpoint-files.js'
 import type { StateSyncBase } from '../../storage/leveldb-record-store.js'
 import { summarizeBatch } from '../checkpoints/checkpoint.js'
 import { HistoryEncoder } from './history-encoder.js'
+import { SkippedDuplicates } from './skipped-duplicates.js'
 
 export interface SnapshotTrialOptions {
   /** Both are new. The value store of a keyed state machine has the snapshot's entries already. */
@@ -63,6 +65,10 @@ export class SnapshotTrial implements Trial {
   #history: SnapshotHistory
   /** The epoch in whose form `#history` is. */
   #epoch: number
+  /** Set once the history has been converted. */
+  #duplicates: SkippedDuplicates | undefined
+  /** Whether the snapshot has a batch whose id the digests of a later epoch may not cover. */
+  #hasUncoveredBatch = false
 
   /** Throws `BAD_ENCODING` unless the snapshot has the digests that its source signed. */
   constructor(
@@ -80,9 +86,10 @@ export class SnapshotTrial implements Trial {
       rejectValue('snapshot', 'its order does not match its digest')
     if (executor.reportedDigest !== offer.machineDigest) rejectValue('snapshot', 'its state does not match its digest')
     executor.queue.attach({ journal: () => this.learner.journal, failed })
-    executor.queue.onCommit((executed, outcomes) => {
+    executor.queue.onCommit((executed, outcomes, _, started) => {
       for (const entry of retainedHistoryEntries(summarizeBatch(executed, outcomes)))
         this.#history.append(encodeEntry(entry), endsEpoch(entry))
+      this.#duplicates?.onCommit(started)
     })
   }
 
@@ -97,10 +104,15 @@ export class SnapshotTrial implements Trial {
       rejectValue('snapshot', `the state machine cannot read it: ${shorten((error as Error).message, 100)}`)
     }
     const restoring = executor.beginRestore()
+    const onKeylessBatch = (): void => {
+      const { logs } = learner.journal
+      this.#hasUncoveredBatch ||= !logs.segmentAt(logs.count).isRestarted
+    }
     function* entries(): Iterable<RestorableSummary> {
       for (const entry of toRestorableSummaries(decodeSummaries(history))) {
         if (entry.type === 'batch' && learner.journal.isExecuted(entry.id))
           rejectValue('snapshot', `batch ${entry.id} twice`)
+        if (entry.type === 'batch' && entry.keys.length === 0) onKeylessBatch()
         yield entry
         restoring.entry(entry)
       }
@@ -132,6 +144,8 @@ export class SnapshotTrial implements Trial {
     const { executor } = this.options
     if (executor.queue.isHalted) rejectValue('snapshot', 'the state machine halts on the batches after it')
     if (executor.queue.lag > 0) return undefined
+    this.#checkCutOff()
+    if (this.#duplicates?.check() === false) rejectValue('snapshot', 'it lists a transaction that was not executed')
     if (this.#epoch !== this.learner.journal.manifest.epoch) this.#convertHistory()
     return {
       executed: executor.executedBatches,
@@ -143,14 +157,24 @@ export class SnapshotTrial implements Trial {
     }
   }
 
+  /** No digest covers a renewal that has left the chain, so its time must not count (SNAP-36). */
+  #checkCutOff(): void {
+    const { chain, renewedAt } = this.learner.journal.epochs
+    const steps = chain.map(({ transaction }) => decodeReconfiguration(transaction).step)
+    if (steps.every((step) => step.type !== 'renew' || step.time < renewedAt) && renewedAt > 0)
+      rejectValue('snapshot', 'it has a renewal that was not executed')
+  }
+
   /** Drops what the signers of a later epoch have dropped, because they cannot confirm it. */
   #convertHistory(): void {
+    if (this.#hasUncoveredBatch) rejectValue('snapshot', 'a later epoch cannot confirm its batches without keys')
     const entries = this.#history[Symbol.iterator]()
     const encoder = new HistoryEncoder(this.learner.journal, () => entries.next().value, this.options.newFile)
     encoder.advance(() => false)
     this.#history.close()
     this.#history = encoder.history
     this.#epoch = encoder.epoch
+    this.#duplicates = new SkippedDuplicates(this.#history, this.learner.journal.epochs.renewedAt)
   }
 
   /** Describes the state of the latest `digests`. `machine` is its captured state machine. */
