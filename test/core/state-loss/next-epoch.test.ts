@@ -21,7 +21,7 @@ import { makeBatch } from '../../../src/lib/core/model/transaction.js'
 import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
 import { carryOverRecords } from '../../../src/lib/core/state-loss/carry-over-records.js'
 import { canSnapshot } from '../../../src/lib/protocols/pruning/pruning-policy.js'
-import { FAKE, HOP_MS, type Sent, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
+import { FAKE, HOP_MS, type Sent, SmallCluster, type SmallClusterOptions, START_MS } from '../small-cluster.js'
 
 const N = 6
 const [LOST, BYZANTINE] = [1, 5]
@@ -87,6 +87,31 @@ for (const [name, options] of [
     assert.is(cluster.signers[0]?.journal.epochs.renewedAt, cutOff, 'no transaction expires sooner')
     assert.equal(cluster.suspicions, [])
   })
+
+test('the others end the epoch although a wrong clock keeps them from the renewal that is due', () => {
+  const cluster = start({ n: 5, retentionSeconds: 10 })
+  const clockOf = (signer: number) => Math.floor((START_MS + cluster.now) / 1000) + (signer === 4 ? 8 : 0)
+  // Without a time bound, only a submission sets a clock of this cluster.
+  const runSeconds = (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      for (const signer of cluster.signers.keys()) cluster.submitAll(signer, [], clockOf(signer))
+      cluster.run(1000)
+    }
+  }
+  const write = () => {
+    cluster.submit(0, cluster.transaction(['a'], '', { expiry: clockOf(0) + 30 }), clockOf(0))
+    runSeconds(1)
+  }
+  runSeconds(1)
+  write()
+  write()
+  assert.is(epochAt(cluster, 0), 1)
+  cluster.crash(LOST)
+  runSeconds(15)
+  lose(cluster)
+  runSeconds(40)
+  assert.is(stageOf(cluster), undefined)
+})
 
 /**
  * The Byzantine root signer hides a fast certificate, and the vote of the signer that then loses its

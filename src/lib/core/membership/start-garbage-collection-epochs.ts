@@ -39,6 +39,8 @@ export class AutomaticRenewal {
   #yieldsUntil = Number.NEGATIVE_INFINITY
   /** The signers to which this signer has yielded. It yields once to each in an epoch. */
   readonly #yieldedTo = new Set<number>()
+  /** Alternates with each failed attempt, because only a due cut-off time needs right clocks. */
+  #isLossFirst = false
   readonly #afterLoss: RenewalAfterLoss
 
   constructor(
@@ -56,9 +58,13 @@ export class AutomaticRenewal {
     this.#startedAt ??= now
     timers.set('renewal', now + timing.hopTimeoutMs, () => this.poll())
     this.#afterLoss.ask()
-    if (this.#attempt && now >= this.#attempt.until) this.#attempt = undefined
+    if (this.#attempt && now >= this.#attempt.until) {
+      this.#attempt = undefined
+      this.#isLossFirst = !this.#isLossFirst
+    }
     const early = this.ctx.options.earlyRenewal?.isWanted() ? this.#earlyCutOff : undefined
-    const time = early ?? this.#dueCutOff ?? this.#cutOffAfterLoss
+    const afterLoss = this.#cutOffAfterLoss
+    const time = (this.#isLossFirst ? afterLoss : undefined) ?? early ?? this.#dueCutOff ?? afterLoss
     if (time === undefined || connected.size + 1 < quorum) {
       this.#dueSince = undefined
       return
