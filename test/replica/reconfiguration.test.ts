@@ -3,7 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'uvu'
 import { present } from '../../src/lib/base/errors.js'
+import { isFence } from '../../src/lib/core/model/dependency-keys.js'
+import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import type { ReconfigurationStep } from '../../src/lib/core/model/reconfiguration.js'
+import type { Write } from './simulation/client.js'
 import { approvedByAll } from './simulation/operator.js'
 import { type Scenario, scenario } from './simulation/scenario.js'
 import { Freezer } from './simulation/virtual-time.js'
@@ -71,6 +74,34 @@ test('a transaction of an abandoned batch that waits for renewals survives pruni
     await s.stop(0)
     await s.start(0)
     await s.expectExecuted(write)
+  }))
+
+test('a full queue loses no accepted transaction to those that the next epoch proposes again', () =>
+  scenario({ batchSize: 1, overrides: [[LIMITS, { waitingTransactions: 12 }]] }, async (s) => {
+    const { network } = s.cluster
+    await s.commit(0)
+    const accepted: Write[] = []
+    const fillQueue = async () => {
+      const writes = Array.from({ length: LIMITS.waitingTransactions }, (_, i) => s.client.newWrite([`key ${i}`]))
+      const { role } = present(s.host(0).replica, 'a replica')
+      const replies = await role.submit(writes.map(({ transaction }) => transaction))
+      accepted.push(...writes.filter((_, i) => replies[i]?.status === 'taken'))
+    }
+    let isFenceHidden = true
+    network.tamper = (_, to, message) => {
+      const showsFence = message.type === 'rest' || ('batch' in message && isFence(message.batch.keys))
+      return message.type === 'executed' || (isFenceHidden && showsFence && to === 'signer 0') ? undefined : message
+    }
+    await submitStep(s, 1, { type: 'retention', seconds: 7200 })
+    await s.expect('the others hold the fence', () => [1, 2, 3, 4].every((i) => s.replica(i).journal.fences.length))
+    await fillQueue()
+    const { journal } = s.replica(0)
+    await s.expect('many batches follow the fence', () => journal.waiting.size > journal.manifest.window)
+    isFenceHidden = false
+    await s.expect('the root signer holds the fence', () => journal.fences.length)
+    await fillQueue()
+    network.tamper = undefined
+    for (const write of accepted) await s.expectExecuted(write)
   }))
 
 test.run()

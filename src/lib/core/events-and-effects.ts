@@ -33,6 +33,8 @@ export type Event =
    * Submits transactions from clients. Each gets a `reply` effect with its request id. `limitMs`
    * is how long the clients wait; a transaction that would execute later gets the reply `busy`.
    * With fair order, `isSentToAll` says that the signer need not relay the transactions at once.
+   * `isCarriedOver` says that it accepted them in an earlier epoch, so its load is no reason to
+   * refuse them.
    */
   | {
       type: 'submit'
@@ -41,6 +43,7 @@ export type Event =
       time: number
       limitMs?: number | undefined
       isSentToAll?: boolean | undefined
+      isCarriedOver?: boolean | undefined
     }
   /**
    * No client waits for these transactions any longer. Those not yet in a batch are dropped and

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert'
 import { isReconfiguration } from '../../../src/lib/core/model/dependency-keys.js'
 import { longTest } from '../../long-run.js'
 import { conflict } from '../../seed/conflict.js'
-import { eviction } from '../membership/eviction.js'
+import { change as approved, eviction } from '../membership/eviction.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 /** The number of transactions in each batch of signer 0. */
@@ -189,6 +189,18 @@ test('signers that request pauses in turn cannot keep a signer from proposing', 
     cluster.run(1950)
   }
   assert.equal(sizes(cluster), [1])
+})
+
+test('a client that withdraws a reconfiguration again and again cannot keep a signer from proposing', () => {
+  const cluster = new SmallCluster({ n: 4, entersEpochs: true })
+  const { transaction } = approved(cluster, { type: 'renew', time: 0 }, cluster.manifest, 2)
+  const ordinary = cluster.transaction(['k'])
+  for (let turn = 0; turn < 10; turn++) {
+    cluster.withdraw(0, [cluster.submit(0, transaction)])
+    cluster.submit(0, ordinary)
+    cluster.run(1500)
+  }
+  assert.ok(cluster.executed[0]?.some(({ batch }) => batch.keys.includes('k')))
 })
 
 test('a signer rejects a client transaction that fails its admission check, but executes it if another signer admitted it', () => {
