@@ -215,6 +215,37 @@ test('a failed repair is named even if more transactions are fatal than a repair
   await assertComplete()
 })
 
+test('a repair of a failed step keeps the limits of the queue, whatever was ordered during the halt', async () => {
+  const window = 3
+  for (const restarts of [false, true])
+    for (const failed of [upgrade(v(1, { breaks: 'migrate' })), repair(v(1, { breaks: 'load' }), tx('a'))]) {
+      const node = await new TestNode(new ModelDisk(new SeededRandom(1), false), v(0), window).restart()
+      node.add(batch(tx('a')), failed, ...Array.from({ length: 10 * window }, () => batch(tx('a'))))
+      await node.settle()
+      assert.equal(node.fatal, [failed.id])
+      node.add(repair(v(2), failed))
+      if (restarts) await node.restart()
+      const started = () => node.queue.lag - node.queue.backlogSize
+      let most = started()
+      await node.queue.until(() => {
+        most = Math.max(most, started())
+        return node.queue.lag === 0
+      })
+      assert.is(most, window)
+      await node.assertResults(expectedResults(v(0), node.journal))
+    }
+})
+
+test('a failed repair of a step is named although its batch is behind a full queue', async () => {
+  const node = await new TestNode(new ModelDisk(new SeededRandom(1), false), v(0), 1).restart()
+  const first = repair(v(1, { breaks: 'load' }), tx('a'))
+  const second = repair(v(2, { breaks: 'load' }), first)
+  node.add(first, batch(tx('a')), second)
+  await node.queue.until(() => node.fatal.includes(second.id))
+  node.add(repair(v(3), first, second))
+  await node.assertResults(expectedResults(v(0), node.journal))
+})
+
 test('nodes with different orders name the same of too many fatal transactions', async () => {
   Object.assign(LIMITS, { transactionsPerRepair: 2 })
   for (const keys of [

@@ -109,7 +109,18 @@ export class VersionedRuntime implements MachineRuntime {
     if (!next) return false
     const step = this.#steps.at(this.#waiting[0]?.batch.number ?? -1)
     const needed = this.#isHolding ? next : step && this.#steps.sourceOf(step)
-    return needed !== undefined && !needed.batch
+    return needed !== undefined && this.#awaitsBatchOf(needed)
+  }
+
+  /**
+   * Whether a repair cannot act until all batches up to its own have started. A Byzantine signer can
+   * order any number during a halt, so one that lists only pending steps acts at once (UPGRADE-24).
+   * It cannot list an executed transaction, and needs its batch only to be reported as fatal.
+   */
+  #awaitsBatchOf({ batch, failure, listedStored, transactions }: PendingStep): boolean {
+    if (batch) return false
+    const isPending = (txId: Id) => (this.#steps.withId(txId)?.number ?? -1) > this.#steps.running
+    return this.#isHolding || failure !== undefined || listedStored !== undefined || !transactions.every(isPending)
   }
 
   get isFull(): boolean {
@@ -231,7 +242,7 @@ export class VersionedRuntime implements MachineRuntime {
     const replaces = migrates || !this.version.repairable
     let missing: string | undefined
     if (!source) this.#setStall({ reason: 'an upgrade waits for the repair of a fatal transaction' })
-    else if (source.batch && (!replaces || this.#committed === step.number)) {
+    else if (!this.#awaitsBatchOf(source) && (!replaces || this.#committed === step.number)) {
       missing = await this.version.prepare(source.machine)
       // A repair that has arrived meanwhile may change the source.
       if (count !== this.#changes.count) return false
