@@ -28,6 +28,42 @@ test('an epoch that closes without an executed batch', () =>
     history.onEpoch({ ...manifest, epoch: manifest.epoch + 1 }, history.batches.size - 1)
   }))
 
+test('nodes may execute a transaction in different batches only if it has no keys', async () => {
+  await scenario({}, async (s) => {
+    await s.commit(0)
+    await s.expectCaughtUp()
+    const write = s.client.newWrite([])
+    const before = s.cluster.history.batches.size
+    for (const to of [0, 1]) await s.host(to).replica?.role.submit([write.transaction])
+    await s.expect('both batches are executed', () => s.cluster.history.batches.size === before + 2)
+    await s.expectCaughtUp()
+    assert.notEqual(resultAt(s.replica(0), write.txId).batchId, resultAt(s.replica(1), write.txId).batchId)
+  })
+  await check({}, /the time and the transactions of/, async (s) => {
+    s.replica(0).executor.queue.onCommit((executed) => s.cluster.history.onCommit(executed, []))
+    await s.commit(0)
+  })
+})
+
+test('a batch that only the trial of a peer has executed is part of the history', () =>
+  scenario({ seed: 2, n: 4, tolerance: '1/3' }, async (s) => {
+    const { network, history } = s.cluster
+    await s.commit(1)
+    await s.expectCaughtUp()
+    s.host(0).identity.isByzantine = true
+    network.tamper = (_, __, message) => (['certificate', 'have'].includes(message.type) ? undefined : message)
+    const { txId } = s.submit(0)
+    await s.expect('the root signer executes the batch', () => s.replica(0).executor.isExecuted(txId))
+    // The source confirms the state before the batch, and signer 0 confirms the state after it.
+    network.tamper = (from, to, message) =>
+      [from, to].includes('peer 0') && (message.type !== 'state' || from === 'signer 0') ? message : undefined
+    assert.ok(!history.results.has(txId))
+    s.cluster.addPeer()
+    await s.expectLog('peer 0', /starting from a snapshot/)
+    assert.ok(!s.replica(1).executor.isExecuted(txId))
+    assert.ok(history.results.has(txId))
+  }))
+
 test('a record that does not replay, although the newest checkpoint covers it', async () => {
   const { apply } = Journal.prototype
   let hasStarted = false

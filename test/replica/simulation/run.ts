@@ -20,6 +20,7 @@ import { Liveness, QuorumLost, Stuck } from './liveness.js'
 import { Operator } from './operator.js'
 import { runSingleFaults } from './single-faults.js'
 import { Subscriber } from './subscriber.js'
+import { watchTrials } from './trials.js'
 import {
   applyOverrides,
   drawsLostStore,
@@ -79,6 +80,7 @@ export async function simulateReplicas(
   const cluster = new Cluster(variation, trace)
   const { time, exceptions } = cluster
   const restore = applyOverrides(variation)
+  cluster.cleanUps.push(watchTrials(cluster))
   // This would end a node's process.
   process.on('unhandledRejection', cluster.fail)
   try {
