@@ -51,6 +51,24 @@ test('a verifying subscriber receives every transaction from three signers, acro
     assert.ok(s.cluster.totals['streamed transactions'] >= 4)
   }))
 
+test('a subscriber that trusts the genesis manifest returns after two signers were replaced', () =>
+  scenario({ ...FOUR, spareSigners: 2, retentionSeconds: 2 }, async (s) => {
+    const subscriber = new Subscriber(s.cluster, s.client)
+    await s.advance(3_000)
+    await subscriber.stayAwayDuring(async () => {
+      for (const signer of [0, 1]) {
+        await s.reconfigure('replace', signer)
+        await s.expectCaughtUp()
+        s.kill(signer)
+      }
+      await s.commitUntilPruned(2)
+    })
+    await s.advance(15_000)
+    await s.commit(2)
+    await subscriber.check()
+    assert.ok(s.cluster.totals['streamed transactions'] > 0)
+  }))
+
 test('three signers prune, and the fourth and a peer return by state sync', () =>
   withOneDown({ retentionSeconds: 2, peers: 1 }, async (s) => {
     s.kill('peer 0')

@@ -54,6 +54,8 @@ interface ResolvedOptions {
   trusted: (() => Manifest) | undefined
   /** Like `trusted`, but also for a client that does not verify. */
   given: (() => Manifest) | undefined
+  /** Returns the latest manifest of the cluster file, even if the user trusts another one. */
+  listed: () => Manifest | undefined
 }
 
 /** Reads the cluster file, if there is one. Throws the errors of the `Client` constructor. */
@@ -75,5 +77,5 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   if (!first && verify)
     throw new MusigError('BAD_INPUT', 'a client cannot verify without a trusted manifest; give the option “manifest”')
   const given = first && (() => manifest ?? file?.content.manifest ?? first)
-  return { nodes, given, trusted: verify === false ? undefined : given }
+  return { nodes, given, listed: () => file?.content.manifest, trusted: verify === false ? undefined : given }
 }

@@ -137,10 +137,10 @@ export class Client extends InspectionClient {
    * and `NOT_FOUND` or `BAD_INPUT` if the cluster file cannot be read.
    */
   constructor(options: ClientOptions) {
-    const { nodes: found, trusted, given } = resolveOptions(options)
+    const { nodes: found, trusted, given, listed } = resolveOptions(options)
     const nodes = new NodeConnections(found)
     super(nodes)
-    this.#verifier = trusted && new ResultVerifier(nodes, trusted)
+    this.#verifier = trusted && new ResultVerifier(nodes, trusted, listed)
     const signers = () => nodes.signers
     const canCommit = (signer: number, timeoutMs: number) => nodes.canCommit(signer, timeoutMs)
     this.#nodes = nodes

@@ -20,6 +20,8 @@ import { SignerFinder } from './signer-finder.js'
 
 /** The longest wait for a chain of reconfigurations, in milliseconds. */
 const CHAIN_TIMEOUT_MS = 2_000
+/** The pause after no signer had a chain to the cluster file's manifest, in milliseconds. */
+const CHAIN_PAUSE_MS = 2_000
 
 export class ResultVerifier {
   readonly heights = new SeenHeights()
@@ -28,14 +30,18 @@ export class ResultVerifier {
   #crypto: Promise<Crypto> | undefined
   /** The request for a chain that is in flight to each node, which a burst of proofs shares. */
   readonly #chains = new Map<Endpoint, { path: string; manifest: Promise<Manifest> }>()
+  #followingFile: Promise<void> | undefined
+  #followFileAt = 0
 
   /**
    * `trusted` returns the latest manifest that the user trusts. Its proofs of possession are not
-   * checked again, because every honest signer checks them before it starts.
+   * checked again, because every honest signer checks them before it starts. `listed` returns the
+   * latest manifest of the cluster file, which the user need not trust.
    */
   constructor(
     private readonly nodes: NodeConnections,
     private readonly trusted: () => Manifest,
+    private readonly listed: () => Manifest | undefined = () => undefined,
   ) {
     this.#followed = trusted()
     this.signers = new SignerFinder(nodes, this)
@@ -53,6 +59,29 @@ export class ResultVerifier {
   crypto(): Promise<Crypto> {
     this.#crypto ??= platform.loadCrypto().then((crypto) => withVerificationCache(crypto))
     return this.#crypto
+  }
+
+  /**
+   * Adopts the cluster file's manifest if it is later, and a signer's chain leads to it (CLIENT-18).
+   * A client that needs matching replies first would otherwise wait for evicted signers for ever.
+   */
+  async followClusterFile(): Promise<void> {
+    const [known, listed] = [this.manifest, this.listed()]
+    if (listed?.clusterId !== known.clusterId || listed.epoch <= known.epoch) return
+    if (performance.now() < this.#followFileAt) return
+    const askForChain = async (signer: Endpoint) => {
+      const later = await this.#follow(signer, known, listed.epoch, CHAIN_TIMEOUT_MS)
+      if (later.manifestId !== listed.manifestId) throw new Unproved(`${signer.name} has another manifest`)
+      if (later.epoch > this.manifest.epoch) this.#followed = later
+    }
+    this.#followingFile ??= Promise.any(this.nodes.order().map(askForChain))
+      .catch(() => {
+        this.#followFileAt = performance.now() + CHAIN_PAUSE_MS
+      })
+      .finally(() => {
+        this.#followingFile = undefined
+      })
+    await this.#followingFile
   }
 
   /** Starts a count of matching replies. */

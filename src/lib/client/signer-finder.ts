@@ -31,7 +31,11 @@ export class SignerFinder {
 
   constructor(
     private readonly nodes: NodeConnections,
-    private readonly trusted: { readonly manifest: Manifest; crypto(): Promise<Crypto> },
+    private readonly trusted: {
+      readonly manifest: Manifest
+      crypto(): Promise<Crypto>
+      followClusterFile(): Promise<void>
+    },
   ) {}
 
   /** The two kinds never mix, because a given address may be a second one of a found signer. */
@@ -43,8 +47,12 @@ export class SignerFinder {
     return found.length > given.length ? found : given
   }
 
-  /** Searches for missing signers if too few were given. Waits only while too few are known. */
+  /**
+   * Follows the cluster file, and searches for missing signers if too few were given. Waits for
+   * that search only while too few are known.
+   */
   async find(): Promise<void> {
+    await this.trusted.followClusterFile()
     const { manifest } = this.trusted
     const known = this.list().length
     const hasEnough = known >= resultThreshold(manifest)

@@ -147,6 +147,8 @@ export class Subscription {
     const [endpoint, ...others] = this.#refreshEndpoints()
     if (!endpoint) return this.close()
     this.#endpoints = [...others, endpoint]
+    // The manifest also says how many nodes must reject the cursor, when no stream starts.
+    void this.verification?.verifier.followClusterFile()
     let unwatch = () => {}
     let [messages, isUnverified] = [0, false]
     const connectedAt = performance.now()

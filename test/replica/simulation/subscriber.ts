@@ -1,6 +1,7 @@
 /**
  * A verifying subscriber, which starts at a Byzantine signer if there is one. It must receive every
- * transaction once and in order, unless it is told of a gap that pruning explains.
+ * transaction once and in order, unless it is told of a gap that pruning explains. It trusts
+ * the genesis manifest, and has a current cluster file.
  */
 import assert from 'node:assert/strict'
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
@@ -54,9 +55,13 @@ export class Subscriber {
     cluster.spawn(this.#subscribe())
   }
 
-  async stayAway(delayMs: number): Promise<void> {
+  stayAway(delayMs: number): Promise<void> {
+    return this.stayAwayDuring(() => this.cluster.sleep(delayMs))
+  }
+
+  async stayAwayDuring(action: () => Promise<void>): Promise<void> {
     this.#api.isCutOff = true
-    await this.cluster.sleep(delayMs)
+    await action()
     this.#api.isCutOff = false
   }
 
@@ -82,10 +87,15 @@ export class Subscriber {
         if (!cluster.signers[Number(node)]?.identity.isByzantine) cluster.fail(new Error(`falsely blamed: ${message}`))
       }),
       session: { recordProved: () => {} },
-      order: () => endpoints,
+      order: () =>
+        endpoints.filter(({ node }) => cluster.members.some((host) => host === cluster.signers[Number(node)])),
       request: ({ path, order: [{ url }] }: { path: string; order: [Endpoint] }) => this.#api.get(new URL(path, url)),
     } as unknown as NodeConnections
-    const verifier = new ResultVerifier(nodes, () => cluster.genesis)
+    const verifier = new ResultVerifier(
+      nodes,
+      () => cluster.genesis,
+      () => cluster.manifest,
+    )
     verifier.crypto = async () => FAKE
     const options = {
       missed: ({ message }: Error) => this.#onGap(message),
@@ -104,7 +114,7 @@ export class Subscriber {
     do {
       await cluster.sleep(RETRY_MS)
       const verification = { nodes, verifier, isPinned: false }
-      this.#subscription = new Subscription(() => verifier.signers.list(), deliver, options, {}, verification)
+      this.#subscription = new Subscription(() => nodes.order(), deliver, options, {}, verification)
     } while (!(await this.#subscription.opened.then(() => true, ignoreRefusal)))
     this.#beginStretch()
   }

@@ -63,7 +63,7 @@ export function chainBetween({ manifests, reconfigurations }: KnownEpochs, after
  * `BAD_ENCODING` if the chain is malformed, is not approved, or ends elsewhere.
  *
  * An approved reconfiguration may never have been ordered. The caller must therefore not rely on
- * the result, or remember it, until it has verified a result certificate under it.
+ * the result, or remember it, until a result certificate or its cluster file confirms it.
  */
 export function followChain(crypto: Crypto, trusted: Manifest, chain: unknown, epoch: number): Manifest {
   const path = 'reconfigurations'
