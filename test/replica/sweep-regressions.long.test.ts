@@ -1,10 +1,10 @@
 // time limit: 600 s
 // runs in CI
-/** Seeds with which the sweep `replicas`, without its mutations, has failed. */
+/** Seeds with which the sweep `replicas` has failed. Those of the table run without its mutations. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { simulateReplicas } from './simulation/run.js'
-import { variationOf, withMoves } from './simulation/variation.js'
+import { variationOf, withMoves, withMutations, withOneThird } from './simulation/variation.js'
 
 const REGRESSIONS = {
   20377300: 'all signers roll back a batch on which the votes of a later fast certificate depend',
@@ -28,5 +28,10 @@ for (const [seed, situation] of Object.entries(REGRESSIONS))
   test(`seed ${seed}: ${situation}`, async () => {
     assert.equal((await simulateReplicas(withMoves(variationOf(Number(seed))))).violations, [])
   })
+
+test('seed 3729879870: a signer crashes between two votes, and replaces the one that it never wrote', async () => {
+  const variation = withOneThird(withMutations(withMoves(variationOf(3729879870))))
+  assert.equal((await simulateReplicas(variation)).violations, [])
+})
 
 test.run()

@@ -190,7 +190,7 @@ export class Cluster implements World {
       if (journal.manifest.epoch > this.manifest.epoch) this.manifest = journal.manifest
     }
     if (journal && moment === 'record vote')
-      this.votes.add(journal.manifest, host.identity.publicKey, journal.unexecutedBatches())
+      this.votes.add(journal.manifest, host.identity.publicKey, host.votedBatches)
     for (const watcher of this.watchers) watcher(host, moment)
   }
 

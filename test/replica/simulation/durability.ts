@@ -38,6 +38,10 @@ export class Durability {
     return records
   }
 
+  isVoteUnwritten(batchId: Id): boolean {
+    return this.#unwritten.some((record) => record.type === 'vote' && record.batchId === batchId)
+  }
+
   onSent(message: Message, sender: Sender): void {
     const [early] = this.#statements?.findUndurableStatements(message, sender, Number.POSITIVE_INFINITY) ?? []
     if (early) assert.fail(`${this.name} sent its ${early} in a ${message.type} before that was durable`)

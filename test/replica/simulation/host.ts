@@ -6,6 +6,7 @@ import { MusigError } from '../../../src/lib/base/errors.js'
 import type { Crypto } from '../../../src/lib/bls/backend.js'
 import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import type { Effect } from '../../../src/lib/core/events-and-effects.js'
+import type { KnownBatch } from '../../../src/lib/core/journal/batch-state.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { type Incarnation, NodeSupervisor } from '../../../src/lib/node/process/node-supervisor.js'
 import type { ReplicaState } from '../../../src/lib/replica/life-cycle.js'
@@ -110,6 +111,15 @@ export class Host<R extends Role = Role> {
   get hasMissedRetention(): boolean {
     const role = this.replica?.role
     return role instanceof Voting && role.signer.isLossPresumed && this.world.manifest.retentionSeconds !== undefined
+  }
+
+  /**
+   * The unexecuted batches with a durable vote. The journal is ahead of the disk, and a signer may
+   * replace a vote that it lost in a crash, because it cannot have sent that vote.
+   */
+  get votedBatches(): KnownBatch[] {
+    const batches = this.replica?.journal.unexecutedBatches() ?? []
+    return batches.filter(({ batch, vote }) => vote && !this.#durability.isVoteUnwritten(batch.id))
   }
 
   start(): void {
