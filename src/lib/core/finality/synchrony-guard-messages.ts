@@ -142,8 +142,10 @@ export class GuardMessages implements NoticeUpcalls {
     answered.add(notice.ballot)
     if (!this.ctx.rules.noticeAnswered) return
     this.sendCertificate(from, known)
-    for (const certificate of this.#conflictingFinals(known, notice.heights))
-      this.ctx.send(from, this.#messageWith(certificate))
+    const { finals, isComplete } = this.#conflictingFinals(known, notice.heights)
+    for (const certificate of finals) this.ctx.send(from, this.#messageWith(certificate))
+    // The sender may only have forwarded this NOTICE, and its own may have higher heights.
+    if (!isComplete) answered.delete(notice.ballot)
   }
 
   /**
@@ -173,9 +175,12 @@ export class GuardMessages implements NoticeUpcalls {
    * Returns the final certificates of the batches that conflict with the given batch and were
    * decided without listing it as a predecessor. Batches that the recipient has already executed
    * are skipped. `heights` identifies them by giving the recipient's log length for each dependency
-   * key.
+   * key. `isComplete` is false if a limit has cut the result short.
    */
-  #conflictingFinals({ batch }: KnownBatch, heights: ReadonlyMap<string, number>): Certificate[] {
+  #conflictingFinals(
+    { batch }: KnownBatch,
+    heights: ReadonlyMap<string, number>,
+  ): { finals: Certificate[]; isComplete: boolean } {
     const { journal } = this.ctx
     const named = new Set(journal.pendingOn(batch.keys))
     for (const executed of journal.executedAbove(batch.keys, heights)) {
@@ -186,11 +191,11 @@ export class GuardMessages implements NoticeUpcalls {
     const finals: Certificate[] = []
     for (const id of named) {
       // Load batches one at a time and stop at the limit, because old batches are read from disk.
-      if (finals.length === MAX_CERTIFICATES_PER_SIGNER * this.ctx.manifest.n) break
+      if (finals.length === MAX_CERTIFICATES_PER_SIGNER * this.ctx.manifest.n) return { finals, isComplete: false }
       const committed = journal.get(id)?.committed
       if (committed && omitsBatch(committed.value, batch.id, journal.logs)) finals.push(committed.certificate)
     }
-    return finals
+    return { finals, isComplete: named.size < MAX_SCANNED_CONFLICTS }
   }
 
   /**
@@ -323,7 +328,7 @@ export class GuardMessages implements NoticeUpcalls {
     const { vote, batch } = known
     if (!vote || !this.ctx.journal.undecided.has(batch.id)) return []
     return this.#conflictingFinals(known, vote.view.heights)
-      .filter(({ type, batchId }) => type === 'slow' && !vote.view.pending.includes(batchId))
+      .finals.filter(({ type, batchId }) => type === 'slow' && !vote.view.pending.includes(batchId))
       .map(({ batchId }) => batchId)
   }
 
