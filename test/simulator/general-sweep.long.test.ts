@@ -25,6 +25,8 @@ const runWithMoves = (seed: number, options?: RunOptions, moves?: Moves) =>
   simulateGeneral(variationOf(seed).scenario, { countBytes: false, ...options }, moves)
 const run = (seed: number, options?: RunOptions) => runWithMoves(seed, options, NO_MOVES)
 const seeds = (count: number, first = 1) => Array.from({ length: count }, (_, i) => first + i)
+const sweepOneThird = (first: number) =>
+  runSweep(present(SWEEPS['general'], 'the sweep'), { first, seeds: 1, priority: 'epoch', isOneThird: true })
 
 test('no run is unsafe or stuck', () => {
   for (const { violations, command } of seeds(8, freshSeed()).map((seed) => runWithMoves(seed)))
@@ -38,8 +40,16 @@ test('the messages that bypass a late signer do not make a run stuck', async () 
 })
 
 test('an epoch that a Byzantine signer gets by claiming a loss is no violation', async () => {
-  const options = { first: 3_541_906_971, seeds: 1, priority: 'epoch', isOneThird: true } as const
-  assert.is((await runSweep(present(SWEEPS['general'], 'the sweep'), options)).verdicts.ok, 1)
+  assert.is((await sweepOneThird(3_541_906_971)).verdicts.ok, 1)
+})
+
+test('a client that keeps drawing a silent Byzantine signer does not make a run stuck', async () => {
+  assert.is((await sweepOneThird(3_422_972_454)).verdicts.ok, 1)
+})
+
+test('a run that executes nothing names the reason', async () => {
+  const { reasons } = await sweepOneThird(3_307_385_884)
+  assert.is(reasons['the quorum needs a signer that has lost its records'], 1)
 })
 
 test('a value omits a blocker whose fast certificate was replaced by one that lists the batch', () => {

@@ -604,4 +604,16 @@ test('the quorums are those of the table', () => {
     })
 })
 
+test('a batch that only a peer has executed is checked like any other', () => {
+  const history = goodHistory()
+  const [first] = history.signers
+  assert.ok(first)
+  const peer = { ...first, signer: N, executed: [...first.executed], arrivals: [], votes: [] }
+  for (const signer of history.signers) signer.executed = signer.executed.slice(0, 1)
+  const orderViolations = () => findViolations({ ...history, peers: [peer] }).filter(({ id }) => id === 'O1')
+  assert.equal(orderViolations(), [])
+  peer.executed[1] = execution(B, fast(B, [view(), all]), value([A]), 20)
+  assert.match(orderViolations()[0]?.text ?? '', /other predecessors than its votes/)
+})
+
 test.run()

@@ -45,6 +45,8 @@ export interface Cluster {
   inject(from: number, to: number, message: Message): void
   /** Adds a client that submits a transaction until it is executed. */
   submit(host: number, keys: string[]): void
+  /** Makes the clients resubmit only to honest signers from now on. */
+  avoidByzantineSigners(): void
   /** Adds an operator who repeats a step until it succeeds. `host` is the signer that leaves. */
   reconfigure(type: 'admit' | 'evict' | 'replace' | 'renew', host: number): void
   /** Describes the operators' steps and clients' transactions that a running honest node lacks. */

@@ -41,6 +41,7 @@ export type SweptRun = Pick<RunResult, 'verdict' | 'violations' | 'unknown' | 'c
 class CoreCluster implements Cluster {
   readonly observers = new Set<Observer>()
   readonly absent = new Set<number>()
+  readonly lostStores = new Set<number>()
   readonly violations: Violation[] = []
   readonly byzantine: ReadonlySet<number>
   readonly timeline: Timeline
@@ -143,6 +144,7 @@ class CoreCluster implements Cluster {
 
   loseStore(signer: number): void {
     this.#disturbed.add(signer)
+    this.lostStores.add(signer)
     const loss = { signer, atMs: this.timeline.now, backAfterMs: 1, kept: 0, acceptedAfterMs: 0 }
     this.world.faultInjector.plan([{ type: 'loss', ...loss }])
   }
@@ -172,6 +174,10 @@ class CoreCluster implements Cluster {
     const transaction = { deps, payload, client: null, nonce, expiry: null, signature: null }
     const txId = transactionId(this.manifest.clusterId, transaction)
     this.world.clients.add({ transaction, txId, atMs: this.timeline.now, after: null, signer })
+  }
+
+  avoidByzantineSigners(): void {
+    for (const host of this.byzantine) this.world.clients.avoided.add(host)
   }
 
   reconfigure(type: Parameters<Cluster['reconfigure']>[0], leaving: number): void {
@@ -237,6 +243,15 @@ class CoreCluster implements Cluster {
   }
 }
 
+/** Returns why a run need not execute anything (protocol/waiting.md), if there is a reason. */
+function reasonToWait(cluster: CoreCluster): string | undefined {
+  const { quorum } = cluster.manifest
+  const honest = honestHosts(cluster)
+  if (honest.length < quorum) return 'the quorum needs a Byzantine signer'
+  const intact = honest.filter((host) => !cluster.lostStores.has(host))
+  return intact.length < quorum ? 'the quorum needs a signer that has lost its records' : undefined
+}
+
 export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?: Moves): SweptRun {
   const isOneThird = scenario.tolerance === '1/3'
   const variation = { ...withFocus(variationOf(scenario.seed, isOneThird)), scenario, ...(moves && { moves }) }
@@ -259,6 +274,11 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?:
     const found = [...cluster.violations, ...findViolations(history)]
     const violations = found.filter((violation) => !cluster.isAboutValueAtPeer(violation, history))
     const unknown = violations.length < found.length ? ['a peer kept a replaced value'] : []
+    if (found.length === 0 && history.signers.every(({ executed }) => executed.length === 0)) {
+      const reason = reasonToWait(cluster)
+      if (reason) unknown.push(reason)
+      else violations.push({ id: 'L1', text: 'no batch was executed, although a quorum is honest and has its records' })
+    }
     const failure = violations.every(({ id }) => id === 'L1') ? 'stuck' : 'unsafe'
     return {
       verdict: violations.length > 0 ? failure : unknown.length > 0 ? 'unknown' : 'ok',

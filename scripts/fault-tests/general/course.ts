@@ -66,7 +66,11 @@ function* checkLiveness(cluster: Cluster, dead: readonly number[], { scenario, m
   const boundMs = BOUND_TIMEOUTS * cluster.manifest.timing.recoveryTimeoutMs
   function* serves(when: string): Script<boolean> {
     cluster.submit(dice.pick(honestHosts(cluster).filter((host) => !dead.includes(host))), [HOT_KEY])
-    if (yield* until(() => cluster.pending().length === 0, boundMs, 200)) return true
+    const isServed = () => cluster.pending().length === 0
+    if (yield* until(isServed, boundMs / 4, 200)) return true
+    // A client that retries at random can draw a silent Byzantine signer until the time is up.
+    cluster.avoidByzantineSigners()
+    if (yield* until(isServed, (3 * boundMs) / 4, 200)) return true
     for (const text of cluster.pending()) cluster.report({ id: 'L1', text: `${when}, ${text}` })
     return false
   }

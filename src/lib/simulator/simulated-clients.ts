@@ -40,6 +40,8 @@ export class Clients {
   readonly #ports: ClientPorts
   readonly #plan: PlannedTransaction[]
   readonly transactions = new Map<Id, TransactionHistory>()
+  /** The signers to which no client resubmits. */
+  readonly avoided = new Set<number>()
   /** Requests that await a response, by request id. */
   readonly #waiting = new Map<number, PendingRequest>()
   #requests = 0
@@ -164,7 +166,7 @@ export class Clients {
   }
 
   #anySigner(random: SeededRandom): number | undefined {
-    const up = this.#ports.upSigners()
+    const up = this.#ports.upSigners().filter((signer) => !this.avoided.has(signer))
     return up.length === 0 ? undefined : random.pick(up)
   }
 
