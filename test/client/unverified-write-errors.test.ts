@@ -78,7 +78,12 @@ async function errorOf(transactions: Transaction[], post: TransactionSenderOptio
       indexOf: ({ node }: Endpoint) => node,
       canCommit,
     },
-    verifier: { manifest, crypto: async () => loadCrypto(), replies: () => new MatchingReplies(() => manifest) },
+    verifier: {
+      manifest,
+      followClusterFile: async () => {},
+      crypto: async () => loadCrypto(),
+      replies: () => new MatchingReplies(() => manifest),
+    },
   } as unknown as Verification
   const selector = new SignerSelector(() => SIGNERS, canCommit)
   const sender = new VerifyingSender(verification, {

@@ -16,6 +16,8 @@ export interface Endpoint extends Agents {
   name: string
   /** A signer's BLS public key in hex, if the client's options or files name it. */
   publicKey: string | undefined
+  /** The link key that a remote node must prove. It may come from a file that is not trusted. */
+  linkKey?: Uint8Array | undefined
   url: URL
   /** The token to send with reads. A local node needs one only from a web page. */
   readToken: string | undefined
@@ -46,8 +48,9 @@ export function createEndpoints(
     const name = `${kind} ${i}`
     const url = apiUrl(address, `the address of ${name}`)
     const identity = { node: kind === 'signer' ? i : { peer: i }, name, publicKey: publicKeys?.[i], url }
-    const agents = platform.createAgents({ url, name, linkKey: linkKeys?.[i], connections })
+    const linkKey = url.protocol === 'https:' ? linkKeys?.[i] : undefined
+    const agents = platform.createAgents({ url, name, linkKey, connections })
     const needsToken = url.protocol === 'https:' || platform.readsNeedToken
-    return { ...identity, ...agents, readToken: needsToken ? token : undefined }
+    return { ...identity, ...agents, linkKey, readToken: needsToken ? token : undefined }
   })
 }

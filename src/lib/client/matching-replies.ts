@@ -2,9 +2,9 @@
  * Counts matching replies. A statement without a proof is verified once so many distinct signers of
  * the current epoch have made it that one of them is honest.
  */
-import { toHex } from '../base/bytes.js'
+import { equalBytes, toHex } from '../base/bytes.js'
 import { getOrAdd } from '../base/collections.js'
-import type { Manifest } from '../core/model/manifest.js'
+import type { Manifest, SignerEntry } from '../core/model/manifest.js'
 import { resultThreshold } from '../protocols/results/proof.js'
 import type { Endpoint } from './endpoints.js'
 
@@ -44,10 +44,11 @@ export function currentSigners(manifest: Manifest, endpoints: readonly Endpoint[
   })
 }
 
-const KEYS = new WeakMap<Manifest, ReadonlySet<string>>()
+const SIGNERS = new WeakMap<Manifest, ReadonlyMap<string | undefined, SignerEntry>>()
 
-/** Whether the signer with this public key, in hex, belongs to the manifest. */
-function isSignerOf(manifest: Manifest, { publicKey }: Pick<Endpoint, 'publicKey'>): boolean {
-  const keys = getOrAdd(KEYS, manifest, () => new Set(manifest.signers.map((signer) => toHex(signer.publicKey))))
-  return publicKey !== undefined && keys.has(publicKey)
+/** Whether an endpoint has the keys of a signer of the manifest. A local one proves no link key. */
+function isSignerOf(manifest: Manifest, { publicKey, linkKey }: Endpoint): boolean {
+  const byKey = () => new Map(manifest.signers.map((signer) => [toHex(signer.publicKey), signer]))
+  const signer = getOrAdd(SIGNERS, manifest, byKey).get(publicKey)
+  return signer !== undefined && (linkKey === undefined || equalBytes(linkKey, signer.linkKey))
 }

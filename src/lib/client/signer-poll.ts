@@ -8,6 +8,7 @@ import { MusigError } from '../base/errors.js'
 import type { Endpoint } from './endpoints.js'
 import { Unauthorized } from './http-call.js'
 import type { MatchingReplies } from './matching-replies.js'
+import { within } from './read-failover.js'
 import { type ClientResult, hasKeys, type Verification } from './verify-results.js'
 
 /** What one node said about the transaction, or why it said nothing. */
@@ -84,6 +85,8 @@ export class SignerPoll {
    * `sentAt`; it resolves with its reply, and with the node that gave it if a single one did.
    */
   async run(first: Promise<[Reply, Endpoint | undefined]>, sentAt: number): Promise<ClientResult | undefined> {
+    // A transaction without keys, a rejection and a pruned result bring no proof of a later epoch.
+    await within(this.verification.verifier.followClusterFile(), Math.max(1, this.options.deadline - performance.now()))
     this.#askedAt.set(undefined, sentAt)
     void first.then(([reply, node]) => this.#onReply(undefined, node, reply))
     await Promise.resolve()

@@ -113,7 +113,8 @@ function conclude(poll: SignerPoll, { waits, from }: Lookup, firstReply: Reply |
     throw new MusigError('TIMED_OUT', poll.unconfirmed(poll.claimants, 'the transaction was executed'))
   }
   const rejected = withStatus('rejected')
-  if (rejected && poll.isRejected) return { ...rejected, verified: true }
+  // This is not verified: the signers may have rejected a copy with another signature (CLIENT-19).
+  if (rejected && poll.isRejected) return rejected
   // A signer that is still waiting for the execution contradicts a rejection.
   const late = replies.find((reply) => hasCode(reply, 'TIMED_OUT') || hasCode(reply, 'NO_QUORUM'))
   const known = unfinished ?? (waits && late ? undefined : rejected)

@@ -1,0 +1,125 @@
+// runs in CI
+/** A client that trusts the genesis manifest, with a cluster file that is later or forged (CLIENT-18). */
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer, type Server } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { toHex } from '../../src/lib/base/bytes.js'
+import { Client } from '../../src/lib/client/client.js'
+import { type Manifest, makeManifest, manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
+import { chainBetween } from '../../src/lib/core/model/reconfiguration-chain.js'
+import { tlsOptionsFor } from '../../src/lib/crypto/link-agent.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
+import type { SecretKeys } from '../../src/lib/simulator/signer-keys.js'
+import { EpochsFixture } from '../core/model/epochs-fixture.js'
+
+const crypto = loadCrypto()
+const TX_ID = 'a'.repeat(64)
+const EXECUTED = { txId: TX_ID, status: 'executed', batchId: null, index: null, position: {}, receipt: { ok: true } }
+const KEYLESS = {
+  deps: [],
+  payload: Uint8Array.of(1),
+  client: null,
+  nonce: Uint8Array.of(1),
+  expiry: null,
+  signature: null,
+}
+
+/** Two of three signers were replaced. */
+const cluster = new EpochsFixture(crypto, 3)
+for (const i of [0, 1])
+  cluster.take({ type: 'replace', publicKey: cluster.evict(i).publicKey, signer: cluster.admit(i).signer })
+const { genesis, epochs } = cluster
+const CHAIN = chainBetween(epochs, 0, 2)
+
+const cleanUps: (() => void)[] = []
+test.after.each(() => {
+  for (const cleanUp of cleanUps.splice(0)) cleanUp()
+})
+
+/** What the servers behind a cluster file hold and say. */
+interface Servers {
+  listed: Manifest
+  keys?: SecretKeys[]
+  chain?: unknown[]
+}
+
+/** Starts a server without proofs for each listed signer, and returns a client of their file. */
+async function connect({ listed, keys = cluster.keysOf(listed), chain = CHAIN }: Servers) {
+  const respond = (method: string | undefined, path: string): [number, object] => {
+    if (method === 'POST') return [422, { error: { code: 'REJECTED', message: 'refused', definite: true } }]
+    if (path.startsWith('/api/reconfigurations')) return [200, { reconfigurations: chain }]
+    return [200, path.startsWith('/api/transactions') ? EXECUTED : { status: 'ready', value: 7 }]
+  }
+  const servers: Server[] = keys.map(({ link }) =>
+    createServer(tlsOptionsFor(link), ({ method, url = '' }, response) => {
+      const [status, document] = respond(method, url)
+      response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(document))
+    }),
+  )
+  await Promise.all(servers.map((server) => once(server.listen(0, '127.0.0.1'), 'listening')))
+  const signers = listed.signers.map(({ publicKey }, i) => ({
+    publicKey: toHex(publicKey),
+    url: `https://127.0.0.1:${((servers[i] as Server).address() as AddressInfo).port}`,
+  }))
+  const folder = mkdtempSync(join(tmpdir(), 'musig-test-'))
+  const clusterFile = join(folder, 'cluster.json')
+  writeFileSync(join(folder, 'manifest.json'), JSON.stringify(manifestToJson(listed)))
+  writeFileSync(clusterFile, JSON.stringify({ signers, manifest: 'manifest.json', epochs: [] }))
+  const client = new Client({ clusterFile, manifest: genesis, token: 'token' })
+  cleanUps.push(() => {
+    client.close()
+    for (const server of servers) server.close().closeAllConnections()
+    rmSync(folder, { recursive: true })
+  })
+  return client
+}
+
+/** Returns how a read, a lookup and a write end, each as the first call of a new client. */
+function outcomesWith(servers: Servers): Promise<unknown[]> {
+  const calls: ((client: Client) => Promise<{ verified: boolean }>)[] = [
+    (client) => client.read('a/listing/of/keys'),
+    (client) => client.wait(TX_ID),
+    (client) => client.submit(KEYLESS),
+  ]
+  return Promise.all(
+    calls.map(async (call) =>
+      call(await connect(servers)).then(
+        ({ verified }) => verified,
+        ({ code }) => code,
+      ),
+    ),
+  )
+}
+
+const [VERIFIED, UNVERIFIED] = [
+  [true, true, 'REJECTED'],
+  ['CHECK_FAILED', 'TIMED_OUT', 'TIMED_OUT'],
+]
+
+test('the replies of new signers count if a chain leads to the manifest of the file', async () => {
+  assert.equal(await outcomesWith({ listed: epochs.manifest }), VERIFIED)
+})
+
+test('they do not count if the chain is not approved, or leads to another manifest', async () => {
+  const [first, second] = CHAIN as { approvals: unknown }[]
+  const chain = [first, { ...second, approvals: first?.approvals }]
+  assert.equal(await outcomesWith({ listed: epochs.manifest, chain }), UNVERIFIED)
+  assert.equal(await outcomesWith({ listed: makeManifest({ ...epochs.manifest, name: 'forged' }) }), UNVERIFIED)
+})
+
+test('a file cannot give the trusted signers other link keys', async () => {
+  const keys = cluster.keysOf(genesis).map(({ bls }, i) => ({ bls, link: new Uint8Array(32).fill(i + 1) }))
+  const signers = genesis.signers.map((signer, i) => {
+    const { bls, link } = keys[i] as SecretKeys
+    return { ...signer, linkKey: signerEntry(crypto, bls, link, signer.name).linkKey }
+  })
+  assert.equal(await outcomesWith({ listed: genesis }), VERIFIED)
+  assert.equal(await outcomesWith({ listed: makeManifest({ ...genesis, signers }), keys }), UNVERIFIED)
+})
+
+test.run()
