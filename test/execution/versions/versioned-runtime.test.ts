@@ -236,14 +236,23 @@ test('a repair of a failed step keeps the limits of the queue, whatever was orde
     }
 })
 
-test('a failed repair of a step is named although its batch is behind a full queue', async () => {
-  const node = await new TestNode(new ModelDisk(new SeededRandom(1), false), v(0), 1).restart()
-  const first = repair(v(1, { breaks: 'load' }), tx('a'))
-  const second = repair(v(2, { breaks: 'load' }), first)
-  node.add(first, batch(tx('a')), second)
-  await node.queue.until(() => node.fatal.includes(second.id))
-  node.add(repair(v(3), first, second))
-  await node.assertResults(expectedResults(v(0), node.journal))
+test('if the repair of a failed repair fails too, a node names the first one within the limits of the queue', async () => {
+  for (const window of [1, 100])
+    for (const restarts of [false, true]) {
+      const node = await new TestNode(new ModelDisk(new SeededRandom(1), false), v(0), window).restart()
+      const first = repair(v(1, { breaks: 'load' }), tx('a'))
+      const second = repair(v(2, { breaks: 'load' }), first)
+      node.add(first, ...Array.from({ length: 10 }, () => batch(tx('a'))))
+      await node.settle()
+      node.add(second)
+      if (restarts) await node.restart()
+      await node.queue.until(() => node.fatal.length > 0)
+      await node.settle()
+      assert.ok(node.queue.lag - node.queue.backlogSize <= window, 'the queue keeps its limits')
+      assert.equal(node.fatal, window === 1 ? [first.id] : [first.id, second.id])
+      node.add(repair(v(3), first))
+      await node.assertResults(expectedResults(v(0), node.journal))
+    }
 })
 
 test('nodes with different orders name the same of too many fatal transactions', async () => {

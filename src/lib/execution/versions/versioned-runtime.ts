@@ -115,12 +115,12 @@ export class VersionedRuntime implements MachineRuntime {
   /**
    * Whether a repair cannot act until all batches up to its own have started. A Byzantine signer can
    * order any number during a halt, so one that lists only pending steps acts at once (UPGRADE-24).
-   * It cannot list an executed transaction, and needs its batch only to be reported as fatal.
+   * It cannot list an executed transaction.
    */
-  #awaitsBatchOf({ batch, failure, listedStored, transactions }: PendingStep): boolean {
+  #awaitsBatchOf({ batch, listedStored, transactions }: PendingStep): boolean {
     if (batch) return false
     const isPending = (txId: Id) => (this.#steps.withId(txId)?.number ?? -1) > this.#steps.running
-    return this.#isHolding || failure !== undefined || listedStored !== undefined || !transactions.every(isPending)
+    return this.#isHolding || listedStored !== undefined || !transactions.every(isPending)
   }
 
   get isFull(): boolean {
@@ -306,9 +306,14 @@ export class VersionedRuntime implements MachineRuntime {
     )
   }
 
-  /** Reports a step as fatal. The next repair makes it void, so it must list the held tasks too. */
+  /**
+   * Reports a step as fatal. The next repair makes it void, so it must list the held tasks too. Its
+   * batch may be behind a full queue, so a void repair at which the node waits is reported as well.
+   */
   #halt(step: PendingStep, reason: string): Stall {
     step.batch?.onFatal(step.task, reason)
+    const first = this.#steps.at(this.#waiting[0]?.batch.number ?? -1)
+    if (first?.type === 'repair' && first !== step && !this.#isHolding) first.batch?.onFatal(first.task, reason)
     for (const [txId, { batch, task }] of this.#held)
       if (!this.options.hasReceipt(txId)) batch.onFatal(task, 'its repair has not taken effect')
     return { reason, isFatal: true }
