@@ -76,6 +76,32 @@ test('a transaction of an abandoned batch that waits for renewals survives pruni
     await s.expectExecuted(write)
   }))
 
+for (const kind of ['untimely', 'abandoned'])
+  test(`after a step shortens the period, a signer does not reject a transaction of its ${kind} batch`, () =>
+    scenario({}, async (s) => {
+      const { network } = s.cluster
+      await s.commit(0)
+      const { role, journal } = present(s.host(0).replica, 'a replica')
+      const { epoch } = journal.manifest
+      const statuses: string[] = []
+      role.onCarriedOver = ({ status }) => void statuses.push(status)
+      network.tamper = (from, _, message) => (from === 'signer 0' && 'batch' in message ? undefined : message)
+      const write = s.client.newWrite(['distant'], kind === 'untimely' ? 200 : 350)
+      await role.submit([write.transaction])
+      if (kind === 'untimely') {
+        await s.advance(11_000)
+        network.tamper = undefined
+        await s.expect('the batch is untimely', () => journal.logs.order.latestUntimely(1).length)
+      }
+      await submitStep(s, 1, { type: 'retention', seconds: 100 })
+      await s.expect('the next epoch begins', () => journal.manifest.epoch > epoch)
+      network.tamper = undefined
+      await s.advance(1000)
+      for (const { status } of await role.submit([write.transaction])) statuses.push(status)
+      await s.expectExecuted(write)
+      assert.deepEqual(new Set(statuses), new Set(['known']))
+    }))
+
 test('a full queue loses no accepted transaction to those that the next epoch proposes again', () =>
   scenario({ batchSize: 1, overrides: [[LIMITS, { waitingTransactions: 12 }]] }, async (s) => {
     const { network } = s.cluster
