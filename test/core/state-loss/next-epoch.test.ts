@@ -88,6 +88,17 @@ for (const [name, options] of [
     assert.equal(cluster.suspicions, [])
   })
 
+for (const [name, more] of [
+  ['in the next epoch', []],
+  ['within the epoch', [{ type: 'risk' }]],
+] as const)
+  test(`a signer recovers ${name} although each response arrives after it has asked again`, () => {
+    const cluster = start()
+    cluster.delay = () => 3 * cluster.manifest.timing.hopTimeoutMs
+    lose(cluster, ...more)
+    assert.ok(cluster.runUntil(() => stageOf(cluster) === undefined, 300_000))
+  })
+
 test('the others end the epoch although a wrong clock keeps them from the renewal that is due', () => {
   const cluster = start({ n: 5, retentionSeconds: 10 })
   const clockOf = (signer: number) => Math.floor((START_MS + cluster.now) / 1000) + (signer === 4 ? 8 : 0)

@@ -18,6 +18,7 @@ export const END_OF_LOG = 2 ** 48
 
 /** One signer's response to RECALL, as far as it has arrived. */
 interface Response {
+  /** The request that it answers, or the first one. A response to a later one may replace it. */
   readonly requestNumber: number
   retryAt: number
   readonly unexecuted: Id[]
@@ -60,8 +61,13 @@ export class EpochCheck {
   }
 
   onRecalled(from: number, { question, needs, batches, hasRecords, said }: MessageOf<'recalled'>): void {
-    const response = this.#responses.get(from)
-    if (response?.requestNumber !== question || response.whole || batches > MAX_LISTED_BATCHES) return
+    let response = this.#responses.get(from)
+    if (!response || question > this.#lastRequestNumber || batches > MAX_LISTED_BATCHES) return
+    if (question > response.requestNumber && !response.whole?.hasRecords) {
+      response = { requestNumber: question, retryAt: response.retryAt, unexecuted: [] }
+      this.#responses.set(from, response)
+    }
+    if (response.requestNumber !== question || response.whole) return
     response.unexecuted.push(...said.map(({ batchId }) => batchId))
     if (response.unexecuted.length < batches) return
     response.whole = { executed: needs, hasRecords, unchecked: new Set(response.unexecuted) }
@@ -89,12 +95,10 @@ export class EpochCheck {
     const response = this.#responses.get(signer)
     if (response && now < response.retryAt) return
     const retryAt = now + RETRY_HOPS * manifest.timing.hopTimeoutMs
-    if (response?.whole?.hasRecords) {
-      response.retryAt = retryAt
-      return this.#fetch(signer, response)
-    }
+    if (response) response.retryAt = retryAt
+    if (response?.whole?.hasRecords) return this.#fetch(signer, response)
     const requestNumber = ++this.#lastRequestNumber
-    this.#responses.set(signer, { requestNumber, retryAt, unexecuted: [] })
+    if (!response) this.#responses.set(signer, { requestNumber, retryAt, unexecuted: [] })
     const { epoch } = manifest
     this.ctx.send(signer, { type: 'recall', epoch, question: requestNumber, from: END_OF_LOG, about: [] })
   }

@@ -37,8 +37,8 @@ export interface StateRecoveryProgress {
 /** The progress of one signer's response to RECALL. */
 interface ResponseState {
   /**
-   * The id and send time of the latest request to the signer, and the batches that the request
-   * asked about.
+   * The request that the response answers, or the first one until then; when it was last repeated;
+   * and the batches that it asks about.
    */
   requestNumber: number
   requestedAt: number
@@ -207,22 +207,22 @@ export class StateRecovery {
   #sendRequest(signer: number, about?: readonly Id[]): void {
     const { now, manifest, connected } = this.ctx
     const response = this.#responses.get(signer)
-    const isWaiting =
-      response !== undefined &&
-      !this.#hasResponded(signer) &&
-      now < response.requestedAt + RETRY_HOPS * manifest.timing.hopTimeoutMs
+    const isRepeated = response !== undefined && !this.#hasResponded(signer)
+    const isWaiting = isRepeated && now < response.requestedAt + RETRY_HOPS * manifest.timing.hopTimeoutMs
     if (!connected.has(signer) || isWaiting) return
     const requestNumber = ++this.#lastRequestNumber
     const requestedIds = (about ?? response?.about ?? []).slice(0, LIMITS.idsPerPage)
-    this.#responses.set(signer, {
-      requestNumber,
-      requestedAt: now,
-      about: requestedIds,
-      batches: new Set(),
-      count: Number.POSITIVE_INFINITY,
-      needs: 0,
-      hasRecords: false,
-    })
+    if (isRepeated) response.requestedAt = now
+    else
+      this.#responses.set(signer, {
+        requestNumber,
+        requestedAt: now,
+        about: requestedIds,
+        batches: new Set(),
+        count: Number.POSITIVE_INFINITY,
+        needs: 0,
+        hasRecords: false,
+      })
     const endorsed = this.#rebuilder.lackingOrders.slice(0, LIMITS.idsPerPage)
     this.ctx.send(signer, {
       type: 'recall',
@@ -239,8 +239,10 @@ export class StateRecovery {
     { question: requestNumber, needs, batches, hasRecords, said: statements }: MessageOf<'recalled'>,
   ): void {
     const response = this.#responses.get(from)
-    if (response?.requestNumber !== requestNumber || !this.isRunning) return
-    if (batches > MAX_LISTED_BATCHES || this.#hasResponded(from)) return
+    if (!response || requestNumber < response.requestNumber || requestNumber > this.#lastRequestNumber) return
+    if (!this.isRunning || batches > MAX_LISTED_BATCHES || this.#hasResponded(from)) return
+    // The parts of different responses must not add up to one.
+    if (requestNumber > response.requestNumber) response.batches.clear()
     const listed = statements.map(({ batchId }) => batchId)
     this.certificates.missing.request(listed, [from])
     for (const one of statements) {
@@ -248,7 +250,7 @@ export class StateRecovery {
       response.batches.add(one.batchId)
       this.#addStatements(from, one)
     }
-    Object.assign(response, { count: batches, needs, hasRecords })
+    Object.assign(response, { requestNumber, count: batches, needs, hasRecords })
     if (!this.#hasResponded(from)) return
     // The response is complete. If it does not mention a requested batch, record that the responder
     // holds none of this signer's statements about that batch.
