@@ -648,6 +648,48 @@ test('nobody is suspected if the source lacks a batch from before the lists of t
   }
 })
 
+for (const first of [0, 1])
+  test(`${first === 1 ? 'the source' : 'another signer'} is not suspected if counts match by coincidence`, () => {
+    const cluster = new SmallCluster({ n: 4, tolerance: '1/3' })
+    // Signer 1 alone has one batch, and alone lacks another. The source lacks the earlier one.
+    let [kept, missed] = [OTHER, OTHER]
+    cluster.delay = ({ to, message }) => {
+      if (batchOf(message) !== kept) return batchOf(message) === missed && to === 1 ? undefined : HOP_MS
+      return message.type === 'certificate' || cluster.orderAt(1).includes(kept) ? undefined : HOP_MS
+    }
+    const commitFor = (hasIt: number) => {
+      if (hasIt === 1) kept = cluster.propose(1, ['kept']).id
+      else missed = cluster.propose(0, ['missed']).id
+      const [id, signers] = hasIt === 1 ? [kept, [1]] : [missed, [0, 2, 3]]
+      assert.ok(cluster.runUntil(() => signers.every((signer) => cluster.orderAt(signer).includes(id))))
+    }
+    commitFor(1 - first)
+    for (let i = 0; i < 4; i++) assert.ok(cluster.settle(cluster.propose(0, ['k0']).id))
+    commitFor(first)
+    assert.ok(cluster.signers.every((_, signer) => cluster.orderAt(signer).length === 5))
+    const { batches } = LOOKBACK
+    try {
+      LOOKBACK.batches = 2
+      const beside = new BeginningBeside(cluster, { first, lateMs: (signer) => (signer === 1 ? 0 : HOP_MS) })
+      beside.run(MINUTE_MS)
+      assert.ok(beside.isOver)
+      assert.equal(beside.suspected, [])
+    } finally {
+      LOOKBACK.batches = batches
+    }
+  })
+
+test('a false state is suspected even if the lists do not cover the epoch', () => {
+  const { batches } = LOOKBACK
+  try {
+    LOOKBACK.batches = 2
+    const machineOf = (signer: number) => (signer === LIAR ? new CrookedMachine() : new MixingMachine())
+    suspects(begins(withBatches(), { machineOf }), /report a different state/)
+  } finally {
+    LOOKBACK.batches = batches
+  }
+})
+
 test('a source cannot keep its turn with logs under which the certificates of the others decide nothing', () => {
   const [cluster, twin] = [new SmallCluster({ n: 4, tolerance: '1/3' }), new SmallCluster({ n: 4, tolerance: '1/3' })]
   assert.ok(twin.settle(twin.propose(1, ['k0']).id))

@@ -60,8 +60,8 @@ export interface SnapshotVerificationOptions {
   confirmed: (signers: readonly number[]) => void
   /** Called when the snapshot cannot be verified. */
   failed: (reason: string) => void
-  /** Called when all signers have pruned the batches after the snapshot. */
-  outdated: () => void
+  /** Called when the snapshot may be true, but is outdated or lacks an early batch of the others. */
+  unusable: () => void
 }
 
 /**
@@ -71,6 +71,8 @@ export interface SnapshotVerificationOptions {
 interface Target {
   signer: number
   missing: Set<Id>
+  /** The position at which the signer's list begins. */
+  from: number
   chosenAt: number
   /** The signers that have had no link since this point became the target. */
   absent?: Set<number>
@@ -115,7 +117,7 @@ export class SnapshotVerification {
     contradicted: new Set<number>(),
     unsound: new Set<number>(),
   }
-  /** For each signer that has reported other digests, the number of batches at that point. */
+  /** For each signer that has reported other digests for the same batches, the number of these. */
   readonly #differedAt = new Map<number, number>()
   readonly #requestedAt = new Map<number, number>()
   readonly #responses = new Map<number, StateResponse>()
@@ -279,7 +281,7 @@ export class SnapshotVerification {
     if (this.#isFinished || this.#target || timers.has('again')) return
     this.#requestStates([...this.#options.signers()].filter((signer) => !this.#hasVerdict(signer)))
     timers.set('again', now + this.#retryMs, () => {
-      if (this.#options.trial.learner.beyondReach !== undefined) return this.#options.outdated()
+      if (this.#options.trial.learner.beyondReach !== undefined) return this.#options.unusable()
       this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
       this.advance()
     })
@@ -324,10 +326,10 @@ export class SnapshotVerification {
     // The list starts later than requested if the signer is in a later epoch.
     if (from > this.executed || this.#hasVerdict(signer)) return 'useless'
     const missing = new Set(ids.filter((batchId) => !this.#isApplied(batchId)))
-    const target = { signer, missing, chosenAt: this.#options.ctx.now }
+    const target = { signer, missing, from, chosenAt: this.#options.ctx.now }
     if (from + ids.length < statement.executed)
       return missing.size > 0 ? { ...target, statement: undefined } : 'useless'
-    // If the counts add up, the signer has executed every batch that this node has applied.
+    // If the counts add up, the batches are the same, unless this node lacks one before the list.
     return this.executed + missing.size === statement.executed ? { ...target, statement } : 'behind'
   }
 
@@ -397,7 +399,7 @@ export class SnapshotVerification {
   #compareAtTarget(): void {
     if (!this.#target || this.#target.missing.size > 0) return
     const { ctx, trial, linkKeyOf } = this.#options
-    const { signer, statement } = this.#target
+    const { signer, statement, from } = this.#target
     const { journal } = trial.learner
     const { confirmed, contradicted, unsound } = this.#verdictsBySigner
     this.#retryMs = MIN_RETRY_MS
@@ -409,8 +411,11 @@ export class SnapshotVerification {
     // Only the `epochsDigest` covers a reconfiguration that the history lacks (SNAP-33).
     if (statement.epochsDigest === undefined && !this.#options.isChainListed) return this.#finishTarget(() => {})
     const own = trial.digests()
-    if (own && !isSameState(own, statement)) this.#differedAt.set(signer, this.executed)
-    if (own) return this.#finishTarget(() => (this.#differedAt.has(signer) ? contradicted : confirmed).add(signer))
+    if (own && isSameState(own, statement)) return this.#finishTarget(() => confirmed.add(signer))
+    // Otherwise the counts may match by coincidence (SNAP-17).
+    if (own && (from <= journal.epochStartPosition || own.pastDigest === statement.pastDigest))
+      this.#differedAt.set(signer, this.executed)
+    if (own) return this.#finishTarget(() => contradicted.add(signer))
     ctx.timers.set('target', ctx.now + POLL_MS, () => {
       this.#compareAtTarget()
       this.advance()
@@ -437,8 +442,7 @@ export class SnapshotVerification {
 
   #decide(): void {
     if (this.#isFinished) return
-    if (this.#verdictsBySigner.contradicted.size > this.#options.ctx.byzantineBound)
-      return this.#fail(`signers ${this.contradicted.join(', ')} report a different state`)
+    if (this.#verdictsBySigner.contradicted.size > this.#options.ctx.byzantineBound) return this.#fail()
     if (this.#areEnough(this.confirmed)) this.#succeed()
   }
 
@@ -460,9 +464,11 @@ export class SnapshotVerification {
     confirmed(this.confirmed)
   }
 
-  #fail(reason: string): void {
+  #fail(): void {
+    const { ctx, failed, unusable } = this.#options
     this.stop()
-    this.#options.failed(reason)
+    if (this.#differedAt.size <= ctx.byzantineBound) return unusable()
+    failed(`signers ${this.contradicted.join(', ')} report a different state`)
   }
 }
 
