@@ -195,6 +195,26 @@ test('a learner waits for a signer that does not supply the batches it listed, b
   assert.is(alone.sent('fetch', 2).length, 1)
 })
 
+test('a log that a signer has rebuilt in another order is read again, and is suspected only for true repeats', () => {
+  const [X, Y, Z] = [batchOn('x'), batchOn('y'), batchOn('z')]
+  const alone = new Alone({ linked: [0] })
+  const respond = (...log: (typeof X)[]) => {
+    const from = alone.sent('sync', 0).at(-1)?.message.from ?? 0
+    alone.tell(0, { type: 'page', from, ids: idsOf(...log.slice(from)), executed: log.length, pruned: 0 })
+    alone.pass(timing.catchUpWaitMs + 1)
+  }
+  alone.tell(0, ...chained(X), ...chained(Y))
+  respond(X, Y)
+  for (const type of ['disconnected', 'connected'] as const) alone.step({ type, now: alone.now, signer: 0 })
+  for (let i = 0; i < 2; i++) respond(Z, X, Y)
+  assert.equal(alone.suspected, [])
+  assert.equal(alone.sent('fetch').at(-1)?.message.ids, idsOf(Z))
+  alone.tell(0, ...chained(Z))
+  alone.pass(timing.syncIntervalMs)
+  respond(Z, X, Y, Y)
+  assert.equal(alone.suspected, [0])
+})
+
 test('a log that lists batches twice is rejected', () => {
   const alone = new Alone()
   alone.tell(0, a)
