@@ -56,6 +56,11 @@ test('a value omits a blocker whose fast certificate was replaced by one that li
   assert.equal(run(6_030_086).violations, [])
 })
 
+test('an outdated accept does not block a batch that one signer has executed', async () => {
+  const options = { first: 3_374_605_647, seeds: 1, priority: 'epoch' } as const
+  assert.is((await runSweep(present(SWEEPS['general'], 'the sweep'), options)).verdicts.ok, 1)
+})
+
 test('a restarted signer gets the batch of a NOTICE in time', () => {
   assert.equal(run(700_464).violations, [])
 })

@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import { encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
 import { Attack } from '../attack.js'
-import { HOP_MS } from '../small-cluster.js'
+import { HOP_MS, type Sent } from '../small-cluster.js'
 
 const test = suite('hidden certificates')
 const DELTA_MS = 50
@@ -83,6 +83,41 @@ test('two batches are decided although the Byzantine signer tries to lock each w
   story.give(second, honest)
   assert.ok(cluster.runUntil(() => honest.every((signer) => cluster.orderAt(signer).length === 2)))
   assert.not.ok(story.fork(a, b))
+})
+
+/** Signer 0 executes A and then votes on B. Signer 3 misses that, and accepts B without A. */
+function acceptBesideExecutedBatch() {
+  const story = new Attack({ n: 5, liars: [LIAR], deltaMs: DELTA_MS })
+  const [a, b] = [story.batch(LIAR, [1]), story.batch(LIAR)]
+  const isTimeoutOfB = ({ message }: Sent) => message.type === 'timeout' && message.batchId === b.id
+  story.isHeld = (sent) => sent.from === 0 || sent.to === 0 || isTimeoutOfB(sent)
+  story.arrive(a, [0, 1])
+  story.arrive(b, OTHERS)
+  story.arrive(a, [2, 3])
+  const first = story.orderOfVotes(a, story.votes(a, [0, 1, 2, LIAR]))
+  story.order(first, [0, 1, 2], 3 * DELTA_MS)
+  story.give(story.certified(first), [0])
+  story.order(story.orderOfVotes(b, story.votes(b, [1, 2, 3, LIAR])), [3], 3 * DELTA_MS)
+  assert.equal(story.cluster.signers[3]?.journal.get(b.id)?.accepted?.value.predecessors, [])
+  assert.ok(story.cluster.runUntil(() => story.cluster.sentOf('prepare', a.id).length > 0))
+  story.cluster.run(story.cluster.manifest.timing.reachBackMs)
+  story.arrive(b, [0])
+  assert.is(story.cluster.signers[0]?.journal.get(b.id)?.vote?.view.heights.get('k'), 1)
+  story.isHeld = isTimeoutOfB
+  return { story, a, b }
+}
+
+test('an outdated accept does not block a batch that one signer has executed (GUARD-46)', () => {
+  const { story, a, b } = acceptBesideExecutedBatch()
+  story.isHeld = () => false
+  assert.ok(story.cluster.runUntil(() => story.honest.every((signer) => story.cluster.orderAt(signer).length === 2)))
+  assert.not.ok(story.fork(a, b))
+})
+
+test('that accept counts until a later ballot of its batch has been announced', () => {
+  const { story, a } = acceptBesideExecutedBatch()
+  assert.ok(story.cluster.runUntil(() => story.cluster.sentOf('refuse', a.id).length > 0))
+  assert.is(story.cluster.signers[3]?.journal.get(a.id)?.accepted, undefined)
 })
 
 test.run()

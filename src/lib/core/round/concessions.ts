@@ -96,6 +96,16 @@ export class Concessions {
     return [...planned.values()].slice(1)
   }
 
+  /**
+   * Returns the standing values that count against the value of a slow lock (GUARD-46). The ORDER
+   * that would replace an outdated accept may be uncountable until the locked batch is executed.
+   */
+  standingAgainstSlowLock(other: KnownBatch): StandingValue[] {
+    return this.justifications
+      .standingValuesOf(other)
+      .filter(({ justification }) => justification.type === 'certificate' || this.#mayBeFinal(justification.order))
+  }
+
   #countsAsForced({ batchId, proof }: Order): boolean {
     if (proof.type === 'votes') return false
     // A fence may wait for the very batch that its outdated accept blocks (EPOCH-43), so too few
@@ -110,11 +120,11 @@ export class Concessions {
     const kept = this.#kept.get(batchId)
     if (!known?.accepted || !kept || kept.ballot <= known.accepted.ballot) return undefined
     if (known.committed || known.lock || !this.ctx.maySign(known) || !this.admits(known, kept)) return undefined
-    // With more than f_a Byzantine signers, only the guard shows that the old value is not final.
-    const mayBeFinal =
-      this.ctx.isGuarded &&
-      (!this.guard.hasWaitedAbove(batchId, known.accepted.ballot) ||
-        this.certificates.unevaluatedVotesOf(batchId).length > 0)
-    return mayBeFinal ? undefined : kept
+    return this.ctx.isGuarded && this.#mayBeFinal(known.accepted) ? undefined : kept
+  }
+
+  /** With more than f_a Byzantine signers, only the guard shows that an old value is not final. */
+  #mayBeFinal({ batchId, ballot }: Order): boolean {
+    return !this.guard.hasWaitedAbove(batchId, ballot) || this.certificates.unevaluatedVotesOf(batchId).length > 0
   }
 }
