@@ -3,8 +3,10 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
+import { signOrder } from '../../../src/lib/core/model/certificate.js'
 import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
-import { HOP_MS, SmallCluster, START_MS } from '../small-cluster.js'
+import { makeBatch } from '../../../src/lib/core/model/transaction.js'
+import { FAKE, HOP_MS, SmallCluster, START_MS } from '../small-cluster.js'
 import { change } from './eviction.js'
 
 const ROOT = 0
@@ -69,6 +71,30 @@ test('without retention, a queued transaction of an abandoned batch survives pru
     cluster.runUntil(() => txIds.every((txId) => journal().hasExecuted(txId))),
     'a transaction is lost',
   )
+})
+
+test('an ORDER that claims the current epoch for an abandoned batch holds nothing back (EPOCH-29)', () => {
+  const cluster = new SmallCluster({ n: 5, entersEpochs: true })
+  const root = () => present(cluster.signers[ROOT], 'the root signer')
+  const attacker = 1
+  const { link } = present(cluster.keys[attacker], 'the keys of the attacker')
+  const content = { epoch: 0, initiator: attacker, sequence: 0, time: 1, transactions: [cluster.transaction(['k'])] }
+  const batch = makeBatch(FAKE.ed25519, cluster.manifest.clusterId, link, content)
+  cluster.submit(2, change(cluster, { type: 'renew', time: 1 }, cluster.manifest, 2).transaction)
+  assert.ok(cluster.runUntil(() => root().journal.fences.some((id) => root().journal.isDecided(id))))
+  cluster.inject(attacker, ROOT, { type: 'have', batch, certificate: null })
+  assert.ok(cluster.runUntil(() => cluster.signers.every((signer) => signer?.journal.manifest.epoch === 1)))
+  const { journal, components } = root()
+  assert.ok(journal.get(batch.id) && !journal.isDecided(batch.id))
+
+  const order = signOrder(FAKE, journal.manifest, link, {
+    batchId: batch.id,
+    ballot: 0,
+    value: { base: new Map(), predecessors: [], tallies: null },
+    proof: { type: 'votes', votes: { entries: [], signature: new Uint8Array(96) } },
+  })
+  cluster.inject(attacker, ROOT, { type: 'order', order })
+  assert.equal([...components.voter.slowPathKeys()], [])
 })
 
 test.run()

@@ -94,8 +94,10 @@ export class CrossEpochMessages {
 
   #epochOf(message: Message): number | undefined {
     if ('batch' in message) return message.batch.epoch
-    if ('order' in message) return message.order.epoch
     if (message.type === 'certificate') return message.certificate.epoch
-    return this.ctx.journal.get(batchIdOf(message) ?? '')?.batch.epoch
+    // A coordinator can sign an ORDER with any epoch, but the id of a batch covers the true one.
+    const epoch = this.ctx.journal.get(batchIdOf(message) ?? '')?.batch.epoch
+    if (!('order' in message) || (epoch !== undefined && epoch < this.ctx.manifest.epoch)) return epoch
+    return message.order.epoch
   }
 }
