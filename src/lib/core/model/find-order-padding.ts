@@ -7,6 +7,7 @@
 import { countSigners } from '../../base/bitmap.js'
 import { toCbor } from '../../base/codec.js'
 import { coversOnlyKeys } from './arrival-view.js'
+import { isTimestampChecked } from './batch-time.js'
 import { type Order, orderCodec, stripOrder } from './certificate.js'
 import { maxOrderBytes } from './cluster-size-limits.js'
 import type { Manifest } from './manifest.js'
@@ -19,6 +20,8 @@ import { valueCodec } from './vote-tally.js'
 /** Describes the padding of an ORDER message, or returns undefined if it has none. */
 export function findPadding(manifest: Manifest, { id, keys }: BatchSummary, order: Order): string | undefined {
   const { proof } = order
+  // Byzantine promises can force such a value, whose batch would be both executed and untimely (TIME-5).
+  if (order.value.untimely && !isTimestampChecked(manifest, keys)) return 'a verdict on a timestamp that is not checked'
   const voted = (proof.type === 'votes' ? proof : proof.promises).votes.entries.map(({ view }) => view)
   const restated = proof.type === 'votes' ? [] : proof.promises.statements.flatMap((one) => one.restated ?? [])
   for (const view of [...voted, ...restated]) {
