@@ -8,12 +8,19 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { bitmapOf } from '../../src/lib/base/bitmap.js'
 import { toHex } from '../../src/lib/base/bytes.js'
 import { Client } from '../../src/lib/client/client.js'
+import type { Endpoint } from '../../src/lib/client/endpoints.js'
+import type { NodeConnections, NodeRequest } from '../../src/lib/client/node-connections.js'
+import { ResultVerifier } from '../../src/lib/client/result-verifier.js'
 import { type Manifest, makeManifest, manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
+import { manifestOfEpoch } from '../../src/lib/core/model/reconfiguration.js'
 import { chainBetween } from '../../src/lib/core/model/reconfiguration-chain.js'
 import { tlsOptionsFor } from '../../src/lib/crypto/link-agent.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
+import { leafHashes } from '../../src/lib/protocols/results/facts.js'
+import { resultsDigest } from '../../src/lib/protocols/results/proof.js'
 import type { SecretKeys } from '../../src/lib/simulator/signer-keys.js'
 import { EpochsFixture } from '../core/model/epochs-fixture.js'
 
@@ -46,18 +53,22 @@ interface Servers {
   listed: Manifest
   keys?: SecretKeys[]
   chain?: unknown[]
+  /** The error code with which each server responds to a lookup. */
+  lookupErrors?: string[]
 }
 
 /** Starts a server without proofs for each listed signer, and returns a client of their file. */
-async function connect({ listed, keys = cluster.keysOf(listed), chain = CHAIN }: Servers) {
-  const respond = (method: string | undefined, path: string): [number, object] => {
+async function connect({ listed, keys = cluster.keysOf(listed), chain = CHAIN, lookupErrors }: Servers) {
+  const respond = (signer: number, method: string | undefined, path: string): [number, object] => {
+    const code = lookupErrors?.[signer]
+    if (code) return [code === 'REJECTED' ? 422 : 404, { error: { code, message: 'no', definite: true } }]
     if (method === 'POST') return [422, { error: { code: 'REJECTED', message: 'refused', definite: true } }]
     if (path.startsWith('/api/reconfigurations')) return [200, { reconfigurations: chain }]
     return [200, path.startsWith('/api/transactions') ? EXECUTED : { status: 'ready', value: 7 }]
   }
-  const servers: Server[] = keys.map(({ link }) =>
+  const servers: Server[] = keys.map(({ link }, signer) =>
     createServer(tlsOptionsFor(link), ({ method, url = '' }, response) => {
-      const [status, document] = respond(method, url)
+      const [status, document] = respond(signer, method, url)
       response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(document))
     }),
   )
@@ -96,6 +107,8 @@ function outcomesWith(servers: Servers): Promise<unknown[]> {
   )
 }
 
+const errorOf = (call: Promise<unknown>) => call.catch(({ code, definite }) => [code, definite])
+
 const [VERIFIED, UNVERIFIED] = [
   [true, true, 'REJECTED'],
   ['CHECK_FAILED', 'TIMED_OUT', 'TIMED_OUT'],
@@ -120,6 +133,43 @@ test('a file cannot give the trusted signers other link keys', async () => {
   })
   assert.equal(await outcomesWith({ listed: genesis }), VERIFIED)
   assert.equal(await outcomesWith({ listed: makeManifest({ ...genesis, signers }), keys }), UNVERIFIED)
+})
+
+test('one signer cannot end a lookup with a definite rejection (CLIENT-19)', async () => {
+  const client = await connect({ listed: genesis, lookupErrors: ['REJECTED', 'NOT_FOUND', 'NOT_FOUND'] })
+  for (const lookup of [client.wait(TX_ID), client.show(TX_ID), client.wait(TX_ID, { from: 0 })].map(errorOf))
+    assert.equal(await lookup, ['REJECTED', false])
+})
+
+test('a file with a future epoch cannot lead back to signers that a proof has shown to be replaced', async () => {
+  const retained = new EpochsFixture(crypto, 3, 60)
+  retained.take({ type: 'replace', publicKey: retained.evict(0).publicKey, signer: retained.admit(0).signer })
+  const { manifest } = retained.epochs
+  const forged = manifestOfEpoch([retained.genesis], 1_000_000)
+  const fact = { type: 'value', epoch: 1, key: 'a', height: 0, valueHash: null } as const
+  const digest = resultsDigest(manifest, 1, leafHashes([fact])[0] as string)
+  const shares = retained.secretKeysOf(manifest).map((key) => crypto.bls.sign(key, digest))
+  const proof = {
+    epoch: 1,
+    signers: toHex(bitmapOf(3, [0, 1, 2])),
+    signature: toHex(crypto.bls.aggregate(shares) as Uint8Array),
+    tree: 0,
+  }
+  const [honest, liar] = [{ name: 'honest' }, { name: 'liar' }] as [Endpoint, Endpoint]
+  const request = async ({ order }: NodeRequest) => {
+    if (order[0] === honest) return { reconfigurations: chainBetween(retained.epochs, 0, 1) }
+    await proved
+    return { reconfigurations: [] }
+  }
+  const nodes = { order: () => [liar], request } as unknown as NodeConnections
+  const verifier = new ResultVerifier(
+    nodes,
+    () => retained.genesis,
+    () => forged,
+  )
+  const proved = verifier.verify(honest, [fact], proof, 60_000)
+  await Promise.all([proved, verifier.followClusterFile()])
+  assert.is(verifier.manifest.manifestId, manifest.manifestId)
 })
 
 test.run()

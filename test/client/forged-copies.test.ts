@@ -1,5 +1,6 @@
 // runs in CI
 /** A copy with a wrong signature has the id of the valid transaction, but not its fate (CLIENT-19). */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../src/lib/client/client.js'
@@ -9,9 +10,9 @@ import { startSigner } from '../node/signers-fixture.js'
 
 const forged = (transaction: Transaction) => ({ ...transaction, signature: new Uint8Array(64) })
 
-/** Runs `count` of three signers, and gives `use` a client that verifies and one that does not. */
-async function withSigners(count: number, use: (setup: Setup) => Promise<void>): Promise<void> {
-  const files = await clusterFiles(3, 'forged-copies')
+/** Runs `count` of `n` signers, and gives `use` a client that verifies and one that does not. */
+async function withSigners(count: number, use: (setup: Setup) => Promise<void>, n = 3): Promise<void> {
+  const files = await clusterFiles(n, 'forged-copies')
   const { manifest, addresses } = files
   const signers = await Promise.all(addresses.slice(0, count).map((_, index) => startSigner(files, index)))
   const [verifying, plain] = [new Client({ addresses, manifest }), new Client({ addresses, token: TOKEN })]
@@ -51,5 +52,25 @@ test('a signer does not call a transaction rejected that it has queued just afte
       assert.is(result instanceof Error ? result.code : result?.status, 'pending')
     }
   }))
+
+test('a signer that rejected a copy waits for the transaction once another signer has proposed it', () =>
+  withSigners(
+    2,
+    async ({ verifying, plain, clusterId, put }) => {
+      const valid = put(1)
+      const txId = transactionId(clusterId, valid)
+      await plain.submitAll([forged(valid)], { to: 0 })
+      await plain.submit(valid, { to: 1, wait: 'none' })
+      while ((await plain.show(txId, { from: 0 })).status === 'rejected') await sleep(20)
+      for (const client of [plain, verifying]) {
+        const outcome = await client.wait(txId, { from: 0, timeoutMs: 200 }).then(
+          ({ status }) => status,
+          ({ code, message }) => (code === 'NO_QUORUM' || code === 'TIMED_OUT' ? 'has waited' : message),
+        )
+        assert.is(outcome, 'has waited')
+      }
+    },
+    5,
+  ))
 
 test.run()

@@ -66,13 +66,16 @@ export class ResultVerifier {
    * A client that needs matching replies first would otherwise wait for evicted signers for ever.
    */
   async followClusterFile(): Promise<void> {
-    const [known, listed] = [this.manifest, this.listed()]
-    if (listed?.clusterId !== known.clusterId || listed.epoch <= known.epoch) return
-    if (performance.now() < this.#followFileAt) return
-    const askForChain = async (signer: Endpoint) => {
+    const listed = this.listed()
+    const isLater = ({ clusterId, epoch }: Manifest) => listed?.clusterId === clusterId && listed.epoch > epoch
+    if (!listed || !isLater(this.manifest) || performance.now() < this.#followFileAt) return
+    const askForChain = async (signer: Endpoint): Promise<void> => {
+      const known = this.manifest
       const later = await this.#follow(signer, known, listed.epoch, CHAIN_TIMEOUT_MS)
       if (later.manifestId !== listed.manifestId) throw new Unproved(`${signer.name} has another manifest`)
-      if (later.epoch > this.manifest.epoch) this.#followed = later
+      // Under retention, a file can give replaced signers any epoch, so a higher one shows nothing.
+      if (this.manifest === known) this.#followed = later
+      else if (isLater(this.manifest)) await askForChain(signer)
     }
     this.#followingFile ??= Promise.any(this.nodes.order().map(askForChain))
       .catch(() => {

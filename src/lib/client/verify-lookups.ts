@@ -5,7 +5,7 @@
 import { MusigError } from '../base/errors.js'
 import { idPrefix } from '../base/normalize-user-input.js'
 import type { Endpoint, NodeRef } from './endpoints.js'
-import { hasCode, isExecuted, type Reply, SignerPoll } from './signer-poll.js'
+import { hasCode, isExecuted, isRejection, type Reply, SignerPoll } from './signer-poll.js'
 import { type ClientResult, readResult, type Verification, verifyResults } from './verify-results.js'
 
 /** A lookup. `id` may be a prefix, and `from` is the node whose view the caller wants. */
@@ -93,7 +93,12 @@ async function askNodes(
   }
   const path = `/api/transactions/${id}?prove${waits ? `&timeoutMs=${timeoutMs}` : ''}`
   const request = nodes.request({ method: 'GET', path, timeoutMs, order, tryOthersIfNotFound: true, accept, signal })
-  return (request as Promise<[Reply, Endpoint]>).catch((error: Error) => [error, undefined])
+  return (request as Promise<[Reply, Endpoint]>).catch((error: Error) => [doubtRejection(error), undefined])
+}
+
+/** A rejection is one node's word, and may be that of a copy with another signature (CLIENT-19). */
+function doubtRejection(error: Error): Error {
+  return hasCode(error, 'REJECTED') ? new MusigError('REJECTED', error.message, { cause: error, isMaybe: true }) : error
 }
 
 /** Returns or throws what is known about a transaction without a verified result. */
@@ -119,5 +124,5 @@ function conclude(poll: SignerPoll, { waits, from }: Lookup, firstReply: Reply |
   const late = replies.find((reply) => hasCode(reply, 'TIMED_OUT') || hasCode(reply, 'NO_QUORUM'))
   const known = unfinished ?? (waits && late ? undefined : rejected)
   if (known) return known
-  throw late ?? firstReply
+  throw late ?? firstReply ?? replies.find(isRejection)
 }

@@ -44,6 +44,7 @@ export class PendingTransactions {
   /** Called when a batch has arrived. */
   onBatchArrived(batch: Batch): void {
     this.#batches.set(batch.id, { txIds: batch.txIds, since: performance.now() })
+    if (this.#rejected.size > 0) for (const txId of batch.txIds) this.#rejected.delete(txId)
   }
 
   /**
@@ -65,6 +66,11 @@ export class PendingTransactions {
     // An upgrade may have made the transaction valid.
     if (this.#rejected.size > 0) this.#rejected.delete(txId)
     this.#waiters.submit(txId, now, isDetached)
+  }
+
+  /** Repeats `submit` for an admitted transaction if a copy was rejected meanwhile (CLIENT-19). */
+  onAdmitted(txId: Id, now: number, isDetached: boolean): void {
+    if (this.#rejected.size > 0 && this.#rejected.has(txId)) this.submit(txId, now, isDetached)
   }
 
   /**
@@ -135,9 +141,9 @@ export class PendingTransactions {
     return undefined
   }
 
-  /** Returns the reason why a transaction was recently rejected, or undefined. */
+  /** Returns the reason why a transaction was recently rejected, unless it is pending now. */
   rejectionReason(txId: Id): string | undefined {
-    return this.#rejected.get(txId)
+    return this.#rejected.has(txId) && this.batchOf(txId) === undefined ? this.#rejected.get(txId) : undefined
   }
 
   /** Whether a transaction is pending or was recently rejected. */
