@@ -6,6 +6,7 @@ import { present } from '../../src/lib/base/errors.js'
 import { isFence } from '../../src/lib/core/model/dependency-keys.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import type { ReconfigurationStep } from '../../src/lib/core/model/reconfiguration.js'
+import { refusalsOf } from '../../src/lib/node/api/admit-transactions.js'
 import type { Write } from './simulation/client.js'
 import { approvedByAll } from './simulation/operator.js'
 import { type Scenario, scenario } from './simulation/scenario.js'
@@ -101,6 +102,42 @@ for (const kind of ['untimely', 'abandoned'])
       await s.expectExecuted(write)
       assert.deepEqual(new Set(statuses), new Set(['known']))
     }))
+
+for (const kind of ['untimely', 'abandoned'])
+  for (const deltaMs of [0, 200])
+    test(`a restarted signer does not refuse a transaction of its ${kind} batch, with Δ = ${deltaMs}`, () =>
+      scenario({ deltaMs }, async (s) => {
+        const { network } = s.cluster
+        await s.commit(0)
+        const { role, journal } = present(s.host(0).replica, 'a replica')
+        const { epoch } = journal.manifest
+        network.tamper = (from, _, message) => (from === 'signer 0' && 'batch' in message ? undefined : message)
+        const write = s.client.newWrite(['distant'], kind === 'untimely' ? 200 : 350)
+        await role.submit([write.transaction])
+        if (kind === 'untimely') {
+          await s.advance(11_000)
+          s.kill(0)
+          network.tamper = undefined
+          await s.start(0)
+          await s.expect('the batch is untimely', () => s.replica(0).journal.logs.order.latestUntimely(1).length)
+        }
+        await submitStep(s, 1, { type: 'retention', seconds: 100 })
+        await s.expect('the next epoch begins', () => s.replica(0).journal.manifest.epoch > epoch)
+        network.tamper = undefined
+        await s.stop(0)
+        s.cutOff(0)
+        await s.start(0)
+        await s.advance(1000)
+        const restarted = present(s.host(0).replica, 'a replica')
+        assert.equal(restarted.role.isVerifyingLog, deltaMs > 0)
+        restarted.executor.runtime.check = async (all) => all.map(() => 'an upgrade has forbidden it')
+        const other = s.client.newWrite(['other'])
+        const refusals = await refusalsOf(restarted, [write.transaction, other.transaction], [write.txId, other.txId])
+        const [reply] = await restarted.role.submit([write.transaction])
+        s.reconnect()
+        await s.expectExecuted(write)
+        assert.deepEqual([[...refusals.keys()], reply?.status], [[1], 'known'])
+      }))
 
 test('a full queue loses no accepted transaction to those that the next epoch proposes again', () =>
   scenario({ batchSize: 1, overrides: [[LIMITS, { waitingTransactions: 12 }]] }, async (s) => {

@@ -29,6 +29,8 @@ export class PendingTransactions {
    * With fair order, a signer also holds copies and relayed transactions, which only this lists.
    */
   arrivalPool: () => ArrivalPool | undefined = () => undefined
+  /** After a restart, a signer proposes transactions again that no client has submitted since. */
+  isHeldByProposer: (txId: Id) => boolean = () => false
 
   /** `isOrdered` covers the transactions of batches that wait in the execution backlog. */
   constructor(isExecuted: (txId: Id) => boolean, isOrdered: (txId: Id) => boolean = () => false) {
@@ -128,7 +130,7 @@ export class PendingTransactions {
     const isPending = () =>
       this.#waiters.isSubmitted(txId) ||
       this.arrivalPool()?.get(txId) !== undefined ||
-      (this.#isOrdered(txId) && !this.#isExecuted(txId))
+      ((this.#isOrdered(txId) || this.isHeldByProposer(txId)) && !this.#isExecuted(txId))
     return this.#batchWith(txId) ?? (isPending() ? null : undefined)
   }
 
