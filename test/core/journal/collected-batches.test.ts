@@ -77,9 +77,9 @@ class Story extends SmallCluster {
   }
 
   /** Hands a batch of the Byzantine signer to the honest ones, which vote on it. */
-  handOut(): Batch {
+  handOut(sequence = 0): Batch {
     const { clusterId, epoch } = this.journalOf(0).manifest
-    const body = { epoch, initiator: LIAR, sequence: 0, time: 1, transactions: [this.transaction(['k'])] }
+    const body = { epoch, initiator: LIAR, sequence, time: 1, transactions: [this.transaction(['k'])] }
     const batch = makeBatch(FAKE.ed25519, clusterId, present(this.keys[LIAR], 'keys').link, body)
     for (const to of HONEST) this.inject(LIAR, to, { type: 'have', batch, certificate: null })
     return batch
@@ -232,6 +232,20 @@ test('a batch that was decided behind the fence does not keep a signer from rest
     for (const to of HONEST) story.inject(LIAR, to, { type: 'certificate', certificate })
   })
   assert.ok(story.collected(0).get(abandoned)?.committed)
+})
+
+test('a committed batch that waits does not postpone garbage collection, and is executed afterwards', () => {
+  const story = new Story().renew()
+  const [first, second] = [story.handOut(0).id, story.handOut(1).id]
+  const commit = (batchId: Id) => {
+    const certificate: Certificate = { type: 'fast', epoch: 1, batchId, votes: story.votes(batchId, []) }
+    story.inject(LIAR, 0, { type: 'certificate', certificate })
+  }
+  commit(second)
+  assert.equal([...story.journalOf(0).waiting.keys()], [second])
+  story.collect(0)
+  commit(first)
+  assert.equal(story.journalOf(0).logs.executed, [first, second])
 })
 
 test.run()

@@ -43,7 +43,7 @@ export class ExecutionScheduler {
    * - `timeOf` lets tests replace the rule for the execution time.
    */
   constructor(
-    private readonly logs: KeyLogs,
+    private logs: KeyLogs,
     private readonly committed: (batchId: Id) => CommittedBatch | undefined,
     orderOf?: (ids: readonly Id[]) => Id[],
     { isOver, changesEnd } = { isOver: false, changesEnd: true },
@@ -73,6 +73,14 @@ export class ExecutionScheduler {
       }
     }
     return executed
+  }
+
+  /**
+   * Continues on garbage-collected logs with the same heights. The waiting batches keep their
+   * order, which a replay of the records must reproduce.
+   */
+  replaceLogs(logs: KeyLogs): void {
+    this.logs = logs
   }
 
   /** Forgets a committed batch that is waiting for execution. Returns whether it was waiting. */

@@ -95,10 +95,8 @@ function* collectInSteps(
       rebuild.add(entry)
       yield
     }
-    // Ordering a batch that waits for others needs state that the new indexes do not hold.
-    // Deciding those may need a signer that waits for a snapshot, so snapshots are served
-    // meanwhile, and their encoder must get past the summaries that are discarded.
-    if (journal.waiting.size === 0 && areTaken(journal.logs.countThrough(horizon.change))) break
+    // Snapshots are served meanwhile, and their encoder must get past the discarded summaries.
+    if (areTaken(journal.logs.countThrough(horizon.change))) break
   }
   rebuild.finish(journal.manifest.retentionSeconds === undefined)
   applied.summaries = retained

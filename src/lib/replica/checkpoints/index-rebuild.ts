@@ -54,9 +54,9 @@ export class IndexRebuild {
   }
 
   /**
-   * Switches the node to the new indexes. Every applied batch must have been added, and no
-   * committed batch may wait in the journal. With `keepsOutcomes`, the discarded outcomes stay
-   * readable until the next rebuild, so their batch summaries must stay open.
+   * Switches the node to the new indexes. Every applied batch must have been added. With
+   * `keepsOutcomes`, the discarded outcomes stay readable until the next rebuild, so their batch
+   * summaries must stay open.
    */
   finish(keepsOutcomes: boolean): void {
     const { journal, executor, logs } = this
