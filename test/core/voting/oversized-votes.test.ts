@@ -3,6 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
+import { decodeSnapshot, encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
 import { heightBytesOf, ID_BYTES } from '../../../src/lib/core/model/arrival-view.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { Attack } from '../attack.js'
@@ -67,5 +68,28 @@ for (const [when, sequence] of [
     cluster.restartEach()
     assertVoteFits(batch.id)
   })
+
+test('keys that are executed while an honest root signer waits do not make its PROPOSE unreadable', () => {
+  const { story, cluster, prepareKeys } = begin()
+  const executeKeys = prepareKeys()
+  story.arrive(story.batchWith(LIAR, 1, cluster.transaction(['undecided'])), story.honest)
+  story.isHeld = ({ message }) => message.type !== 'propose'
+  cluster.submit(0, eviction(cluster).transaction)
+  executeKeys()
+  assert.ok(cluster.runUntil(() => cluster.sentOf('propose').length > 0))
+  // The receivers decode the message now.
+  cluster.run(cluster.manifest.timing.hopTimeoutMs)
+})
+
+test('a checkpoint can hold a reconfiguration that arrived after more keys than a vote may state', () => {
+  const { story, cluster, journal, reconfiguration } = begin()
+  story.arrive(reconfiguration(0), [0])
+  const snapshot = journal().snapshot()
+  const heights = new Map(Array.from({ length: LIMITS.keysPerChange + 1 }, (_, i) => [`${i}`, 1]))
+  const open = snapshot.open.map((known) => ({ ...known, frozen: { heights, pending: [] } }))
+  const { clusterId } = cluster.manifest
+  const decoded = decodeSnapshot(clusterId, encodeSnapshot(clusterId, { ...snapshot, open }))
+  assert.is(decoded.open[0]?.frozen.heights.size, heights.size)
+})
 
 test.run()
