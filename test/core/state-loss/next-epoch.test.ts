@@ -99,6 +99,60 @@ for (const [name, more] of [
     assert.ok(cluster.runUntil(() => stageOf(cluster) === undefined, 300_000))
   })
 
+/** Holds back what a signer sends, as a stalled disk does. The returned function delivers it in order. */
+function stall(cluster: SmallCluster, signer: number): () => void {
+  const held: Sent[] = []
+  cluster.delay = (sent) => (sent.from === signer ? void held.push(sent) : HOP_MS)
+  return () => {
+    cluster.delay = () => HOP_MS
+    for (const { from, to, message } of held) cluster.inject(from, to, message)
+  }
+}
+
+test('LOSS-2: the response to an epoch check before a restart cannot hide a vote', () => {
+  const cluster = start({ n: 4 })
+  // Only signer 0 gets the vote on its batch, which lists a batch that nobody else has.
+  cluster.delay = () => undefined
+  cluster.propose(LOST, ['k'])
+  cluster.delay = ({ from, to }) => (from + to === LOST ? HOP_MS : undefined)
+  const { id } = cluster.propose(0, ['k'])
+  cluster.run(3 * HOP_MS)
+  const votes = () => cluster.recordsOf(LOST, 'vote').filter(({ batchId }) => batchId === id)
+  const [before] = votes()
+  assert.is(before?.view.pending.length, 1)
+
+  const resume = stall(cluster, 0)
+  lose(cluster)
+  assert.ok(cluster.runUntil(() => stageOf(cluster) === 'next-epoch'))
+  cluster.crash(LOST)
+  cluster.records[LOST]?.push({ type: 'loss' }, { type: 'risk' })
+  cluster.restart(LOST)
+  cluster.forget()
+  assert.ok(cluster.runUntil(() => cluster.sentOf('recall').length > 0))
+  resume()
+  assert.ok(cluster.runUntil(() => votes().length > 0))
+  cluster.run(5000)
+  assert.not.ok(
+    cluster.done.some(({ effect }) => effect.type === 'accuse'),
+    'nobody is accused',
+  )
+  assert.equal(votes(), [before])
+})
+
+test('LOSS-2: a response from before a restart confirms no epoch', () => {
+  const cluster = start()
+  const resume = stall(cluster, 0)
+  const { delay } = cluster
+  cluster.delay = (sent) => (sent.from !== 0 && sent.message.type === 'recalled' ? undefined : delay(sent))
+  lose(cluster)
+  cluster.run(1000)
+  cluster.delay = ({ message: { type } }) => (type === 'recall' ? undefined : HOP_MS)
+  lose(cluster)
+  cluster.run(1000)
+  resume()
+  assert.ok(cluster.signers[LOST]?.stateRecoveryProgress?.awaits.includes(0))
+})
+
 test('the others end the epoch although a wrong clock keeps them from the renewal that is due', () => {
   const cluster = start({ n: 5, retentionSeconds: 10 })
   const clockOf = (signer: number) => Math.floor((START_MS + cluster.now) / 1000) + (signer === 4 ? 8 : 0)

@@ -31,7 +31,7 @@ interface Response {
 
 export class EpochCheck {
   readonly #responses = new Map<number, Response>()
-  #lastRequestNumber = 0
+  #requestCount = 0
 
   /** The callback is invoked once the signer has recorded that it signs from the next epoch on. */
   constructor(
@@ -47,6 +47,11 @@ export class EpochCheck {
 
   get state(): StateRecoveryProgress {
     return { stage: 'epoch-check', awaits: this.#others().filter((signer) => !this.#confirms(signer)), lacks: 0 }
+  }
+
+  /** A response to a request of an earlier run may still arrive, and must not count (LOSS-2). */
+  get #lastRequestNumber(): number {
+    return this.ctx.runId + this.#requestCount
   }
 
   begin(): void {
@@ -97,7 +102,8 @@ export class EpochCheck {
     const retryAt = now + RETRY_HOPS * manifest.timing.hopTimeoutMs
     if (response) response.retryAt = retryAt
     if (response?.whole?.hasRecords) return this.#fetch(signer, response)
-    const requestNumber = ++this.#lastRequestNumber
+    this.#requestCount++
+    const requestNumber = this.#lastRequestNumber
     if (!response) this.#responses.set(signer, { requestNumber, retryAt, unexecuted: [] })
     const { epoch } = manifest
     this.ctx.send(signer, { type: 'recall', epoch, question: requestNumber, from: END_OF_LOG, about: [] })

@@ -82,7 +82,7 @@ export class StateRecovery {
   /** For each signer, the batches for which its statements have reached the rebuilder. */
   readonly #answered = new Map<number, Set<Id>>()
   #rebuilder: RecordRebuilder
-  #lastRequestNumber = 0
+  #requestCount = 0
   #lacking = 0
   #beganAt = 0
   /**
@@ -105,6 +105,11 @@ export class StateRecovery {
 
   get isRunning(): boolean {
     return this.ctx.isRecoveringState && this.ctx.journal.acceptsForkRisk
+  }
+
+  /** A response to a request of an earlier run may still arrive, and must not count (LOSS-2). */
+  get #lastRequestNumber(): number {
+    return this.ctx.runId + this.#requestCount
   }
 
   begin(): void {
@@ -210,7 +215,8 @@ export class StateRecovery {
     const isRepeated = response !== undefined && !this.#hasResponded(signer)
     const isWaiting = isRepeated && now < response.requestedAt + RETRY_HOPS * manifest.timing.hopTimeoutMs
     if (!connected.has(signer) || isWaiting) return
-    const requestNumber = ++this.#lastRequestNumber
+    this.#requestCount++
+    const requestNumber = this.#lastRequestNumber
     const requestedIds = (about ?? response?.about ?? []).slice(0, LIMITS.idsPerPage)
     if (isRepeated) response.requestedAt = now
     else
