@@ -144,6 +144,27 @@ test('a coordinator does not forward an invalid justification for a batch that o
   assert.equal(story.committed(b), Array(5).fill(''))
 })
 
+test('a coordinator that has committed a blocker does not forward a certificate that decides nothing', () => {
+  const story = new Attack({ n: 6, liars: [5] })
+  const { cluster } = story
+  const [b, u] = [story.batch(5, [0]), story.batch(5)]
+  // Only the coordinator learns that U is decided, and only after it has verified the order for U.
+  story.isHeld = ({ message }) => batchOf(message) === u.id || message.type === 'page'
+  story.arrive(b, [0, 1, 2])
+  story.arrive(u, story.honest)
+  story.arrive(b, [3, 4])
+  const order = story.orderOfVotes(u, story.votes(u, [1, 2, 3, 4, 5]))
+  story.order(order, story.honest)
+  assert.ok(cluster.runUntil(() => cluster.sentOf('prepare', b.id).length > 0))
+  cluster.inject(5, 0, { type: 'blockers', batchId: b.id, ballot: 1, ids: inventedIds(1) })
+  assert.ok(cluster.runUntil(() => cluster.sentOf('justifications-request').length > 0))
+  story.give(story.certified(order), [0])
+  assert.equal(story.committed(u), ['', undefined, undefined, undefined, undefined])
+  story.helpCoordinator(b, 1, [], { blockers: [{ type: 'certificate', certificate: story.fast(u, ALL) }] })
+  assert.equal(cluster.suspicions, [])
+  assert.equal(story.committed(b), Array(5).fill(u.id))
+})
+
 test('a blocker whose certificate fits into no promise is ordered first', () => {
   const { story, b, expected } = blocked(1, 20_000)
   assert.equal(committedWithin(story, b, 1), Array(5).fill(expected))
