@@ -139,6 +139,32 @@ for (const kind of ['untimely', 'abandoned'])
         assert.deepEqual([[...refusals.keys()], reply?.status], [[1], 'known'])
       }))
 
+test('a distant expiry that waits for renewals allows none while all clocks have jumped ahead (CLOCK-12)', () =>
+  scenario({}, async (s) => {
+    const { network } = s.cluster
+    await s.commit(0)
+    const { role, journal } = present(s.host(0).replica, 'a replica')
+    const { epoch } = journal.manifest
+    network.tamper = (from, _, message) => (from === 'signer 0' && 'batch' in message ? undefined : message)
+    await role.submit([s.client.newWrite(['distant'], 3000).transaction])
+    await submitStep(s, 1, { type: 'retention', seconds: 100 })
+    await s.expect('the next epoch begins', () => journal.manifest.epoch > epoch)
+    network.tamper = undefined
+    await s.advance(1000)
+    const { renewedAt } = journal.epochs
+    let errorMs = 2_000_000
+    for (const signer of journal.manifest.signers.keys()) {
+      const { clock } = s.replica(signer).options
+      const { wallMs } = clock
+      clock.wallMs = () => wallMs() + errorMs
+    }
+    await s.advance(10_000)
+    assert.equal(journal.epochs.renewedAt - renewedAt, 0)
+    errorMs = 0
+    await s.advance(3000)
+    await s.commit(1)
+  }))
+
 test('a full queue loses no accepted transaction to those that the next epoch proposes again', () =>
   scenario({ batchSize: 1, overrides: [[LIMITS, { waitingTransactions: 12 }]] }, async (s) => {
     const { network } = s.cluster

@@ -166,7 +166,8 @@ export class AutomaticRenewal {
     if (!proposer.awaitsRenewal) return false
     if (!ctx.isClockOnProbation) return true
     const pooled = Array.from(ctx.upcalls.pool?.arrivals ?? [], ({ transaction }) => transaction)
-    return [...proposer.waiting, ...pooled].some(({ expiry }) => expiry !== null && expiry >= ctx.time)
+    // A deferred transaction shows nothing, because its expiry can be years ahead (CLOCK-12).
+    return [...proposer.queued, ...pooled].some(({ expiry }) => expiry !== null && expiry >= ctx.time)
   }
 
   /** Whether the clock has run long enough since a jump or the start to set a cut-off time. */
