@@ -5,6 +5,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
 import type { ReceivedTransaction } from '../../src/lib/client/subscription.js'
+import { readCursor } from '../../src/lib/contract/cursor.js'
+import { asError } from '../node/lying-proxy.js'
 import { until } from '../until.js'
 import { startProxiedCluster } from './proxied-cluster.js'
 import { defineSubscriptionTests } from './subscription-forgeries.js'
@@ -131,6 +133,23 @@ test('two archive nodes among four signers serve a cursor that the other two hav
       await until('a result', () => received.length > 0)
       assert.equal({ ...received[0]?.position }, { 'doc:archived': 2 })
     }
+    // Garbage collection has deleted the receipts too, and the archive nodes have no proof.
+    cluster.reset()
+    for (const { lies } of cluster.proxies.slice(0, 2))
+      lies.subscribe = (url) => new URL(url.href.replace('&prove', ''))
+    for (const { lies } of cluster.proxies.slice(2)) {
+      lies.subscribe = (url) =>
+        url.searchParams.get('after') === readCursor(first[0]?.cursor ?? '').reached ? 410 : url
+      lies.respond = async (url, forward) =>
+        url.pathname.includes(txId) ? asError(await forward(), 404, 'NOT_FOUND') : forward()
+    }
+    const [received, missed] = [[] as string[], [] as Error[]]
+    const options = { after: first[0]?.cursor, missed: (gap: Error) => missed.push(gap), warning() {} }
+    await cluster.connect().client.subscribe((result) => received.push(result.txId), options)
+    await until('the gap is reported', () => missed.length > 0)
+    const later = await cluster.put('archived', 3)
+    await until('the subscription continues', () => received.length > 0)
+    assert.equal(received, [later.txId])
   } finally {
     await cluster.stop()
   }

@@ -4,7 +4,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { simulateReplicas } from './simulation/run.js'
-import { variationOf, withMoves, withMutations, withOneThird } from './simulation/variation.js'
+import { variationOf, withFocus, withMoves, withMutations, withOneThird } from './simulation/variation.js'
 
 const REGRESSIONS = {
   20377300: 'all signers roll back a batch on which the votes of a later fast certificate depend',
@@ -31,6 +31,11 @@ for (const [seed, situation] of Object.entries(REGRESSIONS))
 
 test('seed 3729879870: a signer crashes between two votes, and replaces the one that it never wrote', async () => {
   const variation = withOneThird(withMutations(withMoves(variationOf(3729879870))))
+  assert.equal((await simulateReplicas(variation)).violations, [])
+})
+
+test('seed 3581758417: two of four signers have deleted the batches and receipts that a subscriber lacks', async () => {
+  const variation = withOneThird(withFocus(withMutations(withMoves(variationOf(3581758417)))))
   assert.equal((await simulateReplicas(variation)).violations, [])
 })
 

@@ -38,6 +38,11 @@ const FIRST_BATCH_MS = 30_000
 /** The maximum number of different reasons that one error lists. */
 const MAX_REASONS = 3
 
+/** How a node's connection ended. A stranded node has the batches, but too few can confirm them. */
+interface Attempt extends Disconnection {
+  isStranded: boolean
+}
+
 /** Where a subscription starts, and how it reports problems. */
 export interface SubscribeOptions {
   /**
@@ -82,7 +87,7 @@ export class Subscription {
   #lastNode: Endpoint | undefined
   #isClosed = false
   /** How the connection to each node ended in this round. A new transaction starts a new round. */
-  readonly #round = new Map<Endpoint, Disconnection>()
+  readonly #round = new Map<Endpoint, Attempt>()
   /** Whether to accept a cursor that cannot be checked, because no node offered a better one. */
   #allowUnverified = false
   /** When a round first found the cursor pruned at several nodes. */
@@ -174,8 +179,8 @@ export class Subscription {
         stream?.close()
         // A connection that has not started yet cannot have cost the subscriber anything.
         const isEarly = stream?.hasStarted === false && disconnection.type === 'ended'
-        if (!this.#isClosed)
-          this.#disconnected(endpoint, isEarly ? { ...disconnection, type: 'rejected' } : disconnection)
+        const attempt = { ...disconnection, isStranded: stream?.isStranded ?? false }
+        if (!this.#isClosed) this.#disconnected(endpoint, isEarly ? { ...attempt, type: 'rejected' } : attempt)
       },
     })
     this.#socket = socket
@@ -265,7 +270,7 @@ export class Subscription {
     this.#notify(this.onTransaction, result)
   }
 
-  #disconnected(endpoint: Endpoint, disconnection: Disconnection): void {
+  #disconnected(endpoint: Endpoint, disconnection: Attempt): void {
     if (disconnection.type === 'ended' && !this.#progress.cursor)
       this.#restart(`${endpoint.name} ended the subscription before it issued a cursor`)
     if (disconnection.type === 'unconfirmed') {
@@ -303,7 +308,11 @@ export class Subscription {
       return
     }
     const gone = count('pruned', 'diverged')
-    if (canRestart && gone >= enough) {
+    // Half of the signers are too few to reject a cursor, and leave too few to confirm a result (READ-27).
+    // With the synchrony guard, that half may be Byzantine, and must not cost the cursor.
+    const hasGuard = this.verification?.verifier.manifest.deltaMs !== 0
+    const stranded = hasGuard ? 0 : [...this.#round.values()].filter(({ isStranded }) => isStranded).length
+    if (canRestart && gone + stranded >= enough) {
       // A node that does not respond now may be an archive node, and may return soon.
       this.#prunedSince ??= performance.now()
       const hasWaitedEnough = performance.now() - this.#prunedSince >= this.#timing.prunedPatienceMs

@@ -82,6 +82,7 @@ export class VerifiedStream {
   readonly #witnesses: Witnesses
   readonly #offset: HeightOffset
   #isUnwitnessed = false
+  #isStranded = false
   readonly #waiting: StreamedBatch[] = []
   #incomplete: Pick<StreamedBatch, 'results' | 'characters'> = { results: [], characters: 0 }
   #waitingCharacters = 0
@@ -107,6 +108,11 @@ export class VerifiedStream {
   /** Whether the node has sent a first cursor that the subscription can rely on. */
   get hasStarted(): boolean {
     return this.#hasStarted
+  }
+
+  /** Whether the witnesses have pruned the next transaction, and nothing else has confirmed it. */
+  get isStranded(): boolean {
+    return this.#isStranded
   }
 
   receive(text: string): void {
@@ -317,9 +323,12 @@ export class VerifiedStream {
     const mayTrust = this.#mayTrust(verdict)
     if (mayTrust || verdict.type === 'pruned') {
       const hasProof = isProved && keysOf(result).length > 0
+      // Set first, because a silent signer can delay the receipts until the connection ends.
+      this.#isStranded = !mayTrust
       const resultVerified =
         hasProof || (verdict.type === 'pruned' && (await confirmPrunedResult(this.options, result)))
       if (resultVerified || mayTrust) {
+        this.#isStranded = false
         if (!this.#isUnwitnessed) this.options.unwitnessed(verdict.reason)
         this.#isUnwitnessed = true
         return { ...result, verified: false, resultVerified }
