@@ -46,6 +46,7 @@ async function subscribe(after: string, servers: readonly number[], half: Batch[
     verifier: {
       manifest: { ...nodes[0]?.state.manifest, n: 4 },
       signers: { find: async () => {}, list: () => nodes.map(({ place }) => place) },
+      followClusterFile: async () => {},
       replies: () => ({ needed: 3 }),
       heights: { recordPosition() {} },
       verify: async (_: unknown, facts: Fact[], { tree }: { tree: number[] }) => assert.equal(indexesOf(facts), tree),
