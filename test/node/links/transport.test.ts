@@ -112,16 +112,16 @@ test('a dial is rejected, not left waiting, before a transport starts and while 
   assert.is(second.server.listenerCount('upgrade'), 0)
 })
 
-/** A proxy between two signers that can be cut, or made to drop all data like a failed network. */
-async function wire(to: number): Promise<{ port: number; silence(): void; cut(): void }> {
-  const sockets = new Set<Socket>()
+/** A proxy between two signers that can be cut, slowed down, or made to drop all data. */
+async function wire(to: number): Promise<{ port: number; silence(): void; slowDown(): void; cut(): void }> {
+  const sockets = new Map<Socket, Socket>()
   const server: TcpServer = createTcpServer((near) => {
     const far = tcpConnect(to, '127.0.0.1')
     for (const [one, other] of [
       [near, far],
       [far, near],
     ] as const) {
-      sockets.add(one)
+      sockets.set(one, other)
       one.pipe(other)
       one.on('error', () => other.destroy())
       one.on('close', () => other.destroy())
@@ -133,10 +133,21 @@ async function wire(to: number): Promise<{ port: number; silence(): void; cut():
   return {
     port: typeof address === 'object' && address ? address.port : 0,
     silence() {
-      for (const socket of sockets) socket.unpipe()
+      for (const socket of sockets.keys()) socket.unpipe()
+    },
+    /** Passes on 1,000 bytes in each direction every 10 ms. */
+    slowDown() {
+      for (const [one, other] of sockets) {
+        one.unpipe()
+        const timer = setInterval(() => {
+          const chunk: Buffer | null = one.read(Math.min(1000, one.readableLength))
+          if (chunk) other.write(chunk)
+        }, 10).unref()
+        one.on('close', () => clearInterval(timer))
+      }
     },
     cut() {
-      for (const socket of sockets) socket.destroy()
+      for (const socket of sockets.keys()) socket.destroy()
       sockets.clear()
       server.close()
     },
@@ -163,6 +174,21 @@ test('a cut link is detected at once and an unresponsive one by pings, and both 
   between.cut()
   await until('both sides to notice', () => a.links.at(-1) === '-1' && b.links.at(-1) === '-0')
   assert.is(timeouts(), before, 'the cut was noticed without the keep-alive timeout')
+})
+
+test('a message arrives although its transfer takes longer than the keep-alive timeout', async () => {
+  const cluster = testCluster(2)
+  const [first, second] = [await listen(), await listen()]
+  const between = await wire(second.port)
+  const addresses = [`http://127.0.0.1:${first.port}`, `http://127.0.0.1:${between.port}`]
+  const timing = { pingMs: 200, deadMs: 1000 }
+  const a = await startNode(cluster, 0, { server: first.server, addresses, timing })
+  const b = await startNode(cluster, 1, { server: second.server, addresses, timing })
+  await until('a link', () => a.links.length > 0 && b.links.length > 0)
+  between.slowDown()
+  a.transport.send(1, new Uint8Array(200_000))
+  await until('the message or a closed link', () => b.received.length > 0 || a.links.length > 1)
+  assert.equal([a.links, b.received.length], [['+1'], 1])
 })
 
 test('a reader that does not read: the queue stops at its cap, the newest frames are dropped, the order holds', async () => {

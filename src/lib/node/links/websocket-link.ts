@@ -175,6 +175,7 @@ export class WebSocketLink implements SignerLink {
   #closed = false
   #lastReceivedAt = performance.now()
   #bytesRead = 0
+  #bytesWritten = 0
   #isVoting = false
 
   constructor({ webSocket, socket, capabilities }: Connection, options: LinkOptions) {
@@ -231,8 +232,8 @@ export class WebSocketLink implements SignerLink {
   }
 
   /**
-   * Pings the link if nothing has arrived since the previous call, and terminates it if nothing has
-   * arrived for `deadMs`. `forgiveSilence` restarts that timeout.
+   * Pings the link if nothing has arrived or nothing was sent since the previous call, and terminates
+   * it if nothing has arrived for `deadMs`. `forgiveSilence` restarts that timeout.
    */
   keepAlive(now: number, deadMs: number, forgiveSilence: boolean): void {
     const { bytesRead } = this.#socket
@@ -244,7 +245,12 @@ export class WebSocketLink implements SignerLink {
       this.#options.metrics.dead++
       this.#end(`received nothing for ${Math.round(now - this.#lastReceivedAt)} ms`)
       this.#webSocket.terminate()
-    } else if (now !== this.#lastReceivedAt || forgiveSilence) this.#webSocket.ping(undefined, undefined, ignore)
+      return
+    }
+    // The other side's pings wait behind a long message, so its receiver has to show that it lives.
+    const isIdle = now !== this.#lastReceivedAt || this.#socket.bytesWritten === this.#bytesWritten
+    if (isIdle || forgiveSilence) this.#webSocket.ping(undefined, undefined, ignore)
+    this.#bytesWritten = this.#socket.bytesWritten
   }
 
   probe(limitMs: number): Promise<boolean> {
