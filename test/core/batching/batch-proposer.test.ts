@@ -203,6 +203,24 @@ test('a client that withdraws a reconfiguration again and again cannot keep a si
   assert.ok(cluster.executed[0]?.some(({ batch }) => batch.keys.includes('k')))
 })
 
+test('copies of a version 1 reconfiguration keep to the window, which only a fence may exceed (BATCH-11)', () => {
+  const window = 2
+  const cluster = new SmallCluster({ n: 4, window, entersEpochs: true })
+  const ofVersion = (version: 1 | 2) => approved(cluster, { type: 'renew', time: 0 }, cluster.manifest, version)
+  const { transaction } = ofVersion(1)
+  cluster.delay = () => undefined
+  for (let copy = 0; copy < 10; copy++) {
+    cluster.submit(0, { ...transaction, nonce: Uint8Array.of(copy) })
+    cluster.run(300)
+  }
+  assert.is(sizes(cluster).length, window)
+  cluster.submit(0, ofVersion(2).transaction)
+  cluster.run(1500)
+  assert.is(cluster.signers[0]?.journal.fences.length, 1)
+  cluster.delay = () => HOP_MS
+  assert.ok(cluster.runUntil(() => cluster.signers.every((signer) => signer?.journal.manifest.epoch === 1)))
+})
+
 test('a signer rejects a client transaction that fails its admission check, but executes it if another signer admitted it', () => {
   const cluster = new SmallCluster({ n: 4, objection: (signer) => (signer === 0 ? 'write it otherwise' : undefined) })
   const replies = () => cluster.done.flatMap(({ effect }) => (effect.type === 'reply' ? [effect] : []))
