@@ -33,17 +33,7 @@ export function boundsPage(): string {
   const twoThirdsRows = TWO_THIRDS_SIZES.map((n) => `| ${n} | ${cells(boundsOf(n, TWO_THIRDS))} |`)
   return `# Quorums and bounds
 
-This page lists the quorum size and the fault bounds for each cluster size. [The protocol](../protocol.md#parameters-and-quorums) gives the formulas, and [Guarantees](../guarantees.md) states what holds within the bounds. \`scripts/generators/bounds-page.ts\` generates this page.
-
-| Symbol | Meaning |
-|---|---|
-| n | The number of signers. |
-| t | The tolerance: the fraction of signers that may be Byzantine. From 1/2 on, it assumes that messages arrive in time. |
-| q | The quorum size, which is more than (1 + t)/2 of the signers. With t = 1/2, a quorum is more than 75 %. |
-| n − q | The number of signers that can be down while the cluster still makes progress. |
-| f_a | The largest number of Byzantine signers with which the cluster stays safe, however slow the network is. |
-| f_s | The largest number of Byzantine signers with which the cluster stays safe if [the synchrony guard](../protocol/guard.md) is on and messages between honest signers arrive in time. |
-| c | The inclusion threshold. A batch becomes a predecessor of another batch if *more than* c votes say that it arrived first. |
+This page lists the quorum size and the fault bounds for each cluster size. [The protocol](../protocol.md#parameters-and-quorums) defines each column and gives its formula, and [Guarantees](../guarantees.md) states what holds within the bounds. \`scripts/generators/bounds-page.ts\` generates this page.
 
 With the default tolerance t = 1/2, a cluster needs at least 4k + 1 signers to make progress while k of them are down: 5 signers for one crash, 9 for two, and 13 for three. These sizes have a drawback: in an arbitrarily slow network, they tolerate one Byzantine signer fewer (f_a) than a cluster of 4k signers does.
 

@@ -11,8 +11,11 @@ const FOLDER = new URL('../../docs/reference/commands/', import.meta.url)
 const INDEX = 'README.md'
 const GLOBAL_FLAGS = /^GLOBAL FLAGS\n((?: {2}.*\n)+)\n?/gm
 const REPEATED_SUMMARY = /^(.+)\n\n(```\nUSAGE\n(?:(?!```).*\n)*?DESCRIPTION\n) {2}\1\n\n?/gm
-const FLAG_LIST = /^((?:[A-Z]+ )?FLAGS\n)((?: {2}.*\n)+)\n?/gm
+const FLAG_LIST = /^((?:[A-Z]+ )?FLAGS\n)((?: {2}.*\n|\n(?= {2}))+)\n?/gm
 const FLAG_ENTRY = /^ {2}(?: {4})?-.*\n(?: {7}.*\n)*/gm
+/** A list with long descriptions has each below its flag, and an empty line between two entries. */
+const WIDE_FLAG_ENTRY = /^ {2}-.*\n(?: {6}.*\n|\n)*/gm
+const CONTENTS = /^(?:\* \[`musig .*\n)+/m
 const USAGE = /^USAGE\n((?: .*\n)+)/gm
 /** The summary and the table of contents of a page that has one command. */
 const SINGLE_COMMAND = /^(.+) (See also .+)\n\n\* \[.*\n(?=\n## .*\n\n\1\n)/m
@@ -25,9 +28,13 @@ function oneLine(entry: string): string {
   return entry.replace(/\s+/g, ' ').trim()
 }
 
+function entryPatternOf(list: string): RegExp {
+  return list.includes('\n\n') ? WIDE_FLAG_ENTRY : FLAG_ENTRY
+}
+
 /** Returns the entries of a list of flags, each on one line. */
 function entriesOf(list: string): string[] {
-  return (list.match(FLAG_ENTRY) ?? []).map(oneLine)
+  return (list.match(entryPatternOf(list)) ?? []).map(oneLine)
 }
 
 /** Returns the name of a command without its arguments. */
@@ -51,6 +58,14 @@ function shortenUsage(usage: string): string {
   return `USAGE\n  ${text.replace(/(.{1,112})(?: |$)/g, '$1\n    ').trimEnd()}\n`
 }
 
+/** Replaces a page's list of commands by one line of their names, without the topic and the arguments. */
+function shortenContents(list: string): string {
+  const links = [...list.matchAll(/\[`(.+)`\](\(.+\))/g)].map(
+    ([, heading = '', target]) => `[\`${commandOf(heading).split(' ').at(-1)}\`]${target}`,
+  )
+  return `Commands: ${links.join(', ')}.\n`
+}
+
 /** Replaces the flags that another command describes in the same words by a link to it. */
 function linkRepeatedFlags(pages: Map<string, string>): void {
   const commands = [...pages].flatMap(([name, page]) =>
@@ -63,8 +78,8 @@ function linkRepeatedFlags(pages: Map<string, string>): void {
     printed.add(`[\`${commandOf(heading)}\`](${name}#${anchorOf(heading)})`, own)
     if (linked.length === 0) continue
     const block = text.replace(FLAG_LIST, (_, title: string, list: string) => {
-      const kept = list.replace(FLAG_ENTRY, (entry) => (own.includes(oneLine(entry)) ? entry : ''))
-      return kept && `${title}${kept}\n`
+      const kept = list.replace(entryPatternOf(list), (entry) => (own.includes(oneLine(entry)) ? entry : ''))
+      return kept && `${title}${kept.trimEnd()}\n\n`
     })
     const links = linked.map(({ section, rows }) => {
       const flags = rows.map((row) => `\`${/--[^= ]+/.exec(row)?.[0]}\``)
@@ -95,6 +110,7 @@ for (const name of readdirSync(FOLDER).sort()) {
     .replace(/\n\n```\n(?=\n|$)/g, '\n```\n')
     .replace('\n\n* [', ` See also the [global flags](${INDEX}#global-flags).\n\n* [`)
     .replace(SINGLE_COMMAND, '$2\n')
+    .replace(CONTENTS, shortenContents)
   pages.set(name, shortened)
 }
 if (globalFlags.size === 0) throw new Error('the pages have no global flags; run “npm run docs” to write them again')

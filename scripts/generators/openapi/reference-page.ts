@@ -24,6 +24,22 @@ const MAIN_SECTIONS = [
   'BatchDescription',
 ]
 
+/** The schemas of files and of signed data, with the page that defines their fields. */
+const FORMATS: Record<string, string> = {
+  ArrivalView: '../protocol/votes.md#arrival-views',
+  EvidenceFile: 'files.md#evidence-files',
+  ExportBytes: 'files.md#state-exports',
+  ExportEntry: 'files.md#state-exports',
+  ExportHeader: 'files.md#state-exports',
+  ExportTrailer: 'files.md#state-exports',
+  FastCertificate: '../protocol/votes.md#certificates-and-orders',
+  Manifest: 'files.md#manifestjson',
+  Order: '../protocol/votes.md#certificates-and-orders',
+  Reconfiguration: 'proof-verifier.md#2-follow-the-reconfigurations',
+  SignerEntry: 'files.md#manifestjson',
+  SlowCertificate: '../protocol/votes.md#certificates-and-orders',
+}
+
 type Table = readonly [head: string[], rows: string[][]]
 
 /** A route or a schema, as its paragraphs and tables. */
@@ -130,6 +146,11 @@ function routeSection(route: DescribedRoute): Section {
 }
 
 function schemaSection([name, schema]: [string, JsonSchema]): Section {
+  const format = FORMATS[name]
+  if (format) {
+    const link = !schema.description?.includes(format) && `[Its format](${format}) lists the fields.`
+    return { title: name, blocks: [[schema.description, link].filter(Boolean).join(' ')] }
+  }
   const fields: Table = [['Field', 'Type', 'Meaning'], fieldRows(schema)]
   return { title: name, blocks: [schema.description, schema.properties ? fields : `Type: ${typeOf(schema)}.`] }
 }
@@ -137,13 +158,13 @@ function schemaSection([name, schema]: [string, JsonSchema]): Section {
 /** Returns the text of the page. */
 export function referencePage(): string {
   const routes = describedRoutes()
-  const overview = routes.map(({ method, path, role, summary }) => {
+  const overview = routes.map(({ method, path, role }) => {
     const title = `${method} ${path}`
-    return [`[\`${title}\`](#${anchorOf(title)})`, role ? `\`${role}\`` : 'none', summary]
+    return [`[\`${title}\`](#${anchorOf(title)})`, role ? `\`${role}\`` : 'none']
   })
   const blocks = [
     INTRODUCTION,
-    table(['Route', 'Role', 'Purpose'], overview),
+    table(['Route', 'Role'], overview),
     '## Common errors and headers',
     'The body of every error is an [ErrorResponse](#errorresponse).',
     table(
