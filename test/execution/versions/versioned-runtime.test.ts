@@ -215,6 +215,27 @@ test('a failed repair is named even if more transactions are fatal than a repair
   await assertComplete()
 })
 
+test('a node that holds a transaction for a void repair does not name the repair that the others apply', async () => {
+  const [one, other] = [tx('a', 1), tx('b', 1)]
+  const broken = repair(v(1, { breaks: 'load' }), one, other)
+  const history = [batch(one, other), broken]
+  const [live, restarted] = [await nodeWith(...history), await nodeWith(...history)]
+  await (await restarted.node.restart()).settle()
+  const partial = repair(v(2), one, broken)
+  for (const { node, add } of [live, restarted]) {
+    await add(partial)
+    assert.equal(node.fatal, [other.id])
+  }
+  assert.match(restarted.node.queue.halt.blocked ?? '', 'restart this node')
+  await (await restarted.node.restart()).settle()
+  const last = repair(v(3), other)
+  for (const { node, add, versionsOf, assertComplete } of [live, restarted]) {
+    assert.equal([versionsOf(one), node.queue.halt.blocked], [[2], null])
+    await add(last)
+    await assertComplete()
+  }
+})
+
 test('a repair of a failed step keeps the limits of the queue, whatever was ordered during the halt', async () => {
   const window = 3
   for (const restarts of [false, true])

@@ -240,22 +240,22 @@ export class VersionedRuntime implements MachineRuntime {
     const migrates = step.type === 'upgrade' && !isHeld
     const source = migrates ? this.#steps.sourceOf(step) : this.#steps.repairs[0]
     const replaces = migrates || !this.version.repairable
-    let missing: string | undefined
+    let blocked: string | undefined
     if (!source) this.#setStall({ reason: 'an upgrade waits for the repair of a fatal transaction' })
     else if (!this.#awaitsBatchOf(source) && (!replaces || this.#committed === step.number)) {
-      missing = await this.version.prepare(source.machine)
+      blocked = (await this.version.prepare(source.machine)) ?? this.#findRestartReason()
       // A repair that has arrived meanwhile may change the source.
       if (count !== this.#changes.count) return false
-      batch.onBlocked(missing)
-      if (!missing && (step !== source || this.#steps.listsAnyOf([step.task]))) this.#discardPartialRepairs()
+      batch.onBlocked(blocked)
+      if (!blocked && (step !== source || this.#steps.listsAnyOf([step.task]))) this.#discardPartialRepairs()
       this.#setStall(
-        missing ? { reason: missing } : await this.#apply(migrates ? step : source, source, replaces && batch),
+        blocked ? { reason: blocked } : await this.#apply(migrates ? step : source, source, replaces && batch),
       )
       // This also lets the queue notice that it must start the batch of a further repair.
-      batch.onBlocked(missing)
+      batch.onBlocked(blocked)
       if (!this.#stall) return false
     }
-    if (count === this.#changes.count) await this.#changes.next(missing ? FILE_POLL_MS : undefined)
+    if (count === this.#changes.count) await this.#changes.next(blocked ? FILE_POLL_MS : undefined)
     return false
   }
 
@@ -289,10 +289,17 @@ export class VersionedRuntime implements MachineRuntime {
     return undefined
   }
 
+  /**
+   * Returns why only a restart lets this node go on, if so. No step is fatal then, because other
+   * nodes apply the repair, and one that lists it would change their receipts (UPGRADE-16).
+   */
+  #findRestartReason(): string | undefined {
+    const unlisted = [...this.#held.keys()].find((txId) => !this.#steps.repairOf(txId))
+    return unlisted && `this node held the transaction ${unlisted} for a repair that became void; restart this node`
+  }
+
   /** Returns why a repair contradicts what this node has executed, if it does (UPGRADE-15). */
   #findConflict(repair: PendingStep): string | undefined {
-    const unlisted = [...this.#held.keys()].find((txId) => !this.#steps.repairOf(txId))
-    if (unlisted) return `this node held the transaction ${unlisted} for a repair that became void; restart this node`
     if (this.#isStored(repair)) return undefined
     const executed = repair.transactions.find((txId) => {
       const step = this.#steps.withId(txId)
