@@ -4,16 +4,25 @@ import { anchorOf, PrintedRows } from './repeated-rows.js'
 
 /** Matches a field's comment, and captures its text and the field's name. */
 const FIELD_COMMENT = /^ +\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\n(?= +(?:readonly )?(\w+))/gm
-/** Matches a row of a schema, and captures the outermost field, the field's name and its meaning. */
-const SCHEMA_ROW = /^\| `(?:(\w+)\S*\.)?(\w+)` \| .*? \| (.*) \|$/gm
-/** These two match an outermost field, and capture its name and whether it is optional. */
-const SCHEMA_FIELD = /^\| `(\w+)` \| .*?(, optional)? \| /gm
-const DECLARED_FIELD = /^ {2}(?:readonly )?(\w+)(\?)?:/gm
+/** Captures a row's path, outermost field, name, the word "optional" and the meaning. */
+const SCHEMA_ROW = /^\| `((?:(\w+)\S*\.)?(\w+))` \| .*?(, optional)? \| (.*) \|$/gm
+/** Captures the fields for which a schema links to another, and that schema. */
+const LINKED_FIELDS = /^Fields? (.+): as in \[(\w+)\]/gm
+/** Matches the name of a declaration's outermost field, with its question mark. */
+const DECLARED_FIELD = /(?<=^ {2}(?:readonly )?)\w+\??(?=:)/gm
 /** Matches a declaration that says more than a schema with the same fields. */
 const BEYOND_SCHEMA = /\/\*\*|\b(?:extends|unknown|Uint8Array)\b/
 
 const SCENARIO_LINK =
   'Each field means what the flag of [`musig sim run`](commands/sim.md#musig-sim-run) with its name or alias does: `windowMs` is `--window-ms`.'
+
+/** A field of a schema. Its `name` ends in a question mark if it is optional. */
+interface SchemaField {
+  path: string
+  outer: string | undefined
+  name: string
+  row: string
+}
 
 function readPage(name: string): string {
   return readFileSync(new URL(`../../docs/reference/${name}`, import.meta.url), 'utf8')
@@ -23,37 +32,54 @@ function rowOf(name = '', meaning = ''): string {
   return `${name}: ${meaning.replace(/\s*\n +\*? */g, ' ').trim()}`
 }
 
+/** Returns the fields of a schema, including those for which it links to another schema. */
+function fieldsOf(title: string, sections: ReadonlyMap<string, string>): SchemaField[] {
+  const section = sections.get(title) ?? ''
+  const own = [...section.matchAll(SCHEMA_ROW)].map(([, path = '', outer, name = '', optional, meaning]) => ({
+    path,
+    outer,
+    name: optional ? `${name}?` : name,
+    row: rowOf(name, meaning),
+  }))
+  const linked = [...section.matchAll(LINKED_FIELDS)].flatMap(([, paths = '', other = '']) =>
+    fieldsOf(other, sections).filter(({ path }) => paths.includes(`\`${path}\``)),
+  )
+  return [...own, ...linked]
+}
+
 /** Reads the fields of each schema in routes.md, and of each object inside a schema. */
 function readSchemas(): { schemas: PrintedRows; fieldNames: Map<string, string> } {
   const [, text = ''] = readPage('routes.md').split('\n## Schemas\n')
+  const sections = new Map(text.split('\n### ').map((section) => [section.split('\n')[0] ?? '', section]))
   const schemas = new PrintedRows()
   const fieldNames = new Map<string, string>()
-  for (const section of text.split('\n### ')) {
-    const [title = ''] = section.split('\n')
-    const link = `the schema [${title}](routes.md#${anchorOf(title)})`
-    const fields = [...section.matchAll(SCHEMA_ROW)].map(([, outer, name, meaning]) => ({
-      outer,
-      row: rowOf(name, meaning),
-    }))
-    // The inner objects come first, so that they win a tie.
-    for (const object of new Set(fields.flatMap(({ outer }) => outer ?? [])))
-      schemas.add(
-        `\`${object}\` in ${link}`,
-        fields.filter(({ outer }) => outer === object).map(({ row }) => row),
-      )
+  const add = (link: string, fields: SchemaField[], outer?: string) => {
     schemas.add(
       link,
       fields.map(({ row }) => row),
     )
-    if (!section.includes(': as in [')) fieldNames.set(link, namesOf(section, SCHEMA_FIELD))
+    fieldNames.set(link, setOf(fields.flatMap((field) => (field.outer === outer ? field.name : []))))
+  }
+  // On a tie, a schema that prints its fields wins over one that links to them.
+  const isLinking = (title: string) => Number(sections.get(title)?.includes(': as in ['))
+  for (const title of [...sections.keys()].sort((a, b) => isLinking(a) - isLinking(b))) {
+    const link = `the schema [${title}](routes.md#${anchorOf(title)})`
+    const fields = fieldsOf(title, sections)
+    // The inner objects come first, so that they win a tie.
+    for (const object of new Set(fields.flatMap(({ outer }) => outer ?? [])))
+      add(
+        `\`${object}\` in ${link}`,
+        fields.filter(({ outer }) => outer === object),
+        object,
+      )
+    add(link, fields)
   }
   return { schemas, fieldNames }
 }
 
-/** Returns the names that a pattern captures, sorted and joined, so that two sets can be compared. */
-function namesOf(text: string, pattern: RegExp): string {
-  const fields = [...text.matchAll(pattern)].map(([, name, optional]) => (optional ? `${name}?` : name))
-  return fields.sort().join()
+/** Returns names in a form in which two sets can be compared. */
+function setOf(names: string[]): string {
+  return names.sort().join()
 }
 
 /** The fields that routes.md and the page of `musig sim` explain. */
@@ -75,7 +101,10 @@ export class LinkedFields {
     const [schema] = this.#routes.schemas.split(rows).linked
     if (!schema) return { code: declaration }
     const code = without((field, comment) => schema.rows.includes(rowOf(field, comment)))
-    if (!BEYOND_SCHEMA.test(code) && namesOf(code, DECLARED_FIELD) === this.#routes.fieldNames.get(schema.section))
+    if (
+      !BEYOND_SCHEMA.test(code) &&
+      setOf(code.match(DECLARED_FIELD) ?? []) === this.#routes.fieldNames.get(schema.section)
+    )
       return { link: `It has the fields of ${schema.section}.` }
     return { code, link: `For the fields, see ${schema.section}.` }
   }

@@ -27,6 +27,7 @@ const MAIN_SECTIONS = [
 /** The schemas of files and of signed data, with the page that defines their fields. */
 const FORMATS: Record<string, string> = {
   ArrivalView: '../protocol/votes.md#arrival-views',
+  DecidedValue: '../protocol/votes.md#from-votes-to-a-value',
   EvidenceFile: 'files.md#evidence-files',
   ExportBytes: 'files.md#state-exports',
   ExportEntry: 'files.md#state-exports',
