@@ -308,6 +308,24 @@ test('a signer that every quorum needs waits until the risk is accepted, and the
   assert.ok(cluster.settle(cluster.propose(LOST, ['a']).id))
 })
 
+test('RESTART-15: recovering signers that restart together do not wait for each other’s logs', () => {
+  const cluster = start({ deltaMs: 50 })
+  const lost = [0, 1, 2, 3]
+  const restartWith = (...records: DurableRecord[]) => {
+    for (const signer of lost) cluster.crash(signer)
+    for (const signer of lost) {
+      cluster.records[signer]?.push(...records)
+      cluster.restart(signer)
+    }
+  }
+  for (const signer of lost) [cluster.records[signer], cluster.executed[signer]] = [[], []]
+  restartWith({ type: 'loss' })
+  assert.ok(cluster.runUntil(() => lost.every((signer) => cluster.orderAt(signer).length > 0)))
+  restartWith({ type: 'loss' }, { type: 'risk' })
+  assert.ok(lost.every((signer) => cluster.signers[signer]?.isVerifyingLog))
+  assert.ok(cluster.runUntil(() => lost.every((signer) => epochAt(cluster, signer) > 0)))
+})
+
 /** Starts a journal from a stored snapshot, whose batches another signer has supplied. */
 function restored(cluster: SmallCluster, snapshot: Snapshot): Journal {
   const [journal, { clusterId }] = [new Journal(cluster.manifest), cluster.manifest]

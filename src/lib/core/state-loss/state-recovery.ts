@@ -129,11 +129,11 @@ export class StateRecovery {
 
   /**
    * Tells a signer that verifies its log not to wait for this node (RESTART-15). A node that is
-   * between epochs sends no other RECALL, and may need that signer to reach the next one.
+   * between epochs, or verifies its own log, sends no other RECALL and may need that signer.
    */
-  announceLossBetweenEpochs(signer: number): void {
-    const { isRecoveringState, isInSignerSet, manifest, journal } = this.ctx
-    if (isRecoveringState && (!isInSignerSet || journal.closingReconfiguration !== undefined))
+  announceLoss(signer: number): void {
+    const { isRecoveringState, manifest } = this.ctx
+    if (isRecoveringState)
       this.ctx.send(signer, { type: 'recall', epoch: manifest.epoch, question: 0, from: 0, about: [] })
   }
 
