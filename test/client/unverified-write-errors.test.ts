@@ -16,6 +16,8 @@ import { SignerSelector } from '../../src/lib/client/signer-selection.js'
 import type { TransactionSenderOptions } from '../../src/lib/client/transaction-sender.js'
 import type { Verification } from '../../src/lib/client/verify-results.js'
 import { VerifyingSender } from '../../src/lib/client/verifying-sender.js'
+import type { ClusterConnection } from '../../src/lib/cluster/open-cluster-client.js'
+import { submitSigned } from '../../src/lib/cluster/submission/submit-one.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import type { Transaction } from '../../src/lib/core/model/transaction.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
@@ -149,6 +151,34 @@ test('a signer that calls a whole request malformed has received its valid trans
     throw ++requests === 1 ? new MusigError('BAD_ENCODING', 'a key is too long') : REFUSED
   })
   assert.equal([error.code, error.definite], ['UNREACHABLE', false])
+})
+
+test('a rejection is not definite while the first signer may hold the transaction', async () => {
+  // The other signers have not executed an upgrade yet, whose `check` accepts the transaction.
+  const rejected = new MusigError('REJECTED', 'the transaction was rejected: unknown operation')
+  let release = () => {}
+  const held = new Promise<void>((resolve) => {
+    release = resolve
+  })
+  const firsts = [() => Promise.reject(rejected), () => Promise.reject(RESET), () => held]
+  const errors = await Promise.all(
+    firsts.map((first) => errorOf([TRANSACTION], (signer) => (signer === 0 ? first() : Promise.reject(rejected)))),
+  )
+  release()
+  assert.equal(
+    errors.map(({ code, definite }) => [code, definite]),
+    [
+      ['REJECTED', true],
+      ['REJECTED', false],
+      ['REJECTED', false],
+    ],
+  )
+  for (const error of errors) {
+    const client = { verifies: true, submit: () => Promise.reject(error) }
+    const connection = { client, manifest: { clusterId: '00'.repeat(32) } } as unknown as ClusterConnection
+    const { status, verified } = await submitSigned(connection, TRANSACTION, { wait: 'executed', timeoutMs: 1 })
+    assert.equal([status, verified], ['rejected', error.definite])
+  }
 })
 
 test.run()

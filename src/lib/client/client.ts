@@ -171,8 +171,8 @@ export class Client extends InspectionClient {
    * Submits a transaction and waits for its execution. A transaction that is ordered but fails (the
    * state machine declines it) is a normal result; check its `receipt`.
    *
-   * Throws `REJECTED` if the transaction is invalid and will never be ordered, and `UNREACHABLE` if
-   * no signer received it. After `NO_QUORUM` or `TIMED_OUT` the transaction may still be executed,
+   * Throws `REJECTED` if signers find the transaction invalid, `UNREACHABLE` if no signer received
+   * it, and `NO_QUORUM` or `TIMED_OUT` if it is not executed in time. It may still be executed
    * unless the error is `definite`; check with `show` or `wait`.
    *
    * A client that verifies returns an executed result only if it is `verified`, and reports an

@@ -40,18 +40,15 @@ export function mayHaveTakenEffect(error: Error): boolean {
 
 /**
  * Returns the error to report to the caller. `mayBeSubmitted` means that another signer may have
- * admitted the transaction earlier, so this signer's error does not settle the outcome. The
- * exception is a rejection that every signer would give at any time; `isTimeDependent` says that
- * the validity of this transaction can change over time.
+ * admitted the transaction earlier, so this signer's error does not settle the outcome, even
+ * if it is a rejection: the signers may be on different sides of an upgrade. A rejection keeps its
+ * code, unless `isTimeDependent` says that the transaction may merely have become invalid since.
  */
 export function errorForCaller(error: Error, mayBeSubmitted: boolean, isTimeDependent: boolean): Error {
   if (!mayBeSubmitted || !(error instanceof MusigError) || !error.definite) return error
-  return error.code === 'REJECTED' && !isTimeDependent
-    ? error
-    : new MusigError(
-        'TIMED_OUT',
-        `${error.message}; the transaction may have happened at a signer that was tried earlier`,
-      )
+  const code = error.code === 'REJECTED' && !isTimeDependent ? 'REJECTED' : 'TIMED_OUT'
+  const message = `${error.message}; the transaction may have happened at a signer that was tried earlier`
+  return new MusigError(code, message, { isMaybe: true })
 }
 
 /** The maximum number of different reasons that one error lists. */

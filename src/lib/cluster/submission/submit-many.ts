@@ -101,7 +101,7 @@ export function submitMany(
       isUntouched
         ? []
         : items.flatMap(({ line, json }, i) =>
-            retryLinesFor(ends.get(line), json, () => toRetryLine(transactionOf(i))),
+            retryLinesFor(ends.get(line), connection.client.verifies, json, () => toRetryLine(transactionOf(i))),
           ),
     )
     return all.sort((a, b) => a.line - b.line)
@@ -111,10 +111,15 @@ export function submitMany(
 /**
  * Returns an item's lines in the retry file: none if the transaction succeeded, the input for a new
  * transaction if it was rejected or failed, and the identical transaction if its outcome is
- * unknown.
+ * unknown. That includes a rejection that the client could not verify (CLIENT-10).
  */
-function retryLinesFor(sent: SubmitOutcome | undefined, json: unknown, same: () => object): unknown[] {
-  if (!sent?.result) return [same()]
+function retryLinesFor(
+  sent: SubmitOutcome | undefined,
+  verifies: boolean,
+  json: unknown,
+  same: () => object,
+): unknown[] {
+  if (!sent?.result || (verifies && sent.result.status === 'rejected' && !sent.result.verified)) return [same()]
   return isAccepted(sent.result) ? [] : [json]
 }
 

@@ -200,7 +200,8 @@ function rejectionOrThrow(
 ): ClientResult {
   const txId = transactionId(manifest.clusterId, transaction)
   if (error.code !== 'REJECTED') throw withLookupHint(error, txId, folder)
-  return rejectedResult(txId, error.message.replace(/^the transaction was rejected: /, ''), client.verifies)
+  const reason = error.message.replace(/^the transaction was rejected: /, '')
+  return rejectedResult(txId, reason, client.verifies && error.definite)
 }
 
 /**
