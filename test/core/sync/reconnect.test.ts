@@ -184,4 +184,26 @@ for (const deltaMs of [0, 50])
     assert.ok(cluster.runUntil(isDecided, cluster.manifest.timing.recoveryTimeoutMs / 2))
   })
 
+test('a signer that has obtained a batch elsewhere is not left behind by those that have pruned it', () => {
+  const [supplier, behind] = [2, 3]
+  const cluster = new SmallCluster({ n: 4, tolerance: '1/3' })
+  for (const signer of [0, 1, supplier]) cluster.cut(signer, behind)
+  const missed = cluster.propose(supplier, ['k']).id
+  cluster.run(10_000)
+  for (const signer of [0, 1]) {
+    cluster.crash(signer)
+    cluster.beginFrom(signer, supplier)
+    cluster.restart(signer)
+    cluster.join(signer, behind)
+  }
+  cluster.run(10_000)
+  assert.is(cluster.signers[behind]?.unobtainableBatch, missed)
+  cluster.join(supplier, behind)
+  cluster.run(10_000)
+  assert.equal(cluster.orderAt(behind), [missed])
+  cluster.crash(supplier)
+  cluster.run(60_000)
+  assert.is(cluster.signers[behind]?.unobtainableBatch, undefined)
+})
+
 test.run()

@@ -215,6 +215,33 @@ test('a log that a signer has rebuilt in another order is read again, and is sus
   assert.equal(alone.suspected, [0])
 })
 
+/** Lets the only signer respond to a few periodic comparisons, with the ids from each position. */
+function readsPrunedLog(alone: Alone, length: number, listFrom: (from: number) => string[]): void {
+  for (let round = 0; round < 5; round++) {
+    const from = alone.sent('sync', 0).at(-1)?.message.from ?? 0
+    alone.tell(0, { type: 'page', from, ids: listFrom(from), executed: length, pruned: length })
+    alone.pass(timing.syncIntervalMs)
+  }
+  assert.equal(alone.suspected, [])
+}
+
+for (const holdsLast of [false, true])
+  test(`a learner notices a garbage-collected gap, ${holdsLast ? 'with' : 'without'} the batch that ends it`, () => {
+    const alone = new Alone({ linked: [0] })
+    if (holdsLast) alone.tell(0, c)
+    readsPrunedLog(alone, 3, () => [C.id])
+    assert.is(alone.learner.beyondReach, C.id)
+  })
+
+test('a learner notices a pruned batch at a position that it read before the signer started from a snapshot', () => {
+  const [X, Y, Z] = [batchOn('x'), batchOn('y'), batchOn('z')]
+  const alone = new Alone({ linked: [0] })
+  alone.tell(0, ...chained(X), ...chained(Y), { type: 'page', from: 0, ids: idsOf(X, Y), executed: 2, pruned: 0 })
+  for (const type of ['disconnected', 'connected'] as const) alone.step({ type, now: alone.now, signer: 0 })
+  readsPrunedLog(alone, 3, (from) => idsOf(Z, X, Y).slice(from))
+  assert.is(alone.learner.beyondReach, Z.id)
+})
+
 test('a log that lists batches twice is rejected', () => {
   const alone = new Alone()
   alone.tell(0, a)
