@@ -17,7 +17,7 @@ import { FAILED_SEEDS } from '../fault-tests/failed-seeds.js'
 import { formatResultsPage } from './results-page.js'
 import { runSteps } from './run-steps.js'
 import { StepResults } from './step-results.js'
-import { listSteps } from './steps.js'
+import { isInput, listSteps } from './steps.js'
 
 const RESULTS = 'tmp/release-check.jsonl'
 
@@ -27,9 +27,10 @@ const { version } = release
 /** `npm pack` writes the archive to the same folder. */
 const LOG = `${release.name}-${version}.release-check.md`
 
-/** Returns a digest of the release's version and of these files and folders in the last commit. */
+/** Returns a digest of the release's version and of the inputs at these paths in the last commit. */
 function inputsOf(paths: readonly string[]): string {
-  const files = git('ls-tree', '-r', 'HEAD', '--', ...paths).split('\n')
+  const lines = git('ls-tree', '-r', 'HEAD', '--', ...paths).split('\n')
+  const files = lines.filter((line) => isInput(line.slice(line.indexOf('\t') + 1), paths))
   return createHash('sha256')
     .update([version, ...files].join('\n'))
     .digest('hex')
