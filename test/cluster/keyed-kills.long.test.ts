@@ -94,16 +94,13 @@ test(`receipts and digests are those of a serial execution across kill -9 (seed 
       for (const { txId, batchId, index, position, receipt } of await executedAt(client, signer)) {
         const transaction = sent.get(txId)
         assert.ok(transaction && batchId !== null && index !== null)
-        const expected = serial.apply(transaction, { txId, batchId, index, heights: new Map(Object.entries(position)) })
+        // A transaction without keys learns nothing of its batch (EXEC-16).
+        const place = transaction.deps.length > 0 ? { batchId, index } : { batchId: '0'.repeat(64), index: 0 }
+        const expected = serial.apply(transaction, { txId, ...place, heights: new Map(Object.entries(position)) })
         assert.equal(receipt, expected, `the receipt of ${txId} at signer ${signer}`)
         receipts.set(txId, expected)
       }
-      for (const [txId, receipt] of given) {
-        // The receipts depend on the index. A retried transaction without keys can be in two
-        // batches, and the signers need not agree on which of them came first.
-        if (sent.get(txId)?.deps.length === 0) assert.is(receipt.ok, receipts.get(txId)?.ok)
-        else assert.equal(receipt, receipts.get(txId), `the client's receipt of ${txId}`)
-      }
+      for (const [txId, receipt] of given) assert.equal(receipt, receipts.get(txId), `the client's receipt of ${txId}`)
       assert.is((await statusOf(signer)).machineDigest, toHex(serial.digest()), `the digest of signer ${signer}`)
     }
   } finally {
