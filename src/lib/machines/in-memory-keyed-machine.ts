@@ -11,8 +11,9 @@ import { isKeyRange, type KeyedApplication, type QueryReads, readEntries } from 
 import { KeyedStateDigest, valueHash } from './keyed-state-digest.js'
 import type { KeyedStateMachine, StoredEntry, StoredValue } from './keyed-state-machine.js'
 import { decodeEntries, encodeEntries } from './keyed-state-snapshot.js'
+import { hideBatchIfKeyless } from './keyless-transactions.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
-import { callsToJson } from './state-machine-versions.js'
+import { callsToJson, isMachineFile, parseMachineName, SYNCHRONOUS_RULES } from './state-machine-versions.js'
 import { validateStoredEntry } from './stored-values.js'
 
 /** The position of a transaction for which the caller gives none. */
@@ -31,7 +32,13 @@ export function inMemory(
   },
   name?: string,
 ): StateMachine {
-  return new InMemoryKeyedMachine(guardKeyedMachine(machine, onFailure, name === undefined || callsToJson(name)))
+  const application = guardKeyedMachine(machine, onFailure, name === undefined || callsToJson(name))
+  const hidesBatch = name !== undefined && isMachineFile(name) && parseMachineName(name).version >= SYNCHRONOUS_RULES
+  if (!hidesBatch) return new InMemoryKeyedMachine(application)
+  return new InMemoryKeyedMachine({
+    ...application,
+    apply: (transaction, position, read) => application.apply(...hideBatchIfKeyless(transaction, position), read),
+  })
 }
 
 export class InMemoryKeyedMachine implements StateMachine {

@@ -17,6 +17,7 @@ import type {
   StoredEntry,
   StoredValue,
 } from '../../machines/keyed-state-machine.js'
+import { hideBatchIfKeyless } from '../../machines/keyless-transactions.js'
 import { MAX_SANDBOXED_RECEIPT_BYTES } from '../../machines/receipt-validation.js'
 import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
 import type { Position, Receipt } from '../../machines/state-machine.js'
@@ -59,21 +60,8 @@ export async function keyedFunctionsOf(host: MachineHost): Promise<KeyedFunction
   const functions = await load(host)
   if (host.version < SYNCHRONOUS_RULES) return functions
   const apply = functions.apply.bind(functions)
-  functions.apply = (transaction, position, read) =>
-    transaction.deps.length > 0
-      ? apply(transaction, position, read)
-      : apply(...withoutBatch(transaction, position), read)
+  functions.apply = (transaction, position, read) => apply(...hideBatchIfKeyless(transaction, position), read)
   return functions
-}
-
-/**
- * Nodes may execute a transaction without keys in different batches, so its receipt must not depend
- * on anything that its id does not cover (EXEC-16).
- */
-function withoutBatch(transaction: Transaction, { txId, timeMs }: Position): [Transaction, Position] {
-  const signature = transaction.signature && new Uint8Array(transaction.signature.length)
-  const position = { txId, batchId: '0'.repeat(txId.length), index: 0, heights: new Map() }
-  return [{ ...transaction, signature }, timeMs === undefined ? position : { ...position, timeMs: 0 }]
 }
 
 async function load(host: MachineHost): Promise<KeyedFunctions> {
