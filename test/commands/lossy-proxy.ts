@@ -14,17 +14,22 @@ import { join } from 'node:path'
 const [EVERY, REQUEST_LOST, ANSWER_LOST] = [8, 3, 6]
 
 /**
- * Creates `clusters/NAME` from `clusters/default`, with a lossy proxy in front of each signer.
+ * Creates `clusters/NAME` from `clusters/default`, with a lossy proxy in front of the signers.
  * Returns a function that stops the proxies.
  */
-export async function behindLosers(home: string, name: string): Promise<() => void> {
+export async function behindLosers(
+  home: string,
+  name: string,
+  proxyOf: (url: URL, signer: number) => Server | undefined = loser,
+): Promise<() => void> {
   const folder = join(home, 'clusters', name)
   cpSync(join(home, 'clusters', 'default'), folder, { recursive: true, filter: (path) => !path.endsWith('store') })
   const file = join(folder, 'cluster.json')
   const record = JSON.parse(readFileSync(file, 'utf8'))
   const servers: Server[] = []
   for (const signer of record.signers) {
-    const server = loser(new URL(signer.url))
+    const server = proxyOf(new URL(signer.url), signer.index)
+    if (!server) continue
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     signer.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
     servers.push(server)

@@ -4,6 +4,7 @@
  */
 // time limit: 300 s
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
@@ -278,6 +279,29 @@ test('--batch: errors come first with their line numbers, however many lines suc
   const both = await Promise.all([0, 1].map(() => cluster.process(['tx', 'submit', '--batch', rest, '--rest', rest])))
   assert.equal(both.map(({ code }) => code).sort(), [0, 2])
   assert.not.ok(existsSync(rest))
+})
+
+test('a rejection is not definite if the first signer may hold the transaction, and --rest keeps its id', async () => {
+  const hangsUp = () => createServer((request) => request.resume().on('end', () => request.socket.destroy()))
+  const end = await behindLosers(cluster.home, 'cut', (_, signer) => (signer === 0 ? hangsUp() : undefined))
+  const file = cluster.file('invalid.jsonl', '{"deps":["k"],"payload":"nonsense"}')
+  try {
+    for (const flags of [['--no-verify'], []]) {
+      const submit = (...args: string[]) =>
+        cluster.musig(['tx', 'submit', ...args, '--to', '0', '--cluster', 'cut', ...flags])
+      const rest = join(cluster.folder, `uncertain${flags.length}.jsonl`)
+      const { code, stdout } = await submit('--batch', file, '--rest', rest, '--json')
+      assert.is(code, 1, stdout)
+      const saved = readFileSync(rest, 'utf8')
+      assert.equal(Object.keys(JSON.parse(saved)), ['transaction'])
+      assert.match(stdout, /"status":"rejected".*"definite":false/)
+      assert.match((await submit('--batch', rest, '--rest', rest)).stdout, /s: 1 rejected, but not definitely/)
+      assert.is(readFileSync(rest, 'utf8'), saved)
+      assert.match((await submit('nonsense')).stdout, /^status +not definite, so it may still be executed$/m)
+    }
+  } finally {
+    end()
+  }
 })
 
 longTest('--batch: lost transactions are resubmitted, and none is executed twice', async () => {

@@ -39,11 +39,11 @@ export default class TxSubmit extends MusigCommand {
 
 With --deps auto, one signer first runs the transaction to find its keys. If the verified receipt then shows that a key was missing, the command tries again a few times. Do not use this with a state machine that acts on transaction.deps. If there are no keys to find, “auto” is taken as the name of a key.
 
-Exit code 1 means that the transaction was rejected (it is invalid and was never ordered) or that it failed (it was ordered, and the state machine declined it). Exit code 3 means that the cluster was unreachable or the wait timed out; the transaction may still be executed, so check with “musig tx show ID”.
+Exit code 1 means that the transaction was rejected (it is invalid) or that it failed (it was ordered, and the state machine declined it). Exit code 3 means that the cluster was unreachable or the wait timed out. After that, or a rejection that is not “definite”, the transaction may still be executed, so check with “musig tx show ID”.
 
 With --batch, each line of a file, or each item of a JSON list, is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. By default, the transactions are sent concurrently to one signer, the same one that other clients use at that time; --to any spreads them over all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
 
---rest saves the transactions that did not succeed in a file that you can pass to --batch. A transaction whose outcome is unknown is saved with the same id, so it cannot be executed twice. A rejected or failed transaction is saved as you wrote it. The file is written before anything is sent, and is deleted when no transaction remains.`
+--rest saves the transactions that did not succeed in a file that you can pass to --batch. A transaction whose outcome is unknown is saved with the same id, so it cannot be executed twice. Any other is saved as you wrote it. The file is written before anything is sent, and is deleted when no transaction remains.`
   static override examples = [
     `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":100}' --deps acct:alice`,
     `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps auto`,
@@ -187,10 +187,12 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     if (shown.length > 0) this.table(['line', 'via', ...TRANSACTION_COLUMNS], shown.map(rowOf), NARROW)
     if (summary.accepted > succeeded.length) this.log(`and ${summary.accepted - succeeded.length} more that succeeded`)
     const { sent, accepted, refused, rejected, failed, fast, slow, latencyMs, seconds } = summary
+    const uncertain = all.filter(({ result }) => result?.definite === false).length
     const counts: [number, string][] = [
       [accepted, 'succeeded'],
       [refused, 'failed (ordered, but declined by the state machine)'],
-      [rejected, 'rejected (invalid, never ordered)'],
+      [rejected - uncertain, 'rejected (invalid, never ordered)'],
+      [uncertain, 'rejected, but not definitely (they may still be executed)'],
       [failed - notSubmitted.length, 'timed out (they may still be executed)'],
       [notSubmitted.length, 'not submitted'],
     ]

@@ -6,13 +6,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
-import type { ClientResult } from '../../client/verify-results.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from './find-current-machine.js'
 import {
   createTransactionSigner,
   isAccepted,
+  type SubmitResult,
   type SubmitSettings,
   submitSigned,
   type TransactionInput,
@@ -35,7 +35,7 @@ export interface SubmitOutcome {
   txId: string
   /** The signer that responded or, without a response, the first signer that was tried. */
   to: number
-  result?: ClientResult
+  result?: SubmitResult
   /**
    * If the error is definite, no signer accepted the transaction; otherwise the transaction may
    * have been executed.
@@ -101,7 +101,7 @@ export function submitMany(
       isUntouched
         ? []
         : items.flatMap(({ line, json }, i) =>
-            retryLinesFor(ends.get(line), connection.client.verifies, json, () => toRetryLine(transactionOf(i))),
+            retryLinesFor(ends.get(line), json, () => toRetryLine(transactionOf(i))),
           ),
     )
     return all.sort((a, b) => a.line - b.line)
@@ -111,15 +111,10 @@ export function submitMany(
 /**
  * Returns an item's lines in the retry file: none if the transaction succeeded, the input for a new
  * transaction if it was rejected or failed, and the identical transaction if its outcome is
- * unknown. That includes a rejection that the client could not verify (CLIENT-10).
+ * unknown. That includes a rejection that is not definite (CLIENT-10).
  */
-function retryLinesFor(
-  sent: SubmitOutcome | undefined,
-  verifies: boolean,
-  json: unknown,
-  same: () => object,
-): unknown[] {
-  if (!sent?.result || (verifies && sent.result.status === 'rejected' && !sent.result.verified)) return [same()]
+function retryLinesFor(sent: SubmitOutcome | undefined, json: unknown, same: () => object): unknown[] {
+  if (!sent?.result || sent.result.definite === false) return [same()]
   return isAccepted(sent.result) ? [] : [json]
 }
 

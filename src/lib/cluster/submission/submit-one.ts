@@ -34,6 +34,9 @@ export type TransactionInput = Pick<Transaction, 'deps' | 'payload'>
 /** Like `TransactionInput`, but a signer may have to find the keys. */
 export type OpenInput = Pick<Submission, 'payload'> & { deps: string[] | 'auto' }
 
+/** A rejection has `definite`, which is false if a signer may hold the transaction (CLIENT-10). */
+export type SubmitResult = ClientResult & { definite?: boolean }
+
 /** The keys that were found for a transaction, and how many transactions were submitted. */
 interface Found {
   deps?: string[]
@@ -66,7 +69,7 @@ export function submitOne(
   settings: SubmitSettings,
   content: OpenInput,
   machine?: string,
-): Promise<ClientResult & Found & { exception?: MachineException }> {
+): Promise<SubmitResult & Found & { exception?: MachineException }> {
   return withCluster(settings, async (connection) => {
     const { manifest, folder } = connection
     const mismatch = machine === undefined ? undefined : findMismatch(machine, manifest.machine, folder)
@@ -82,7 +85,7 @@ async function submitContent(
   connection: ClusterConnection,
   settings: SubmitSettings,
   content: OpenInput,
-): Promise<ClientResult & Found & { transaction: Transaction }> {
+): Promise<SubmitResult & Found & { transaction: Transaction }> {
   const submission = await submissionOf(connection, settings, content)
   if ('nonce' in submission)
     return { ...(await submitSigned(connection, submission, settings)), transaction: submission }
@@ -184,7 +187,7 @@ export async function submitSigned(
   connection: ClusterConnection,
   transaction: Transaction,
   { to, wait, timeoutMs, again }: Pick<SubmitSettings, 'to' | 'wait' | 'timeoutMs'> & Pick<SubmitOptions, 'again'>,
-): Promise<ClientResult & { via?: number }> {
+): Promise<SubmitResult & { via?: number }> {
   try {
     return await connection.client.submit(transaction, { to, wait, timeoutMs, again })
   } catch (error) {
@@ -197,11 +200,11 @@ function rejectionOrThrow(
   { client, manifest, folder }: ClusterConnection,
   transaction: Transaction,
   error: MusigError,
-): ClientResult {
+): SubmitResult {
   const txId = transactionId(manifest.clusterId, transaction)
   if (error.code !== 'REJECTED') throw withLookupHint(error, txId, folder)
   const reason = error.message.replace(/^the transaction was rejected: /, '')
-  return rejectedResult(txId, reason, client.verifies && error.definite)
+  return { ...rejectedResult(txId, reason, client.verifies && error.definite), definite: error.definite }
 }
 
 /**

@@ -36,6 +36,8 @@ export interface TransactionData {
   readonly via?: number
   /** Whether the client has verified the result. */
   readonly verified?: boolean
+  /** Whether a rejection is final. Known only right after submission. */
+  readonly definite?: boolean
   /** The sender's public key. This field and the following are known while the batch is stored. */
   readonly client?: string | null
   readonly keys?: readonly string[]
@@ -69,17 +71,23 @@ const STATUS_NOTES: Readonly<Record<string, string>> = {
 
 /**
  * Returns a transaction's status in one word. `failed` means that it was ordered and the state
- * machine declined it. `rejected` means that it is invalid and is never ordered.
+ * machine declined it. `rejected` means that a signer found it invalid.
  */
 export function displayStatusOf({ status, receipt }: TransactionData): 'failed' | TransactionData['status'] {
   return status === 'executed' && receipt?.ok === false ? 'failed' : status
+}
+
+/** A lookup never settles a rejection (CLIENT-19), and a submission may not (CLIENT-10). */
+function statusNoteOf(data: TransactionData): string {
+  const isUncertain = data.status === 'rejected' && (data.definite ?? data.verified) === false
+  return isUncertain ? 'not definite, so it may still be executed' : (STATUS_NOTES[displayStatusOf(data)] ?? '')
 }
 
 /** Returns the known facts about a transaction. Only its `reason` can have several lines. */
 export function transactionFacts(data: TransactionData): [name: string, fact: string][] {
   const { status, batchId, receipt } = data
   const facts: [string, string][] = [
-    ['status', STATUS_NOTES[displayStatusOf(data)] ?? ''],
+    ['status', statusNoteOf(data)],
     ['sender', data.client === null ? 'none (unsigned)' : (data.client ?? '')],
     ['time', timeText(data)],
     ['payload', payloadText(data)],
