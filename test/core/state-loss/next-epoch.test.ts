@@ -326,6 +326,23 @@ test('RESTART-15: recovering signers that restart together do not wait for each 
   assert.ok(cluster.runUntil(() => lost.every((signer) => epochAt(cluster, signer) > 0)))
 })
 
+test('RESTART-14: a signer that has recovered counts again for a log that is still being verified', () => {
+  const cluster = new SmallCluster({ n: 5, fanout: 4, deltaMs: 50, entersEpochs: true })
+  assert.ok(cluster.settle(cluster.propose(0, ['a']).id))
+  const [restarted, intact, silent, lost] = [0, 3, 4, [1, 2]] as const
+  cluster.delay = ({ from, message }) => (from === silent && message.type !== 'recalled' ? undefined : HOP_MS)
+  for (const signer of [restarted, ...lost]) cluster.crash(signer)
+  for (const signer of lost) {
+    cluster.records[signer] = [{ type: 'loss' }, { type: 'risk' }]
+    cluster.executed[signer] = []
+  }
+  for (const signer of [...lost, restarted]) cluster.restart(signer)
+  assert.ok(cluster.runUntil(() => lost.every((signer) => !cluster.signers[signer]?.hasLostRecords)))
+  cluster.submit(intact, cluster.transaction(['b']))
+  assert.ok(cluster.runUntil(() => !cluster.signers[restarted]?.isVerifyingLog))
+  assert.ok(cluster.runUntil(() => cluster.signers[restarted]?.journal.logs.heightOf('b') === 1))
+})
+
 /** Starts a journal from a stored snapshot, whose batches another signer has supplied. */
 function restored(cluster: SmallCluster, snapshot: Snapshot): Journal {
   const [journal, { clusterId }] = [new Journal(cluster.manifest), cluster.manifest]
