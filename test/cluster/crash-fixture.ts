@@ -290,6 +290,9 @@ export class CrashBench {
       const step: ReconfigurationStep = listed
         ? { type: 'evict', publicKey: listed.publicKey }
         : { type: 'admit', signer: await this.#makeAbsentSigner(reconfiguration) }
+      // An eviction needs all five running signers. The command gives up when it sees one of them
+      // down, to free the cluster's lock. This fixture restarts the signer without the lock.
+      reconfiguration.whileQuorumRuns = (wait) => wait(options.signal)
       // The signer that receives the step is picked at random.
       const { random } = Math
       Math.random = () => 0
