@@ -12,7 +12,7 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import { FORGERY_DESCRIPTIONS, FORGERY_NAMES, type ForgeryName } from '../../src/lib/byzantine/forgery-catalog.js'
 import { Client } from '../../src/lib/client/client.js'
 import type { ReceivedTransaction } from '../../src/lib/client/subscription-progress.js'
-import { formatWatermark, parseWatermark } from '../../src/lib/contract/session-token.js'
+import { parseWatermark } from '../../src/lib/contract/session-token.js'
 import type { TransactionResult } from '../../src/lib/contract/transactions.js'
 import { transactionId } from '../../src/lib/core/model/transaction.js'
 import { FORGED_RECEIPT } from '../../src/lib/node/signer/forgery/forgeries.js'
@@ -226,12 +226,14 @@ forgery('invent-transaction', async () => {
   assert.is(jsonOf(await cluster.good(watch))['txId'], txId)
 })
 
-/** Sends a query to an honest signer with the union of three tokens of the Byzantine signer. */
+/** Sends a query to an honest signer with the union of eight tokens of the Byzantine signer. */
 async function statusWithForgedTokens(): Promise<number> {
   const [liar, honest] = [LIAR, HONEST].map((index) => cluster.files.read().signers[index]?.url)
   const tokens: string[] = []
   for (let i = 0; i < 8; i++) tokens.push((await fetch(`${liar}/api/status?brief`)).headers.get('musig-reached') ?? '')
-  const union = formatWatermark(tokens.map(parseWatermark).reduce((a, b) => a.union(b)))
+  const { epoch, bounds } = tokens.map(parseWatermark).reduce((a, b) => a.union(b))
+  // `formatWatermark` would shorten the union until it fits (READ-20).
+  const union = `${epoch}-${bounds.map((numbers) => numbers.join('.')).join('_')}`
   return (await fetch(`${honest}/api/query?path=documents&timeoutMs=300&after=${union}`)).status
 }
 
