@@ -221,7 +221,12 @@ for (const machine of ['ledger/3', 'ledger/4'])
     for (const name of ['values', 'checkpoint']) rmSync(join(copy, '..', name), { recursive: true, force: true })
     await run('new', 'cluster', 'up')
     assert.equal(readFileSync(copy), readFileSync(genesis), 'a damaged copy is replaced')
-    await until('the signer has pruned', async () => (await run('new', 'tx', ...LEDGER.after)) && inStore('base'))
+    // The number of transfers depends on the machine's speed, so they must not empty an account.
+    await until('the signer has pruned', async () => {
+      await run('new', 'tx', 'transfer', 'alice', 'bob', '7')
+      await run('new', 'tx', 'transfer', 'bob', 'alice', '7')
+      return inStore('base')
+    })
     const { digest } = await exportOf('new')
     renameSync(genesis, fileOf('elsewhere.jsonl'))
     await run('new', 'cluster', 'down')
