@@ -19,6 +19,11 @@ const SIGNERS = 5
 const KEYS_PER_ROUND = 400
 const ROUNDS = 3
 const LIMIT_MS = 120_000
+/**
+ * The size of the file `checkpoint` with almost no history, mostly the names of the index tables. A
+ * signer writes its first one only after enough work or a pause, so a round may end without it.
+ */
+const EMPTY_NEWEST_BYTES = 10_000
 
 let close = () => {}
 
@@ -31,11 +36,12 @@ test.after(async () => {
 const storeOf = (signer: number) => join(bench.home, 'clusters', NAME, 'signers', String(signer), 'store')
 
 /** Returns a signer's checkpoint with the summaries of its batches, or undefined while it changes. */
-function checkpointOf(signer: number): string | undefined {
+function checkpointOf(signer: number): { content: string; hasNewest: boolean } | undefined {
   try {
     const files = readdirSync(storeOf(signer), { recursive: true, encoding: 'utf8' })
     const own = files.filter((name) => /(^|\/)(base|checkpoint|outlines-\d+)$/.test(name))
-    return own.length > 1 ? own.map((name) => readFileSync(join(storeOf(signer), name), 'latin1')).join('') : undefined
+    const content = own.map((name) => readFileSync(join(storeOf(signer), name), 'latin1')).join('')
+    return own.length > 1 ? { content, hasNewest: own.some((name) => name.endsWith('checkpoint')) } : undefined
   } catch {
     return undefined
   }
@@ -73,7 +79,7 @@ test('rounds of failing transactions on new keys leave the checkpoint level', as
     await Promise.all(ids.slice(0, 100).map((id) => submit(deletePayload(id))))
     await until(
       'the checkpoint lists the new keys',
-      async () => (await tick()) && checkpointOf(0)?.includes('junk') === true,
+      async () => (await tick()) && checkpointOf(0)?.content.includes('junk') === true,
       LIMIT_MS,
       100,
     )
@@ -90,9 +96,9 @@ test('rounds of failing transactions on new keys leave the checkpoint level', as
     const lastId = Buffer.from(results.findLast(({ position }) => !('doc:steady' in position))?.txId ?? '', 'hex')
     const isCollected = async () => {
       await tick()
-      const checkpoint = checkpointOf(0)
-      if (!checkpoint || checkpoint.includes('junk') || checkpoint.includes(lastId.toString('latin1'))) return false
-      return sizes.push(checkpoint.length) > 0
+      const { content, hasNewest } = checkpointOf(0) ?? {}
+      if (!content || content.includes('junk') || content.includes(lastId.toString('latin1'))) return false
+      return sizes.push(content.length + (hasNewest ? 0 : EMPTY_NEWEST_BYTES)) > 0
     }
     await until(`the keys of round ${round} are collected`, isCollected, LIMIT_MS, 500)
   }
