@@ -169,6 +169,8 @@ longTest('nacks add nothing to a promise about batches that do not conflict, or 
       return { type: 'certificate', certificate }
     })
   const [beside, before] = [certificates('beside', 8), certificates('k', 32)]
+  // Votes step back over recent batches (VIEW-6), which a promise then lists without any nack.
+  cluster.run(10_000)
   cluster.delay = delay
   const batch = story.batch(6, [0, 1])
   // The batch stays undecided: only the Byzantine signer nacks the order of signer 0, which then
