@@ -39,4 +39,9 @@ test('seed 3581758417: two of four signers have deleted the batches and receipts
   assert.equal((await simulateReplicas(variation)).violations, [])
 })
 
+test('seed 3094646293: a Byzantine server omits the history of a cursor that the witnesses have pruned', async () => {
+  const variation = withFocus(withMutations(withMoves(variationOf(3094646293))))
+  assert.equal((await simulateReplicas(variation)).violations, [])
+})
+
 test.run()

@@ -226,8 +226,9 @@ export class VerifiedStream {
       progress.record(checked, isPlaced)
       this.#recordSeen(checked, proved)
       if (isLast) {
-        const agreed = claim && (isTrusted ? claim : this.#witnesses.agreedCursor(claim))
-        this.#settle(delivered, agreed, isTrusted)
+        const isAdopted = isTrusted && claim !== undefined && this.#mayAdopt(claim)
+        const agreed = claim && (isAdopted ? claim : this.#witnesses.agreedCursor(claim))
+        this.#settle(delivered, agreed, isAdopted)
       }
       this.options.deliver(progress.withCursor(checked, isLast))
     }
@@ -349,6 +350,16 @@ export class VerifiedStream {
   /** Whether the caller has named the node, and no witnesses are available to check it. */
   #mayTrust({ type }: Verdict<unknown>): boolean {
     return this.options.isPinned && (type === 'pruned' || type === 'unavailable')
+  }
+
+  /**
+   * Whether the server's cursor may replace the present one without witnesses. A server that the
+   * caller has not named cannot take the history away by pretending to be old.
+   */
+  #mayAdopt(claim: Cursor): boolean {
+    const { cursor } = this.options.progress
+    const knowsHistory = cursor?.history !== undefined || cursor?.reached === START
+    return claim.history !== undefined || !knowsHistory || this.options.isPinned
   }
 
   /** Moves the cursor past a batch: to an agreed cursor, or else to the one from its proof. */
