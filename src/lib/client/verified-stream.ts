@@ -199,8 +199,12 @@ export class VerifiedStream {
     const batchId = batch.end?.batch.batchId ?? results[0]?.batchId
     if (batchId === undefined) throw this.#report('it sent a cursor without a batch')
     this.#checkForm(batch, batchId)
-    if (this.#unsettled.size >= MAX_UNSETTLED_BATCHES)
+    if (this.#unsettled.size >= MAX_UNSETTLED_BATCHES) {
+      // An honest server must repeat what an earlier one delivered without moving the cursor.
+      const verdict = claim && (await this.#witnesses.confirmCursor(claim, this.options.patienceMs))
+      this.#isStranded = verdict?.type === 'pruned'
       throw new Unproved(`other signers have confirmed none of its last ${MAX_UNSETTLED_BATCHES} cursors`)
+    }
     const proved = await this.#verifyProof(batch)
     const built = proved && this.#cursorWith(batch, proved)
     const offset = proved ? await this.#offset.of(proved.epoch) : 0

@@ -1,0 +1,75 @@
+/** READ-27: of four signers, one is Byzantine, one is an archive node, and two have pruned the cursor. */
+// runs in CI
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { WebSocket } from 'ws'
+import { Subscription } from '../../src/lib/client/subscription.js'
+import type { StreamVerification } from '../../src/lib/client/verified-stream.js'
+import { transactionResponse } from '../../src/lib/node/api/response-builders.js'
+import { afterTest, cleanUp, honestNode, newBatch, scriptedNode, txIdsOf } from '../node/subscription-fixture.js'
+import { until } from '../until.js'
+
+test.after.each(cleanUp)
+
+/** The Byzantine signer serves all batches but the last, without histories, and then nothing more. */
+async function subscribe(count: number) {
+  const batches = Array.from({ length: count + 1 }, (_, sequence) => newBatch(sequence))
+  const archive = await honestNode(batches)
+  const pruned = [await honestNode(batches), await honestNode(batches)]
+  for (const { journal } of pruned) Object.defineProperty(journal, 'pruned', { value: batches.length })
+  const txIds = txIdsOf(...batches)
+  let hasServed = false
+  let leave = () => {}
+  const byzantine = await scriptedNode((socket) => {
+    if (hasServed) return socket.close()
+    hasServed = true
+    leave = () => socket.close()
+    const source = new WebSocket(`ws://${archive.place.url.host}/api/subscribe?after=0-`)
+    afterTest(() => source.terminate())
+    source.on('message', (text) => {
+      const { history: _, ...message } = JSON.parse(String(text))
+      if (message.txId !== txIds.at(-1)) socket.send(JSON.stringify(message))
+    })
+  })
+  const signers = [byzantine, archive.place, ...pruned.map(({ place }) => place)]
+  const verification = {
+    isPinned: false,
+    nodes: {
+      culprits: { has: () => false, report: (_: unknown, reason: string) => new Error(reason) },
+      request: async ({ path }: { path: string }) => transactionResponse(archive.state, path.slice(-70, -6)),
+    },
+    verifier: {
+      manifest: { ...archive.state.manifest, n: 4, deltaMs: 0 },
+      signers: { find: async () => {}, list: () => signers },
+      followClusterFile: async () => {},
+      replies: () => ({ needed: 3 }),
+      heights: { recordPosition() {} },
+    },
+  } as unknown as StreamVerification
+  const [received, gaps, warnings]: [string[], string[], string[]] = [[], [], []]
+  const subscription = new Subscription(
+    signers,
+    ({ txId }) => received.push(txId) === count && leave(),
+    { after: 'start', missed: ({ message }) => gaps.push(message), warning: ({ message }) => warnings.push(message) },
+    { stallCheckMs: 600_000, hiddenBatchCheckMs: 600_000, prunedPatienceMs: 0 },
+    verification,
+  )
+  afterTest(() => subscription.close())
+  const refusals = () => warnings.filter((text) => text.includes(`leaves ${archive.place.name}`)).length
+  await until('an outcome', () => received.length > count || gaps.length > 0 || refusals() > 2, 120_000)
+  return { txIds, received, gaps }
+}
+
+test('the archive node continues exactly after a few ignored cursors', async () => {
+  const { txIds, received, gaps } = await subscribe(20)
+  assert.equal(received, txIds)
+  assert.equal(gaps, [])
+})
+
+test('a gap is reported if the archive node must repeat more batches than may wait for a cursor', async () => {
+  const { txIds, received, gaps } = await subscribe(4096)
+  assert.equal(received, txIds.slice(0, -1))
+  assert.is(gaps.length, 1)
+})
+
+test.run()
