@@ -86,8 +86,10 @@ test('a signer restarted from its snapshot has the same state, keeps receipts of
   await start(1)
   await until('all are connected', () => connected(N))
   const after = await status(1)
-  for (const field of ['orderDigest', 'machineDigest', 'executed', 'transactions', 'pruned'] as const)
+  for (const field of ['orderDigest', 'machineDigest', 'executed', 'transactions'] as const)
     assert.is(after[field], before[field], field)
+  // The signer may have pruned again between the two requests.
+  assert.ok(after.pruned >= before.pruned, `${after.pruned} batches are pruned, and ${before.pruned} were`)
   const [first] = submitted
   assert.ok(first)
   const shown = await client.show(transactionId(files.manifest.clusterId, first), { from: 1 })
@@ -101,7 +103,7 @@ test('a signer restarted from its snapshot has the same state, keeps receipts of
     'it prunes on',
     async () => {
       await work(10, [1, 2])
-      return (await status(1)).pruned > before.pruned
+      return (await status(1)).pruned > after.pruned
     },
     60_000,
   )
