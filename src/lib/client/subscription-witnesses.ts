@@ -103,8 +103,8 @@ export class Witnesses {
   }
 
   /** Waits until enough witnesses have passed this cursor, as `agreedCursor` describes. */
-  confirmCursor(claim: Cursor, patienceMs = ALL_AFTER_MS): Promise<Verdict<Cursor>> {
-    return this.#await(this.options.progress.cursor, () => this.#verdictOn(claim), patienceMs)
+  confirmCursor(claim: Cursor): Promise<Verdict<Cursor>> {
+    return this.#await(this.options.progress.cursor, () => this.#verdictOn(claim), ALL_AFTER_MS)
   }
 
   /**

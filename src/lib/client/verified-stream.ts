@@ -30,7 +30,7 @@ const MAX_RECENT_BATCHES = 1024
 const RETRY_WITNESSES_MS = 2_000
 /** How long a node has for its handshake and its first message, in milliseconds. */
 const START_MS = 6_000
-/** The most delivered batches that may wait for a cursor on which the witnesses agree. */
+/** The most delivered batches that may wait for a cursor on which the witnesses agree (READ-28). */
 const MAX_UNSETTLED_BATCHES = 4096
 
 /** The watermark before the first batch, whose history is the cluster id. */
@@ -92,6 +92,8 @@ export class VerifiedStream {
   readonly #recentBatches = new Set<Id>()
   /** The delivered batches that the cursor's watermark does not cover yet, each with its `keyless`. */
   readonly #unsettled = new Map<Id, ProvedBatch | undefined>()
+  /** How many of the unsettled batches were no repeats. */
+  #freshUnsettled = 0
   /** Whether an unsettled batch lacks a transaction without keys, which witnesses may still hold. */
   #lacksKeyless = false
   /** Why the witnesses could not serve the cursor, and until when that is assumed to last. */
@@ -137,6 +139,7 @@ export class VerifiedStream {
   }
 
   close(): void {
+    if (!this.#isClosed) this.options.progress.batchesToRepeat += this.#freshUnsettled
     this.#isClosed = true
     clearTimeout(this.#startTimer)
     this.#witnesses.close()
@@ -199,12 +202,8 @@ export class VerifiedStream {
     const batchId = batch.end?.batch.batchId ?? results[0]?.batchId
     if (batchId === undefined) throw this.#report('it sent a cursor without a batch')
     this.#checkForm(batch, batchId)
-    if (this.#unsettled.size >= MAX_UNSETTLED_BATCHES) {
-      // An honest server must repeat what an earlier one delivered without moving the cursor.
-      const verdict = claim && (await this.#witnesses.confirmCursor(claim, this.options.patienceMs))
-      this.#isStranded = verdict?.type === 'pruned'
+    if (Math.max(this.#freshUnsettled, this.#unsettled.size - progress.batchesToRepeat) >= MAX_UNSETTLED_BATCHES)
       throw new Unproved(`other signers have confirmed none of its last ${MAX_UNSETTLED_BATCHES} cursors`)
-    }
     const proved = await this.#verifyProof(batch)
     const built = proved && this.#cursorWith(batch, proved)
     const offset = proved ? await this.#offset.of(proved.epoch) : 0
@@ -233,6 +232,7 @@ export class VerifiedStream {
         const isAdopted = isTrusted && claim !== undefined && this.#mayAdopt(claim)
         const agreed = claim && (isAdopted ? claim : this.#witnesses.agreedCursor(claim))
         this.#settle(delivered, agreed, isAdopted)
+        if (this.#unsettled.has(batchId)) this.#freshUnsettled++
       }
       this.options.deliver(progress.withCursor(checked, isLast))
     }
@@ -380,6 +380,7 @@ export class VerifiedStream {
       for (const id of passed) this.#witnesses.expect(id)
       progress.advance(agreed, [...passed, ...others])
       this.#unsettled.clear()
+      this.#freshUnsettled = 0
       this.#lacksKeyless = false
     } else if (built) {
       if (!keyless) this.#witnesses.expect(batchId)

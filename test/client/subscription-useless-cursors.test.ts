@@ -1,4 +1,4 @@
-/** READ-27: of four signers, one is Byzantine, one is an archive node, and two have pruned the cursor. */
+/** READ-28: one Byzantine signer of four serves true batches with cursors that the client cannot accept. */
 // runs in CI
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -11,12 +11,12 @@ import { until } from '../until.js'
 
 test.after.each(cleanUp)
 
-/** The Byzantine signer serves all batches but the last, without histories, and then nothing more. */
-async function subscribe(count: number) {
+/** The Byzantine signer serves all batches but the last, and then nothing more. */
+async function subscribe(count: number, arePruned: boolean) {
   const batches = Array.from({ length: count + 1 }, (_, sequence) => newBatch(sequence))
   const archive = await honestNode(batches)
-  const pruned = [await honestNode(batches), await honestNode(batches)]
-  for (const { journal } of pruned) Object.defineProperty(journal, 'pruned', { value: batches.length })
+  const others = [await honestNode(batches), await honestNode(batches)]
+  if (arePruned) for (const { journal } of others) Object.defineProperty(journal, 'pruned', { value: batches.length })
   const txIds = txIdsOf(...batches)
   let hasServed = false
   let leave = () => {}
@@ -28,10 +28,11 @@ async function subscribe(count: number) {
     afterTest(() => source.terminate())
     source.on('message', (text) => {
       const { history: _, ...message } = JSON.parse(String(text))
+      if (message.reached && !arePruned) message.reached = '0-'
       if (message.txId !== txIds.at(-1)) socket.send(JSON.stringify(message))
     })
   })
-  const signers = [byzantine, archive.place, ...pruned.map(({ place }) => place)]
+  const signers = [byzantine, archive.place, ...others.map(({ place }) => place)]
   const verification = {
     isPinned: false,
     nodes: {
@@ -60,16 +61,16 @@ async function subscribe(count: number) {
   return { txIds, received, gaps }
 }
 
-test('the archive node continues exactly after a few ignored cursors', async () => {
-  const { txIds, received, gaps } = await subscribe(20)
-  assert.equal(received, txIds)
-  assert.equal(gaps, [])
-})
-
-test('a gap is reported if the archive node must repeat more batches than may wait for a cursor', async () => {
-  const { txIds, received, gaps } = await subscribe(4096)
-  assert.equal(received, txIds.slice(0, -1))
-  assert.is(gaps.length, 1)
-})
+for (const [name, count, arePruned] of [
+  ['an archive node continues exactly after a few cursors without a history', 20, true],
+  ['an archive node may repeat as many batches as an earlier server delivered', 4096, true],
+  ['a signer may repeat as many batches as an earlier server delivered', 4096, false],
+] as const)
+  test(name, async () => {
+    const { txIds, received, gaps } = await subscribe(count, arePruned)
+    assert.is(received.length, txIds.length)
+    assert.equal(received, txIds)
+    assert.equal(gaps, [])
+  })
 
 test.run()
