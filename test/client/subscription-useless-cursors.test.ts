@@ -1,23 +1,28 @@
-/** READ-28: one Byzantine signer of four serves true batches with cursors that the client cannot accept. */
+/** READ-28: one Byzantine signer of four serves true batches with cursors that do not cover them. */
 // runs in CI
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
 import { Subscription } from '../../src/lib/client/subscription.js'
-import type { StreamVerification } from '../../src/lib/client/verified-stream.js'
+import { type StreamVerification, UNSETTLED_LIMIT } from '../../src/lib/client/verified-stream.js'
 import { transactionResponse } from '../../src/lib/node/api/response-builders.js'
 import { afterTest, cleanUp, honestNode, newBatch, scriptedNode, txIdsOf } from '../node/subscription-fixture.js'
 import { until } from '../until.js'
 
 test.after.each(cleanUp)
 
-/** The Byzantine signer serves all batches but the last, and then nothing more. */
-async function subscribe(count: number, arePruned: boolean) {
+/**
+ * The Byzantine signer serves all batches but the last, and then nothing more. With `isStuck`, it
+ * always claims its true first cursor, and withholds the first batch so that witnesses confirm that.
+ */
+async function subscribe(count: number, arePruned: boolean, isStuck: boolean) {
   const batches = Array.from({ length: count + 1 }, (_, sequence) => newBatch(sequence))
   const archive = await honestNode(batches)
   const others = [await honestNode(batches), await honestNode(batches)]
   if (arePruned) for (const { journal } of others) Object.defineProperty(journal, 'pruned', { value: batches.length })
   const txIds = txIdsOf(...batches)
+  const withheld = isStuck && !arePruned ? [txIds[0], txIds.at(-1)] : [txIds.at(-1)]
+  let first: object | undefined
   let hasServed = false
   let leave = () => {}
   const byzantine = await scriptedNode((socket) => {
@@ -27,9 +32,11 @@ async function subscribe(count: number, arePruned: boolean) {
     const source = new WebSocket(`ws://${archive.place.url.host}/api/subscribe?after=0-`)
     afterTest(() => source.terminate())
     source.on('message', (text) => {
-      const { history: _, ...message } = JSON.parse(String(text))
+      const { history, ...message } = JSON.parse(String(text))
       if (message.reached && !arePruned) message.reached = '0-'
-      if (message.txId !== txIds.at(-1)) socket.send(JSON.stringify(message))
+      first ??= { reached: message.reached, history }
+      if (message.reached && isStuck) Object.assign(message, first)
+      if (!withheld.includes(message.txId)) socket.send(JSON.stringify(message))
     })
   })
   const signers = [byzantine, archive.place, ...others.map(({ place }) => place)]
@@ -50,7 +57,7 @@ async function subscribe(count: number, arePruned: boolean) {
   const [received, gaps, warnings]: [string[], string[], string[]] = [[], [], []]
   const subscription = new Subscription(
     signers,
-    ({ txId }) => received.push(txId) === count && leave(),
+    ({ txId }) => received.push(txId) === txIds.length - withheld.length && leave(),
     { after: 'start', missed: ({ message }) => gaps.push(message), warning: ({ message }) => warnings.push(message) },
     { stallCheckMs: 600_000, hiddenBatchCheckMs: 600_000, prunedPatienceMs: 0 },
     verification,
@@ -61,15 +68,21 @@ async function subscribe(count: number, arePruned: boolean) {
   return { txIds, received, gaps }
 }
 
-for (const [name, count, arePruned] of [
+for (const [name, count, arePruned, isStuck = false] of [
   ['an archive node continues exactly after a few cursors without a history', 20, true],
   ['an archive node may repeat as many batches as an earlier server delivered', 4096, true],
   ['a signer may repeat as many batches as an earlier server delivered', 4096, false],
+  ['an archive node may repeat the batches after an old cursor that was adopted', 100, true, true],
+  ['a signer may repeat the batches after an old cursor that was confirmed', 100, false, true],
 ] as const)
   test(name, async () => {
-    const { txIds, received, gaps } = await subscribe(count, arePruned)
+    const limit = { ...UNSETTLED_LIMIT }
+    afterTest(() => Object.assign(UNSETTLED_LIMIT, limit))
+    if (isStuck) UNSETTLED_LIMIT.batches = 32
+    const { txIds, received, gaps } = await subscribe(count, arePruned, isStuck)
     assert.is(received.length, txIds.length)
-    assert.equal(received, txIds)
+    const expected = isStuck && !arePruned ? [...txIds.slice(1, -1), txIds[0], txIds.at(-1)] : txIds
+    assert.equal(received, expected)
     assert.equal(gaps, [])
   })
 

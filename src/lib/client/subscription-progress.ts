@@ -58,7 +58,7 @@ export class SubscriptionProgress {
   placesCoverKeyless = true
   /** Whether witnesses have failed to agree on a batch that has a transaction without keys. */
   hasKeylessDispute = false
-  /** How many batches earlier servers have delivered without an accepted cursor (READ-28). */
+  /** How many delivered batches no confirmed cursor was seen to cover (READ-28). */
   batchesToRepeat = 0
 
   /** Throws `BAD_INPUT` if `after` is neither empty nor a cursor. */

@@ -31,7 +31,7 @@ const RETRY_WITNESSES_MS = 2_000
 /** How long a node has for its handshake and its first message, in milliseconds. */
 const START_MS = 6_000
 /** The most delivered batches that may wait for a cursor on which the witnesses agree (READ-28). */
-const MAX_UNSETTLED_BATCHES = 4096
+export const UNSETTLED_LIMIT = { batches: 4096 }
 
 /** The watermark before the first batch, whose history is the cluster id. */
 const START = readCursor('start').reached
@@ -92,8 +92,8 @@ export class VerifiedStream {
   readonly #recentBatches = new Set<Id>()
   /** The delivered batches that the cursor's watermark does not cover yet, each with its `keyless`. */
   readonly #unsettled = new Map<Id, ProvedBatch | undefined>()
-  /** How many of the unsettled batches were no repeats. */
-  #freshUnsettled = 0
+  /** The unsettled batches that were no repeats. */
+  readonly #freshUnsettled = new Set<Id>()
   /** Whether an unsettled batch lacks a transaction without keys, which witnesses may still hold. */
   #lacksKeyless = false
   /** Why the witnesses could not serve the cursor, and until when that is assumed to last. */
@@ -139,7 +139,7 @@ export class VerifiedStream {
   }
 
   close(): void {
-    if (!this.#isClosed) this.options.progress.batchesToRepeat += this.#freshUnsettled
+    if (!this.#isClosed) this.options.progress.batchesToRepeat += this.#freshUnsettled.size
     this.#isClosed = true
     clearTimeout(this.#startTimer)
     this.#witnesses.close()
@@ -202,8 +202,8 @@ export class VerifiedStream {
     const batchId = batch.end?.batch.batchId ?? results[0]?.batchId
     if (batchId === undefined) throw this.#report('it sent a cursor without a batch')
     this.#checkForm(batch, batchId)
-    if (Math.max(this.#freshUnsettled, this.#unsettled.size - progress.batchesToRepeat) >= MAX_UNSETTLED_BATCHES)
-      throw new Unproved(`other signers have confirmed none of its last ${MAX_UNSETTLED_BATCHES} cursors`)
+    if (Math.max(this.#freshUnsettled.size, this.#unsettled.size - progress.batchesToRepeat) >= UNSETTLED_LIMIT.batches)
+      throw new Unproved(`other signers have confirmed none of its last ${UNSETTLED_LIMIT.batches} cursors`)
     const proved = await this.#verifyProof(batch)
     const built = proved && this.#cursorWith(batch, proved)
     const offset = proved ? await this.#offset.of(proved.epoch) : 0
@@ -228,11 +228,13 @@ export class VerifiedStream {
       const isPlaced = keysOf(result).length > 0 || (proved !== undefined && !this.#lacksRepeated(batch, result.index))
       progress.record(checked, isPlaced)
       this.#recordSeen(checked, proved)
+      this.#freshUnsettled.add(batchId)
+      // Without a proof, transactions without keys may each belong to another batch.
+      if (!proved && keysOf(result).length === 0) progress.batchesToRepeat++
       if (isLast) {
         const isAdopted = isTrusted && claim !== undefined && this.#mayAdopt(claim)
         const agreed = claim && (isAdopted ? claim : this.#witnesses.agreedCursor(claim))
         this.#settle(delivered, agreed, isAdopted)
-        if (this.#unsettled.has(batchId)) this.#freshUnsettled++
       }
       this.options.deliver(progress.withCursor(checked, isLast))
     }
@@ -358,12 +360,13 @@ export class VerifiedStream {
 
   /**
    * Whether the server's cursor may replace the present one without witnesses. A server that the
-   * caller has not named cannot take the history away by pretending to be old.
+   * caller has not named cannot move it back, or take the history away by pretending to be old.
    */
   #mayAdopt(claim: Cursor): boolean {
     const { cursor } = this.options.progress
     const knowsHistory = cursor?.history !== undefined || cursor?.reached === START
-    return claim.history !== undefined || !knowsHistory || this.options.isPinned
+    const movesBack = cursor && !parseWatermark(claim.reached).includes(parseWatermark(cursor.reached))
+    return this.options.isPinned || (!movesBack && (claim.history !== undefined || !knowsHistory))
   }
 
   /** Moves the cursor past a batch: to an agreed cursor, or else to the one from its proof. */
@@ -380,11 +383,15 @@ export class VerifiedStream {
       for (const id of passed) this.#witnesses.expect(id)
       progress.advance(agreed, [...passed, ...others])
       this.#unsettled.clear()
-      this.#freshUnsettled = 0
+      // The cursor may lie before these batches, if the server withholds one or nobody confirms it.
+      for (const id of isTrusted ? passed : [...passed, ...others]) this.#freshUnsettled.delete(id)
+      progress.batchesToRepeat += this.#freshUnsettled.size
+      this.#freshUnsettled.clear()
       this.#lacksKeyless = false
     } else if (built) {
       if (!keyless) this.#witnesses.expect(batchId)
       progress.advance(built, [batchId])
+      this.#freshUnsettled.delete(batchId)
     } else this.#unsettled.set(batchId, keyless)
     if (this.#unsettled.size === 0) advanced()
   }
