@@ -44,4 +44,9 @@ test('seed 3094646293: a Byzantine server omits the history of a cursor that the
   assert.equal((await simulateReplicas(variation)).violations, [])
 })
 
+test('seed 3569996012: a Byzantine server replaces a cursor that the witnesses have pruned with a false one', async () => {
+  const variation = withFocus(withMutations(withMoves(variationOf(3569996012))))
+  assert.equal((await simulateReplicas(variation)).violations, [])
+})
+
 test.run()

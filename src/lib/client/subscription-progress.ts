@@ -58,6 +58,8 @@ export class SubscriptionProgress {
   placesCoverKeyless = true
   /** Whether witnesses have failed to agree on a batch that has a transaction without keys. */
   hasKeylessDispute = false
+  /** Whether the cursor rests on a server's word, because the witnesses had pruned an earlier one. */
+  isCursorUnwitnessed = false
   /** How many delivered batches no confirmed cursor was seen to cover (READ-28). */
   batchesToRepeat = 0
 

@@ -317,7 +317,9 @@ export class Subscription {
       this.#prunedSince ??= performance.now()
       const hasWaitedEnough = performance.now() - this.#prunedSince >= this.#timing.prunedPatienceMs
       if (!isDiverged && gone < this.#endpoints.length && !hasWaitedEnough) return
-      this.#restart(reasons)
+      // Nodes reject a false cursor as one of another history, which alone would suggest a restore.
+      const doubt = 'the cursor may be false, because a single node issued it after other signers had pruned batches'
+      this.#restart(this.#progress.isCursorUnwitnessed ? `${doubt}; ${reasons}` : reasons)
       this.#avoidLastNode()
       return
     }

@@ -373,7 +373,10 @@ export class VerifiedStream {
   #settle({ batchId, keyless, built }: DeliveredBatch, agreed: Cursor | undefined, isTrusted: boolean): void {
     const { progress, advanced } = this.options
     const isBuiltEnough = built !== undefined && this.#unsettled.size === 0
+    if (agreed && !isTrusted) progress.isCursorUnwitnessed = false
     if (agreed && !isBuiltEnough) {
+      // Only pruning makes the client rely on a server that the caller has not named.
+      if (isTrusted && !this.options.isPinned) progress.isCursorUnwitnessed = true
       // The server may have cut a batch short, and claimed a true cursor from before that batch.
       // The watermark does not show that, because another batch may have the same number.
       const reached = parseWatermark(agreed.reached)
