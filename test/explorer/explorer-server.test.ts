@@ -175,7 +175,7 @@ if (chromiumPath === undefined) {
           message: 'Signer 3 was killed.',
         })
         assert.equal(posts, [`${url}do/kill`], 'a cancelled action is not sent')
-        await able.getByText('does not respond').first().waitFor()
+        await able.getByText('not responding').first().waitFor()
       }
       await withChromium(work, { offline: false })
     },
