@@ -300,6 +300,7 @@ function defineExceptionTests(): void {
       for (const proxy of cluster.proxies) proxy.lies = {}
       await until('the gap is reported', () => missed.length > 0)
       assert.match(String(missed[0]), /arrived after a later one/)
+      assert.match(String(missed[0]), from === undefined ? /had pruned batches/ : /without witnesses/)
     })
 }
 

@@ -219,8 +219,7 @@ export class VerifiedStream {
     for (const result of fresh) {
       const checked = isSelfEvident ? { ...result, verified: true } : await this.#confirm(result, proved !== undefined)
       if (this.#isClosed) return
-      if (progress.isOvertaken(result))
-        return this.options.missed(`transaction ${result.txId} arrived after a later one on its keys`)
+      if (progress.isOvertaken(result)) return this.#reportOvertaken(result)
       isTrusted ||= !isSelfEvident && this.#outage !== undefined
       this.#witnesses.release(result.txId)
       const isLast = result === fresh.at(-1)
@@ -245,6 +244,12 @@ export class VerifiedStream {
     const verdict = isWorthWaiting ? await this.#ask(() => this.#witnesses.confirmCursor(claim)) : undefined
     const agreed = verdict?.type === 'confirmed' ? verdict.value : undefined
     if (!this.#isClosed) this.#settle(delivered, agreed, false)
+  }
+
+  /** Reports a gap. Only a delivery without witnesses can overtake a transaction. */
+  #reportOvertaken({ txId }: StreamedResult): void {
+    const cause = this.options.isPinned ? 'without witnesses' : 'after other signers had pruned batches'
+    this.options.missed(`transaction ${txId} arrived after a later one on its keys, which a single node sent ${cause}`)
   }
 
   /** Throws unless the results belong to one batch that is sent for the first time, in order. */
