@@ -3,9 +3,11 @@
 /** Garbage-collection epochs under load, with real processes. One signer is killed during each. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { isFree } from '../../src/lib/cluster/local/find-free-ports.js'
 import { startGcEpoch } from '../../src/lib/cluster/reconfiguration/reconfigure-local-cluster.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { openPayload } from '../../src/lib/machines/ledger.js'
+import { until } from '../until.js'
 import { bench, cluster, Load, opened, sameAt, transactionOf } from './reconfiguration-fixture.js'
 
 const NAME = 'renew'
@@ -26,7 +28,10 @@ test('with a signer killed during each garbage collection under load, no acknowl
     await startGcEpoch(bench.home, NAME, new AbortController().signal, expiry + 1)
     await load.grows(5 * i)
     const { signers } = await cluster<ClusterStatus>('status', '--cluster', NAME)
-    process.kill(signers[i]?.pid ?? 0, 'SIGKILL')
+    const { pid, url } = signers[i] ?? {}
+    assert.ok(pid && url)
+    process.kill(pid, 'SIGKILL')
+    await until('the killed process has closed its port', () => isFree(Number(new URL(url).port)))
     await cluster('restart', String(i), '--cluster', NAME)
   }
   await load.grows(20)

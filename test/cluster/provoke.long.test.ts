@@ -56,17 +56,19 @@ test('the printed commands lead to evidence against exactly the Byzantine signer
       machine: MACHINES[(i + repeat) % MACHINES.length] ?? '',
     })),
   ).flat()
-  const failures: string[] = []
+  const [summaries, failures]: [string[], string[]] = [[], []]
   const work = async (): Promise<void> => {
     for (let run = runs.shift(); run; run = runs.shift()) {
       const name = `${run.signer}:${run.strategy} with ${run.machine}`
       await followPrintedCommands(run.strategy, run.signer, run.machine).then(
-        (summary) => console.log(`${name}: ${summary}`),
+        (summary) => summaries.push(`${name}: ${summary}`),
         (error: unknown) => failures.push(`${name}: ${String(error)}`),
       )
     }
   }
   await Promise.all(Array.from({ length: CLUSTERS_AT_ONCE }, work))
+  // Printed only now, because a command that runs in this process captures all output.
+  console.log(summaries.join('\n'))
   assert.equal(failures, [])
 })
 
