@@ -261,7 +261,7 @@ async function inspect(reader: Client, cluster: TemporaryCluster, transfers: Tra
   const batches = new Set([...(states[0]?.places.values() ?? [])].map(({ batchId }) => batchId)).size
   const { epoch } = await reader.briefStatus({ timeoutMs: TIMEOUT_MS })
   const accused = await accusations(reader, states.length)
-  const certificates = verifyCertificates(cluster, observer.certificates, CERTIFICATES)
+  const certificates = await verifyCertificates(reader, cluster, observer.certificates, CERTIFICATES)
   const violations = [...checkHistory(transfers.seen, states), ...certificates.violations, ...accused]
   return { states, batches, epochs: epoch + 1, certificatesChecked: certificates.checked, violations }
 }

@@ -9,6 +9,7 @@ import type { Client } from '../../../src/lib/client/client.js'
 import { verifiedManifest } from '../../../src/lib/cluster/status/load-and-verify-manifests.js'
 import type { SignerStatusResponse } from '../../../src/lib/contract/status.js'
 import { manifestOfEpoch } from '../../../src/lib/core/model/reconfiguration.js'
+import { followChain } from '../../../src/lib/core/model/reconfiguration-chain.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { readCertificateFile, verifyCertificate } from '../../../src/lib/inspect/verification/verify-certificate.js'
 import type { LogPosition, SignerState, Violation } from './checker.js'
@@ -98,20 +99,25 @@ export type FetchedCertificate = Awaited<ReturnType<Client['certificate']>>
 
 /**
  * Checks invariant V1: certificates verify with only the manifest and the pure JavaScript backend.
- * Takes an evenly spaced sample of the certificates, which are given by batch id.
+ * Takes an evenly spaced sample of the certificates, which are given by batch id. Without
+ * retention, a lost store starts an epoch whose manifest follows from the signers' approvals.
  */
-export function verifyCertificates(
+export async function verifyCertificates(
+  client: Client,
   { home, cluster }: TemporaryCluster,
   certificates: ReadonlyMap<string, FetchedCertificate>,
   most: number,
-): { checked: number; violations: Violation[] } {
+): Promise<{ checked: number; violations: Violation[] }> {
   const crypto = { bls: noble, ed25519: nodeEd25519 }
   const genesis = verifiedManifest(undefined, { home, cluster }, noble, 0)
   const chosen = [...certificates].filter((_, i) => i % Math.ceil(certificates.size / most) === 0)
   const violations: Violation[] = []
   for (const [batchId, answer] of chosen) {
     const read = readCertificateFile(answer, batchId)
-    const manifest = manifestOfEpoch([genesis], read.certificate.epoch) ?? genesis
+    const { epoch } = read.certificate
+    const manifest =
+      manifestOfEpoch([genesis], epoch) ??
+      followChain(crypto, genesis, (await client.reconfigurations(0, epoch)).reconfigurations, epoch)
     const verdict = verifyCertificate(crypto, manifest, { ...read, batch: fromHex(answer.batch, 'batch') })
     if (!verdict.valid || verdict.batchId !== batchId)
       violations.push({
