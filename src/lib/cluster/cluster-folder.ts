@@ -29,8 +29,8 @@ import { readJsonText, readText } from '../base/text-decoding.js'
 import type { NodeRef } from '../client/client.js'
 import { type Manifest, readManifest } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
-import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import { listMachineFiles } from '../execution/machine-files.js'
+import { deriveManifest } from '../inspect/verification/derive-manifest.js'
 import { attackFields } from '../node/process/common-signer-and-cluster-settings.js'
 import { SHARED_SETTINGS } from '../replica/signer-settings.js'
 import { sinksCodec } from '../replica/sinks/sink-flag-parser.js'
@@ -287,7 +287,7 @@ export class ClusterFolder {
     )
     return epoch === undefined || epoch <= saved.epoch
       ? saved
-      : (manifestOfEpoch([saved], epoch) ?? this.manifest(record))
+      : (deriveManifest([saved], epoch) ?? this.manifest(record))
   }
 
   #notFoundError(): MusigError {

@@ -12,10 +12,10 @@ import type { Crypto } from '../../bls/backend.js'
 import { type Evidence, type EvidenceKind, evidenceCodec, verifyEvidence } from '../../core/model/evidence.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { isInvalidInAnySignerSet } from '../../core/model/prove-order-is-invalid.js'
-import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
 import { followChain } from '../../core/model/reconfiguration-chain.js'
 import { listSigners, numbersAfter } from '../drawing/signer-numbers.js'
 import { type Line, printLines, shortId } from '../drawing/terminal-formatting.js'
+import { deriveManifest } from './derive-manifest.js'
 import { signedStatements } from './signed-statements.js'
 
 /** The schema version of evidence documents. */
@@ -125,7 +125,7 @@ function invalid({ type }: Evidence, reason: string): EvidenceVerdict {
  */
 export function manifestsForEvidence(known: readonly Manifest[], json: unknown): readonly Manifest[] {
   const epoch = epochNamedIn(json)
-  const named = epoch === undefined ? undefined : manifestOfEpoch(known.toReversed(), epoch)
+  const named = epoch === undefined ? undefined : deriveManifest(known.toReversed(), epoch)
   return named ? [named] : known
 }
 
