@@ -123,19 +123,23 @@ test('nothing is read from a caller with no key, this signer’s own key or an o
     ['its own key', linkCertificate(keyOf(2))],
     ['TLS 1.2', { ...linkCertificate(keyOf(0)), maxVersion: 'TLSv1.2' }],
   ]
-  for (const [i, [what, options]] of strangers.entries()) {
+  // The count is a lower bound: another test file may still dial an earlier owner of this port.
+  const { metrics } = node.transport
+  for (const [what, options] of strangers) {
+    const before = metrics.refused
     const seen = await knockAt(port, options)
     assert.not.ok(
       seen.some((each) => each.startsWith('HTTP')),
       `${what}: ${seen}`,
     )
     if (what === 'TLS 1.2') assert.not.ok(seen.includes('secure'), `${what}: ${seen}`)
-    await until(what, () => node.transport.metrics.refused === i + 1)
+    await until(`a refusal of ${what}, after ${seen}`, () => metrics.refused > before)
   }
   assert.is(upgrades(), 0)
+  const before = metrics.refused
   const foreign = await knockAt(port, linkCertificate(Uint8Array.from(randomBytes(32))))
   assert.ok(foreign.includes('HTTP/1.1 403'), `${foreign}`)
-  assert.is(node.transport.metrics.refused, strangers.length + 1)
+  assert.ok(metrics.refused > before)
   assert.equal(node.links, [])
   const honest = await knockAt(port, { ...linkCertificate(keyOf(0)), timeout: 1 })
   assert.ok(honest.includes('HTTP/1.1 400'), `${honest}`)
@@ -154,7 +158,7 @@ test('plain WebSockets, plain HTTP and garbage on the TLS port are disconnected'
     socket.end(bytes)
     await new Promise((resolve) => socket.on('close', resolve))
   }
-  await until('four refusals', () => node.transport.metrics.refused === 4)
+  await until('four refusals', () => node.transport.metrics.refused >= 4)
   assert.equal(node.links, [])
 })
 
@@ -321,7 +325,7 @@ test('pending TLS handshakes are capped and time out, the oldest are dropped, an
     socket.write(Uint8Array.of(22, 3, 1, 2, 0, 1))
     flood.push(socket)
   }
-  await until('40 pushed out', () => node.transport.metrics.refused === 40)
+  await until('40 pushed out', () => node.transport.metrics.refused >= 40)
   const { server } = await listen()
   const dialler = await startNode(cluster, 0, {
     server,
