@@ -8,6 +8,7 @@ import { checkImmutableSettings } from '../../../src/lib/cluster/local/check-imm
 import { processName } from '../../../src/lib/cluster/local/configure-byzantine-signers.js'
 import { defaultPack } from '../../../src/lib/cluster/local/create-cluster.js'
 import { freePorts, isFree, portsFrom } from '../../../src/lib/cluster/local/find-free-ports.js'
+import { withPortInUse } from '../../../src/lib/cluster/local/launch-signers.js'
 import { LOCAL_TIMING, type Manifest, type Timing } from '../../../src/lib/core/model/manifest.js'
 import { longestRoundTripMs, REGIONS, WIDE_AREA_TIMING } from '../../../src/lib/simulator/region-latencies.js'
 
@@ -56,6 +57,10 @@ test('ports that are reserved or in use are skipped, or named in an error if the
     assert.not.ok(found.includes(first) || found.includes(second))
     const error = await portsFrom(first, 1).catch((refusal: Error) => refusal)
     assert.match(String(error), new RegExp(`port ${first} is in use`))
+    const nodes = [{ url: `http://127.0.0.1:${first}` }]
+    assert.equal(await withPortInUse(nodes), nodes)
+    setTimeout(() => server.close(), 100)
+    assert.equal(await withPortInUse(nodes), [], 'a start waits for a process that is ending')
   } finally {
     await new Promise((resolve) => server.close(resolve))
   }

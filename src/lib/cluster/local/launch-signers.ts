@@ -5,6 +5,7 @@
  */
 
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { settingsOf } from '../../base/settings.js'
@@ -146,10 +147,19 @@ export async function statusOf(client: Client, signer: SignerRecord): Promise<Br
   }
 }
 
-/** Returns the nodes whose ports are in use by other processes. */
+const PORT_CHECKS = { attempts: 20, pauseMs: 50 }
+
+/**
+ * Returns the nodes whose ports are in use by other processes. It waits about a second for them,
+ * because a killed process loses its command line before it releases its ports.
+ */
 export async function withPortInUse<T extends { url: string }>(nodes: readonly T[]): Promise<T[]> {
-  const free = await Promise.all(nodes.map(({ url }) => isFree(Number(new URL(url).port))))
-  return nodes.filter((_, i) => !free[i])
+  for (let attempt = 1; ; attempt++) {
+    const free = await Promise.all(nodes.map(({ url }) => isFree(Number(new URL(url).port))))
+    const blocked = nodes.filter((_, i) => !free[i])
+    if (blocked.length === 0 || attempt === PORT_CHECKS.attempts) return blocked
+    await sleep(PORT_CHECKS.pauseMs)
+  }
 }
 
 /**
