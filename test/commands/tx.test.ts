@@ -297,6 +297,8 @@ test('a rejection is not definite if the first signer may hold the transaction, 
       assert.match(stdout, /"status":"rejected".*"definite":false/)
       assert.match((await submit('--batch', rest, '--rest', rest)).stdout, /s: 1 rejected, but not definitely/)
       assert.is(readFileSync(rest, 'utf8'), saved)
+      await cluster.musig(['tx', 'submit', '--batch', rest, '--rest', rest, ...flags])
+      assert.is(readFileSync(rest, 'utf8'), saved, 'also if every signer responds the next time')
       assert.match((await submit('nonsense')).stdout, /^status +not definite, so it may still be executed$/m)
     }
   } finally {

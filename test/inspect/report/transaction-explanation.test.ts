@@ -80,7 +80,7 @@ test('the text says what a committed transaction waits for, where an executed on
   )
   assert.match(
     explainPosition(facts({ status: 'rejected', reason: 'too large' })).sentence,
-    /rejected as invalid and was not ordered: too large/,
+    /rejected the transaction as invalid and has not seen it ordered: too large/,
   )
   assert.match(explainPosition(facts({ batchId: null, initiator: null })).sentence, /next batch/)
 })

@@ -88,7 +88,9 @@ export function submitMany(
     const work = async () => {
       while (next < items.length && !sending.signal?.aborted) {
         const index = next++
-        const sent = { line: items[index]?.line ?? 0, ...(await submitter.submit(transactionOf(index), index)) }
+        const transaction = transactionOf(index)
+        const isRepeat = transaction === items[index]?.content
+        const sent = { line: items[index]?.line ?? 0, ...(await submitter.submit(transaction, index, isRepeat)) }
         all.push(sent)
         done(sent, items.length)
       }
@@ -143,8 +145,11 @@ class RetryingSubmitter {
     this.#lastResultAt = performance.now()
   }
 
-  /** Submits one transaction, with retries. `turn` is the transaction's index in the input. */
-  async submit(transaction: Transaction, turn: number): Promise<Omit<SubmitOutcome, 'line'>> {
+  /**
+   * Submits one transaction, with retries. `turn` is the transaction's index in the input.
+   * `isRepeat` means that an earlier command may have sent it (CLIENT-10).
+   */
+  async submit(transaction: Transaction, turn: number, isRepeat: boolean): Promise<Omit<SubmitOutcome, 'line'>> {
     const { wait, timeoutMs, signal } = this.#options
     const to = this.#signerAt(turn)
     const { manifest } = this.#connection
@@ -158,7 +163,7 @@ class RetryingSubmitter {
       if (last) await sleep(waitMs * RETRY_PAUSE_FRACTION)
       const isLast = last !== undefined
       try {
-        const again = last !== undefined && !last.definite
+        const again = isRepeat || (last !== undefined && !last.definite)
         const result = await submitSigned(this.#connection, transaction, {
           // With fair order, naming a signer would keep the client from sending to all.
           to: manifest.order === 'fair' ? this.#options.to : last ? this.#signerAt(turn) : to,

@@ -139,7 +139,7 @@ function sentenceOf(
   const { manifest, status, path, votes, waitingFor } = facts
   const root = numberOf(facts, facts.initiator ?? 0)
   if (status === 'rejected')
-    return `The transaction was rejected as invalid and was not ordered: ${facts.reason ?? 'no reason was given'}.`
+    return `The signer rejected the transaction as invalid and has not seen it ordered: ${facts.reason ?? 'no reason was given'}.`
   if (facts.batchId === null) return sentenceWithoutBatch(facts, unresponsive)
   if (status === 'executed') {
     const position = Object.entries(facts.position)
