@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
+import { jsonOf } from '../commands/musig.js'
 import { until } from '../until.js'
 import { bench, clientOf, cluster } from './reconfiguration-fixture.js'
 
@@ -33,6 +34,18 @@ test('a certificate of that epoch verifies with the cluster’s folder', async (
     assert.is(code, 0, stdout + stderr)
     assert.equal(folder.manifest(folder.read(), 1).manifestId, (await client.manifest()).manifestId)
     assert.is(folder.manifest(folder.read(), 2 ** 31).epoch, 0)
+    assert.match(stdout.replace(/\s+/g, ' '), 'the signers are assumed to be unchanged')
+    const { txId } = jsonOf(await bench.musig(['verify', 'sig', '--json', ...AT]))
+    const file = (await client.certificate(String(txId))) as { certificate: object }
+    const far = JSON.stringify({ ...file, certificate: { ...file.certificate, epoch: 257 } })
+    for (const command of ['cert', 'sig'])
+      await bench.refused(
+        ['verify', command, '-', ...AT],
+        2,
+        'NOT_FOUND',
+        /no manifest of epoch 257; .*--manifest/,
+        far,
+      )
   } finally {
     client.close()
   }

@@ -5,11 +5,11 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
-import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
+import { judgeCertificate } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { listSigners } from '../../lib/inspect/drawing/signer-numbers.js'
 import { certificateText } from '../../lib/inspect/verification/format-certificate.js'
-import { readCertificateFile, verifyCertificate } from '../../lib/inspect/verification/verify-certificate.js'
+import { readCertificateFile } from '../../lib/inspect/verification/verify-certificate.js'
 
 export default class VerifyCert extends MusigCommand {
   static override summary =
@@ -35,8 +35,7 @@ export default class VerifyCert extends MusigCommand {
     const given = flags.manifest === undefined ? undefined : await readJsonInput(flags.manifest)
     const clusterLocation = { home: this.home(flags), cluster: flags.cluster }
     const { epoch } = file.certificate
-    const manifest = verifiedManifest(given, clusterLocation, crypto.bls, epoch)
-    const verdict = verifyCertificate(crypto, manifest, file)
+    const { manifest, verdict } = judgeCertificate(crypto, given, clusterLocation, file)
     if (!verdict.valid) this.markCheckFailed()
     const signers = listSigners(verdict.signers, manifest, readNumbers(clusterLocation, manifest))
     this.draw((options) => certificateText(verdict, manifest.n, options, signers))

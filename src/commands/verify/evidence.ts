@@ -9,7 +9,7 @@ import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { verifiedManifests } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
-import { evidenceText, judgeEvidence, manifestsForEvidence } from '../../lib/inspect/verification/verify-evidence.js'
+import { evidenceText, judgeEvidence, judgeWithFolder } from '../../lib/inspect/verification/verify-evidence.js'
 
 export default class VerifyEvidence extends MusigCommand {
   static override summary =
@@ -35,8 +35,8 @@ export default class VerifyEvidence extends MusigCommand {
     const clusterLocation = { home: this.home(flags), cluster: flags.cluster }
     const known = verifiedManifests(given, clusterLocation, crypto.bls)
     // A given manifest is used as it is, because operators may have reconfigured the cluster since.
-    const manifests = given === undefined ? manifestsForEvidence(known, json) : known
-    const judged = judgeEvidence(crypto, manifests, json, nameOf(args.file))
+    const judge = given === undefined ? judgeWithFolder : judgeEvidence
+    const judged = judge(crypto, known, json, nameOf(args.file))
     const { verdict, manifest } = judged
     const numbers = readNumbers(clusterLocation, manifest) ?? judged.numbers
     if (!verdict.valid) this.markCheckFailed()

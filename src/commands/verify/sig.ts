@@ -13,7 +13,7 @@ import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput, readTextInput } from '../../lib/cli/read-input.js'
 import { ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { type ClusterLocation, readNumbers, withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
+import { judgeCertificate } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { latestTransaction } from '../../lib/cluster/submission/find-last-executed-transaction.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { loadManifest } from '../../lib/core/model/manifest.js'
@@ -24,7 +24,6 @@ import {
   type CertificateFile,
   isCertificateFile,
   readCertificateFile,
-  verifyCertificate,
 } from '../../lib/inspect/verification/verify-certificate.js'
 import {
   makeClaim,
@@ -147,13 +146,8 @@ export default class VerifySig extends MusigCommand {
   ): Promise<object> {
     const crypto = loadCrypto()
     const { epoch } = file.certificate
-    const manifest = verifiedManifest(
-      manifestFile === undefined ? undefined : await readJsonInput(manifestFile),
-      location,
-      crypto.bls,
-      epoch,
-    )
-    const verdict = verifyCertificate(crypto, manifest, file)
+    const given = manifestFile === undefined ? undefined : await readJsonInput(manifestFile)
+    const { manifest, verdict } = judgeCertificate(crypto, given, location, file)
     if (!verdict.valid) this.markCheckFailed()
     const signers = listSigners(verdict.signers, manifest, readNumbers(location, manifest))
     this.draw((options) => certificateText(verdict, manifest.n, options, signers))

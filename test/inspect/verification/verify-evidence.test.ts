@@ -3,9 +3,16 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toJson } from '../../../src/lib/base/codec.js'
 import { type Evidence, evidenceCodec } from '../../../src/lib/core/model/evidence.js'
+import type { Manifest } from '../../../src/lib/core/model/manifest.js'
+import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
 import { chainBetween } from '../../../src/lib/core/model/reconfiguration-chain.js'
 import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
-import { evidenceText, judgeEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
+import {
+  type EvidenceVerdict,
+  evidenceText,
+  judgeEvidence,
+  judgeWithFolder,
+} from '../../../src/lib/inspect/verification/verify-evidence.js'
 import { EpochsFixture } from '../../core/model/epochs-fixture.js'
 import { ID, Liars, view } from '../../core/model/evidence-samples.js'
 import { FAKE } from '../../core/small-cluster.js'
@@ -28,6 +35,21 @@ function latestEpochOf(cluster: EpochsFixture) {
     }),
     judge: (file: unknown, given = cluster.genesis) => judgeEvidence(FAKE, [given], file, 'the file'),
   }
+}
+
+/** Returns the collector's copy of a proof that a node claims to be valid, or undefined if it is refused. */
+async function collected(manifest: Manifest, file: unknown, verdict: EvidenceVerdict): Promise<unknown> {
+  const proofs = [{ ...verdict, file: 'proof.json', since: '' }]
+  const faults = new FaultCollector(
+    FAKE,
+    { manifest },
+    {
+      reports: async () => [{ name: 'signer 1', status: { suspicion: [] }, conduct: null, proofs }],
+      proof: async () => file,
+    },
+  )
+  await faults.collect()
+  return faults.document('proof.json')
 }
 
 function afterThreeChanges(retentionSeconds: number): EpochsFixture {
@@ -107,5 +129,46 @@ test('an export gets the true chain, although the holder of the proof gives a fa
   assert.not.ok(judge(faults.document('proof.json')).verdict.valid)
   assert.equal(judge(await faults.exportable('proof.json')).verdict, { ...verdict, valid: true })
 })
+
+test('without retention, evidence of an automatic epoch needs only the saved manifest', async () => {
+  const cluster = new EpochsFixture(FAKE, 5).renew(2)
+  const { liars, fileOf } = latestEpochOf(cluster)
+  for (const { evidence, guilty } of liars.samples()) {
+    const file = fileOf(evidence, [])
+    const { verdict } = judgeWithFolder(FAKE, [cluster.genesis], file, 'the file')
+    assert.equal(verdict.signers, guilty, verdict.reason)
+    assert.ok(await collected(cluster.genesis, file, verdict))
+  }
+})
+
+test('if the folder has missed reconfigurations, the chain in the file proves the evidence', () => {
+  for (const cluster of [0, 60].map(afterThreeChanges)) {
+    const { liars, fileOf } = latestEpochOf(cluster)
+    for (const { evidence, guilty } of liars.samples())
+      assert.equal(judgeWithFolder(FAKE, [cluster.genesis], fileOf(evidence), 'the file').verdict.signers, guilty)
+  }
+})
+
+for (const retentionSeconds of [0, 60])
+  test(`a folder that has missed an eviction frames nobody (retention: ${retentionSeconds} s)`, async () => {
+    const cluster = new EpochsFixture(FAKE, 8, retentionSeconds)
+    const { genesis } = cluster
+    const { manifest, liars, fileOf, judge } = latestEpochOf(cluster.take(cluster.evict(7)))
+    const [batch, m] = [liars.batch(0, ['k']), manifest.quorum]
+    const votes = liars.votes(
+      batch.id,
+      Array.from({ length: m }, (_, signer) => [signer, view()]),
+    )
+    const value = { base: new Map(), predecessors: [], tallies: { m, inc: new Map() } }
+    const file = fileOf(
+      { type: 'false-order', batch, order: liars.order(batch, 0, value, { type: 'votes', votes }) },
+      [],
+    )
+    assert.match(judge(file, manifest).verdict.reason, 'nothing in it is false')
+    const framed = judge(file, manifestAfter(genesis, { type: 'renew', time: 0 })).verdict
+    assert.ok(framed.valid)
+    assert.equal(judgeWithFolder(FAKE, [genesis], file, 'the file').verdict.signers, [])
+    if (retentionSeconds === 0) assert.is(await collected(genesis, file, framed), undefined)
+  })
 
 test.run()

@@ -3,9 +3,15 @@
  * proofs of possession are verified in both cases.
  */
 import { toHex } from '../../base/bytes.js'
-import type { Bls } from '../../bls/backend.js'
+import { MusigError } from '../../base/errors.js'
+import type { Bls, Crypto } from '../../bls/backend.js'
 import { checkProofs, loadManifest, type Manifest } from '../../core/model/manifest.js'
 import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
+import {
+  type CertificateFile,
+  type CertificateVerdict,
+  verifyCertificate,
+} from '../../inspect/verification/verify-certificate.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 
@@ -25,6 +31,31 @@ export function verifiedManifest(
   }
   const folder = new ClusterFolder(home, cluster)
   return checkProofs(folder.manifest(folder.read(), epoch), bls)
+}
+
+/**
+ * Verifies a certificate under `verifiedManifest`, and throws its errors. Also throws `NOT_FOUND` if
+ * the cluster's folder gives no manifest of the certificate's epoch.
+ */
+export function judgeCertificate(
+  crypto: Crypto,
+  json: unknown,
+  location: ClusterLocation,
+  file: CertificateFile,
+): { manifest: Manifest; verdict: CertificateVerdict } {
+  const { epoch } = file.certificate
+  const manifest = verifiedManifest(json, location, crypto.bls, epoch)
+  const verdict = verifyCertificate(crypto, manifest, file)
+  const { clusterId = manifest.clusterId } = file.claims
+  if (json !== undefined || clusterId !== manifest.clusterId) return { manifest, verdict }
+  const wayOut = 'give it with --manifest (GET /api/manifest returns the current one)'
+  const missing = `the folder of the cluster “${location.cluster}” has no manifest of epoch ${epoch}`
+  if (manifest.epoch !== epoch) throw new MusigError('NOT_FOUND', `${missing}; ${wayOut}`)
+  const { epochs } = new ClusterFolder(location.home, location.cluster).read()
+  if (epoch === 0 || manifest.retentionSeconds !== undefined || epochs.some((saved) => saved.epoch === epoch))
+    return { manifest, verdict }
+  const assumption = `${missing}, so the signers are assumed to be unchanged; if they have changed, ${wayOut}`
+  return { manifest, verdict: { ...verdict, note: verdict.note ? `${verdict.note}; ${assumption}` : assumption } }
 }
 
 /**

@@ -10,7 +10,7 @@ import type { EvidenceKind } from '../../core/model/evidence.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { disputedBatchOf, signedStatements } from '../verification/signed-statements.js'
-import { judgeUnder, manifestAtEnd, manifestsForEvidence } from '../verification/verify-evidence.js'
+import { dependsOnSignerSet, judgeUnder, manifestAtEnd, manifestsForEvidence } from '../verification/verify-evidence.js'
 import {
   type CheckedEvidence,
   type Contention,
@@ -227,6 +227,10 @@ export class FaultCollector<R extends Report> {
         file,
       )
       if (!verdict.valid) return { verdict }
+      // Under retention nearly every manifest is derived, so the folder is trusted to be up to date.
+      const isAssumed = manifest.retentionSeconds === undefined && !known.includes(manifest)
+      if (isAssumed && dependsOnSignerSet({ evidence, manifest }))
+        return invalid(verdict.kind, `the order could be correct, and no manifest of epoch ${manifest.epoch} is saved`)
       if (nameOf(verdict) !== claim)
         return invalid(verdict.kind, 'the evidence proves a different fault than the node that holds it claims')
       const signers = verdict.signers.map((index) => this.#numberOf(manifest, index))

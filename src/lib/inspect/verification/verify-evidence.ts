@@ -87,9 +87,29 @@ export function judgeEvidence(crypto: Crypto, given: readonly Manifest[], json: 
   const derived = verdictOn(crypto, manifest, evidence)
   if (!derived.valid) return refuse(derived.reason)
   // The author of the file may have cut the chain short, or used a step that was never ordered.
-  if (evidence.type === 'false-order' && !isInvalidInAnySignerSet(manifest, evidence.batch, evidence.order))
+  if (dependsOnSignerSet({ evidence, manifest }))
     return refuse('the order could be correct in another signer set, which the file cannot rule out')
   return { verdict: derived, evidence, manifest, numbers: numbersAfter(genesis, reconfigurations) }
+}
+
+/**
+ * Like `judgeEvidence`, with the manifests of a cluster's folder, latest first. The folder may lack
+ * a step of the operators, so the file's chain decides whatever a derived manifest does not prove.
+ */
+export function judgeWithFolder(
+  crypto: Crypto,
+  saved: readonly Manifest[],
+  json: unknown,
+  what: string,
+): JudgedEvidence {
+  const judged = judgeUnder(crypto, manifestsForEvidence(saved, json), json, what)
+  const isProved = judged.verdict.valid && (saved.includes(judged.manifest) || !dependsOnSignerSet(judged))
+  return isProved ? judged : judgeEvidence(crypto, saved, json, what)
+}
+
+/** Whether evidence that is valid under a manifest could accuse an honest signer of another signer set. */
+export function dependsOnSignerSet({ evidence, manifest }: Pick<JudgedEvidence, 'evidence' | 'manifest'>): boolean {
+  return evidence.type === 'false-order' && !isInvalidInAnySignerSet(manifest, evidence.batch, evidence.order)
 }
 
 /** Returns the verdict of `judgeEvidence` under one manifest. */
