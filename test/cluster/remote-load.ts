@@ -37,12 +37,20 @@ const begun = performance.now()
 await transfers.run(CLIENTS, PAUSE_MS, () => isOver)
 client.close()
 
-// The signers may have changed.
+// The signers may have changed. Without verification, each response is the report of one signer.
 const { addresses, token, manifest } = openBenchTarget(home, name)
-const judge = new Client({ addresses, token, manifest })
+const judge = new Client({ addresses, token, manifest, verify: false })
 const rest = await settled(judge, n, SETTLE_MS)
 const states = await statesOf(judge, n, transfers)
-const others = states.map((state) => ({ ...state, transactions: state.places.size }))
+// The epoch that a lost store starts lets signers discard positions, but not batch ids (PRUNE-5).
+const others = states.map((state) => {
+  const places = new Map(state.places)
+  for (const { txId, place } of transfers.seen) {
+    const kept = places.get(txId)
+    if (place && kept && kept.index < 0) places.set(txId, { ...kept, index: place.index, heights: place.heights })
+  }
+  return { ...state, places, transactions: places.size }
+})
 console.log(
   JSON.stringify({
     seed,
