@@ -1,7 +1,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import type { Message } from '../../src/lib/core/model/message.js'
 import { Following } from '../../src/lib/replica/following.js'
 import { FAKE, SmallCluster } from '../core/small-cluster.js'
+import { batchOn, chained, manifest as genesis, NOT_THIS } from '../protocols/following/lone-learner.js'
 
 test('a peer that was left behind installs no snapshot with fewer batches than it has delivered', async () => {
   const { manifest } = new SmallCluster({ n: 5 })
@@ -16,6 +18,24 @@ test('a peer that was left behind installs no snapshot with fewer batches than i
   const role = new Following(replica as never, { confirm: 0 } as never)
   for (const executed of [4, 9]) await role.installSnapshot({ executed, makeBase: () => executed } as never)
   assert.equal(installed, [9])
+})
+
+test('a peer that follows the signers of a later epoch discards its log only if they exceed their own bound', () => {
+  const replica = {
+    options: { config: { manifest: genesis }, crypto: FAKE, network: { ownLinks: () => {} } },
+    laterEpoch: { ...new SmallCluster({ n: 7, tolerance: '1/3' }).manifest, epoch: 3 },
+  }
+  const role = new Following(replica as never, { confirm: 3 } as never)
+  role.openEpoch()
+  for (const learner of [role.learner, role.learner.successor()]) {
+    const tell = (from: number, message: Message) => learner.step({ type: 'message', now: 0, from, message })
+    for (const signer of [0, 4, 5, 6]) learner.step({ type: 'connected', now: 0, signer })
+    for (const have of chained(batchOn('k'))) tell(0, have)
+    for (const liar of [5, 6]) tell(liar, NOT_THIS)
+    assert.ok(learner.journal.logs.count > 0)
+    tell(4, NOT_THIS)
+    assert.is(learner.journal.logs.count, 0)
+  }
 })
 
 test.run()

@@ -35,7 +35,8 @@ export class Following implements Role {
     { confirm }: FollowingOptions,
   ) {
     const { config, crypto } = replica.options
-    this.#learner = new Learner({ manifest: config.manifest, crypto, confirm, memory: replica.memory })
+    const sources = () => this.#sources
+    this.#learner = new Learner({ manifest: config.manifest, crypto, confirm, sources, memory: replica.memory })
     this.#sources = config.manifest
   }
 

@@ -17,6 +17,7 @@ import { Journal } from '../../../src/lib/core/journal/journal.js'
 import { decodeSnapshot, encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
 import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
 import { type Certificate, certifiedValue, signOrder } from '../../../src/lib/core/model/certificate.js'
+import type { MessageOf } from '../../../src/lib/core/model/message.js'
 import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { type Batch, makeBatch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews, type VoteSet, voteSetOf } from '../../../src/lib/core/model/vote-set.js'
@@ -32,8 +33,8 @@ const HONEST = [0, 1, 2, 3, 4]
 class Story extends SmallCluster {
   readonly old: Id
 
-  constructor() {
-    super({ n: 6, fanout: 5 })
+  constructor(deltaMs = 0) {
+    super({ n: 6, fanout: 5, deltaMs })
     this.old = this.propose(0, ['k']).id
     this.run(1000)
     this.delay = ({ from, to }) => (from === LIAR || to === LIAR ? undefined : HOP_MS)
@@ -72,7 +73,8 @@ class Story extends SmallCluster {
     const journal = this.journalOf(signer)
     const compacted = new CompactedJournal(this.manifest.clusterId, undefined, journal.epochs)
     for (const entry of historyAtHorizon(journal)) compacted.addEntry(entry)
-    journal.prune(journal.logs.count)
+    while (compacted.logs.count < journal.logs.count) compacted.append(journal)
+    journal.prune(journal.epochStartPosition)
     journal.garbageCollect(compacted)
   }
 
@@ -246,6 +248,67 @@ test('a committed batch that waits does not postpone garbage collection, and is 
   story.collect(0)
   commit(first)
   assert.equal(story.journalOf(0).logs.executed, [first, second])
+})
+
+/** Two batches on the key k in the first epoch, and one in the second. */
+function withThreeBatches(deltaMs = 0): Story {
+  const story = new Story(deltaMs)
+  assert.ok(story.executesEverywhere(story.propose(0, ['k']).id))
+  story.renew()
+  assert.ok(story.executesEverywhere(story.propose(0, ['k']).id))
+  return story
+}
+
+const headsAt = ({ logs }: Journal, height: number) =>
+  ({ type: 'heads', heads: logs.headsAt(new Map([['k', height]])) }) as const
+
+/** Passes heads from two signers to a peer that has ordered a batch, and returns its new records. */
+function recordsAfterHeads(story: Story, learner: Learner, position: number, heads: MessageOf<'heads'>) {
+  const { batch, certificate } = present(story.executed[2]?.[position], 'an executed batch')
+  for (const signer of HONEST) learner.step({ type: 'connected', now: 0, signer })
+  learner.step({ type: 'message', now: 0, from: 2, message: { type: 'have', batch, certificate } })
+  assert.ok(learner.journal.isExecuted(batch.id))
+  const effects = [0, 1].flatMap((from) => learner.step({ type: 'message', now: 0, from, message: heads }))
+  return effects.flatMap((effect) => (effect.type === 'persist' ? effect.record.type : []))
+}
+
+test('signers that have collected the start of a log do not contradict a peer that replays it', () => {
+  const story = withThreeBatches()
+  const recordsAfter = (heads: MessageOf<'heads'>) =>
+    recordsAfterHeads(story, new Learner({ manifest: story.manifest, crypto: FAKE, confirm: 2 }), 0, heads)
+  const lastCollected = headsAt(story.journalOf(0), 2)
+  assert.equal(recordsAfter(headsAt(story.journalOf(0), 1)), ['confirm'])
+  story.collect(0)
+  assert.equal(recordsAfter(headsAt(story.journalOf(0), 1)), [])
+  assert.equal(headsAt(story.journalOf(0), 2), lastCollected)
+})
+
+test('signers that are behind do not contradict a peer that has collected the start of a log', () => {
+  const story = new Story()
+  assert.ok(story.executesEverywhere(story.propose(0, ['k']).id))
+  const journal = story.renew().collected(0)
+  assert.ok(story.executesEverywhere(story.propose(0, ['k']).id))
+  const learner = new Learner({ manifest: journal.manifest, crypto: FAKE, journal, confirm: 2 })
+  assert.equal(recordsAfterHeads(story, learner, story.orderAt(2).length - 1, headsAt(story.journalOf(0), 1)), [])
+})
+
+test('signers that are behind do not contradict a restarted signer that has collected the start of a log', () => {
+  const story = withThreeBatches(50)
+  const heads = headsAt(story.journalOf(1), 1)
+  story.delay = ({ message }) => (message.type === 'heads' || message.type === 'logs' ? undefined : HOP_MS)
+  story.crash(0)
+  story.forget()
+  story.restart(0)
+  story.collect(0)
+  assert.ok(story.runUntil(() => story.sentOf('heads-request').filter(({ from }) => from === 0).length >= 4))
+  const rollbacks = story.recordsOf(0, 'forget').length
+  for (const from of HONEST.slice(1)) story.inject(from, 0, heads)
+  story.run(1000)
+  assert.equal([story.recordsOf(0, 'forget').length, story.journalOf(0).logs.heightOf('k')], [rollbacks, 3])
+  assert.equal(
+    story.done.filter(({ effect }) => effect.type === 'start-over'),
+    [],
+  )
 })
 
 test.run()

@@ -15,6 +15,7 @@ function peerWith(...batches: Batch[]) {
   const delivered: string[] = []
   const confirmations = new Confirmations(ctx, 1, {
     signers: () => [0],
+    byzantineBound: () => 0,
     confirmed: ({ batch }) => delivered.push(batch.id),
     contradicted: () => assert.unreachable(),
   })

@@ -81,8 +81,13 @@ export class LogsAcrossRestarts {
 
   /** Whether a reconfiguration above this height of their log was garbage-collected. */
   hasDiscardedEpochAfter(height: number): boolean {
+    return this.isHeadDiscarded(EPOCH_KEY, height)
+  }
+
+  /** Whether garbage collection has dropped the head of a key at this height, with or without a restart. */
+  isHeadDiscarded(key: string, height: number): boolean {
     const segment = this.#segmentFrom(height)
-    return !segment || height < segment.offset + segment.store.beginOf(EPOCH_KEY)
+    return !segment || height < segment.offset + segment.store.beginOf(key)
   }
 
   /** Returns the head of a key's hash chain at a height. */
@@ -101,7 +106,8 @@ export class LogsAcrossRestarts {
     for (const [key, requestedHeight] of heights) {
       const segment = this.#segmentFrom(requestedHeight)
       const height = segment ? Math.min(requestedHeight, segment.offset + segment.store.heightOf(key)) : 0
-      if (height > 0) heads.set(key, { height, head: toHex(this.headOf(key, height)) })
+      if (height > 0 && !this.isHeadDiscarded(key, height))
+        heads.set(key, { height, head: toHex(this.headOf(key, height)) })
     }
     return heads
   }

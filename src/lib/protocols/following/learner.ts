@@ -16,9 +16,11 @@ import type { RequiredHeight } from '../../core/model/arrival-view.js'
 import { type Certificate, certificateId, certifiedValue, validateCertificate } from '../../core/model/certificate.js'
 import type { History } from '../../core/model/dependency-key-log-interface.js'
 import { isSameSet } from '../../core/model/epoch-closing-certificate.js'
+import type { Manifest } from '../../core/model/manifest.js'
 import type { Message, MessageOf } from '../../core/model/message.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { type Batch, isSignedBatch } from '../../core/model/transaction.js'
+import { byzantineBoundOf } from '../../core/model/witnesses.js'
 import type { DurableRecord } from '../../core/model/write-ahead-log-records.js'
 import { NodeContext, type NodeContextOptions } from '../../core/node-context.js'
 import { BatchFetcher } from '../../core/sync/batch-fetcher.js'
@@ -35,6 +37,8 @@ export interface LearnerOptions extends NodeContextOptions {
    * guard.
    */
   confirm?: number
+  /** Returns the manifest of the signers that the peer follows. It may be of a later epoch (EPOCH-36). */
+  sources?: (() => Manifest) | undefined
 }
 
 interface CertifiedBatch {
@@ -55,6 +59,7 @@ const DISTRUST_MS = 60_000
 export class Learner implements Steppable {
   readonly #ctx: NodeContext
   readonly #confirm: number
+  readonly #sources: LearnerOptions['sources']
   readonly #confirmations: Confirmations
   #logSync: LogSync
   #missingBatches: BatchFetcher
@@ -93,12 +98,14 @@ export class Learner implements Steppable {
    */
   #isFinished = false
 
-  constructor({ confirm = 0, ...options }: LearnerOptions) {
+  constructor({ confirm = 0, sources, ...options }: LearnerOptions) {
     const ctx = new NodeContext(options)
     this.#ctx = ctx
     this.#confirm = confirm
+    this.#sources = sources
     this.#confirmations = new Confirmations(ctx, confirm, {
       signers: () => [...this.#linked].filter((signer) => !this.#distrusted.has(signer)),
+      byzantineBound: () => (sources ? byzantineBoundOf(sources()) : ctx.byzantineBound),
       confirmed: (executed) => this.#deliver(executed),
       contradicted: (signers) => this.#resynchronize(signers),
     })
@@ -119,7 +126,7 @@ export class Learner implements Steppable {
   /** Returns the learner of the next epoch. Call this after the journal has entered that epoch. */
   successor(): Learner {
     const { manifest, crypto, journal, rules } = this.#ctx
-    const next = new Learner({ manifest, crypto, journal, rules, confirm: this.#confirm })
+    const next = new Learner({ manifest, crypto, journal, rules, confirm: this.#confirm, sources: this.#sources })
     next.#confirmations.takeOver(this.#confirmations)
     return next
   }

@@ -19,6 +19,8 @@ const REQUESTS_PER_ROUND = 8
 export interface ConfirmationEvents {
   /** Returns the signers from which the peer may request log heads. */
   signers(): Iterable<number>
+  /** Returns how many of the signers that the peer follows can be Byzantine. */
+  byzantineBound(): number
   /** Called when a batch is confirmed. Batches that share a key are confirmed in log order. */
   confirmed(executed: ExecutedBatch): void
   /** Called when more signers than can be Byzantine report a log that conflicts with the peer's. */
@@ -167,13 +169,14 @@ export class Confirmations {
     const logs = this.#ctx.journal.logs.acrossRestarts
     for (const [key, { height, head }] of heads) {
       // Ignore reports on keys and heights that have no batch waiting for confirmation.
-      if (height < 1 || height > logs.heightOf(key) || logs.isDiscarded(height) || this.#isKeyDelivered(key)) continue
+      if (height < 1 || height > logs.heightOf(key) || this.#isKeyDelivered(key)) continue
+      if (logs.isHeadDiscarded(key, height)) continue
       if (this.#localHead(key, height) === head) this.#report(key, from, height)
       else this.#contradict(key, from, height)
     }
     this.deliverConfirmed()
     for (const signers of this.#conflictingReports.values())
-      if (signers.size > this.#ctx.byzantineBound) return this.#events.contradicted([...signers.keys()])
+      if (signers.size > this.#events.byzantineBound()) return this.#events.contradicted([...signers.keys()])
   }
 
   /**
