@@ -4,6 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
 import { Subscription } from '../../src/lib/client/subscription.js'
+import { type ReceivedTransaction, SubscriptionProgress } from '../../src/lib/client/subscription-progress.js'
 import { type StreamVerification, UNSETTLED_LIMIT } from '../../src/lib/client/verified-stream.js'
 import { transactionResponse } from '../../src/lib/node/api/response-builders.js'
 import { afterTest, cleanUp, honestNode, newBatch, scriptedNode, txIdsOf } from '../node/subscription-fixture.js'
@@ -85,5 +86,24 @@ for (const [name, count, arePruned, isStuck = false] of [
     assert.equal(received, expected)
     assert.equal(gaps, [])
   })
+
+test('READ-16: a repeat is recognized after its id is forgotten and the cursor has dropped its place', () => {
+  const resultAt = (batch: number, index: number) =>
+    ({
+      txId: `${batch}/${index}`,
+      batchId: batch.toString(16).padStart(32, '0').repeat(2),
+      index,
+      position: { [`key-${batch}`]: 1 },
+      verified: true,
+    }) as ReceivedTransaction
+  const progress = new SubscriptionProgress('start')
+  for (let batch = 0; batch < 40; batch++)
+    for (let index = 0; index < 512; index++) progress.record(resultAt(batch, index), true)
+  assert.not.ok(progress.wasDelivered('0/511'))
+  assert.equal(
+    [0, 511, 512].map((index) => progress.isRepeat(resultAt(0, index))),
+    [true, true, false],
+  )
+})
 
 test.run()

@@ -47,6 +47,8 @@ export class SubscriptionProgress {
   readonly #recent = new Set<Id>()
   /** The partly received batches of the cursor that the caller gave. */
   readonly #savedPartial: ReadonlyMap<string, number>
+  /** The verified places in all batches that the cursor does not cover. It has room for only a few (READ-16). */
+  readonly #places = new Map<string, number>()
   /**
    * The height of the latest delivered transaction on each key, if the stream is verified.
    * `isComplete` is false if earlier transactions may be missing, and `isBatchDone` is false if
@@ -98,7 +100,8 @@ export class SubscriptionProgress {
     if (!this.placesCoverKeyless && !hasKeys(result.position)) return this.#recent.has(result.txId)
     if (this.#isKnown(result, this.#savedPartial) || this.#isBelow(result, true)) return true
     // A node may skip a transaction without keys, so a later index does not show that it was sent.
-    return hasKeys(result.position) && this.#isKnown(result, this.cursor?.partial)
+    if (!hasKeys(result.position)) return false
+    return this.#isKnown(result, this.cursor?.partial) || this.#isKnown(result, this.#places)
   }
 
   /** Whether this transaction is among the latest that were delivered. */
@@ -131,6 +134,8 @@ export class SubscriptionProgress {
   /** Records a delivered transaction. `isPlaced` says whether its batch and index are verified. */
   record(result: ReceivedTransaction, isPlaced: boolean): void {
     this.#remember(isPlaced ? result : { ...result, index: null })
+    const place = isPlaced && result.verified ? placeOf(result) : undefined
+    if (place) this.#places.set(place.batch, Math.max(place.index, this.#places.get(place.batch) ?? -1))
     for (const [key, height] of Object.entries(result.position)) {
       this.#heights.delete(key)
       this.#heights.set(key, { height, isComplete: result.verified, isBatchDone: false })
@@ -151,7 +156,10 @@ export class SubscriptionProgress {
   /** Moves to a verified cursor, whose watermark covers these batches. */
   advance({ reached, history }: Cursor, covered: readonly Id[]): void {
     const partial = this.cursor?.partial ?? new Map()
-    for (const batchId of covered) partial.delete(prefixOf(batchId))
+    for (const batch of covered.map(prefixOf)) {
+      partial.delete(batch)
+      this.#places.delete(batch)
+    }
     this.cursor = { reached, history, partial }
   }
 
