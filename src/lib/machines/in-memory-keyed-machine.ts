@@ -13,7 +13,13 @@ import type { KeyedStateMachine, StoredEntry, StoredValue } from './keyed-state-
 import { decodeEntries, encodeEntries } from './keyed-state-snapshot.js'
 import { hideBatchIfKeyless } from './keyless-transactions.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
-import { callsToJson, isMachineFile, parseMachineName, SYNCHRONOUS_RULES } from './state-machine-versions.js'
+import {
+  callsToJson,
+  isMachineFile,
+  nameInCluster,
+  parseMachineName,
+  SYNCHRONOUS_RULES,
+} from './state-machine-versions.js'
 import { validateStoredEntry } from './stored-values.js'
 
 /** The position of a transaction for which the caller gives none. */
@@ -22,8 +28,8 @@ const NO_POSITION: Position = { batchId: '0'.repeat(64), index: 0, heights: new 
 /**
  * Runs a keyed state machine in memory, for tests. An error that a node would log, such as an
  * exception in `apply`, is thrown. To get a node's results instead, as when you replay a history,
- * pass an `onFailure` that returns, and the manifest's `machine` as `name`, which selects the
- * rules. A query that fails always throws.
+ * pass an `onFailure` that returns, the manifest's `machine` as `name`, and that of the genesis
+ * manifest as `genesis`. They select the rules. A query that fails always throws.
  */
 export function inMemory(
   machine: KeyedStateMachine,
@@ -31,9 +37,13 @@ export function inMemory(
     throw error
   },
   name?: string,
+  genesis?: string,
 ): StateMachine {
   const application = guardKeyedMachine(machine, onFailure, name === undefined || callsToJson(name))
-  const hidesBatch = name !== undefined && isMachineFile(name) && parseMachineName(name).version >= SYNCHRONOUS_RULES
+  const hidesBatch =
+    name !== undefined &&
+    isMachineFile(name) &&
+    parseMachineName(nameInCluster(name, genesis)).version >= SYNCHRONOUS_RULES
   if (!hidesBatch) return new InMemoryKeyedMachine(application)
   return new InMemoryKeyedMachine({
     ...application,

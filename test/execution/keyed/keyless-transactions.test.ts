@@ -47,11 +47,14 @@ test('a replay in memory follows the rules that its name selects', () => {
       result: [txId, batchId[0], index, timeMs, timeMs, signature?.[0]],
     }),
   }
-  const replay = (version: number, deps: string[]) =>
-    inMemory(machine, undefined, keyedName(`sha256:${TX_ID}`, undefined, version)).apply(...copyOf(deps, 2))
+  const nameOf = (version: number) => keyedName(`sha256:${TX_ID}`, undefined, version)
+  const replay = (version: number, deps: string[], genesis?: string) =>
+    inMemory(machine, undefined, nameOf(version), genesis).apply(...copyOf(deps, 2))
   assert.equal(replay(SYNCHRONOUS_RULES, []), receiptWith(0))
   assert.equal(replay(SYNCHRONOUS_RULES, ['key']), receiptWith(2))
   assert.equal(replay(PORTABLE_RULES, []), receiptWith(2))
+  assert.equal(replay(PORTABLE_RULES, [], nameOf(PORTABLE_RULES)), receiptWith(2))
+  assert.equal(replay(PORTABLE_RULES, [], nameOf(SYNCHRONOUS_RULES)), receiptWith(0), 'after an upgrade (UPGRADE-22)')
 })
 
 test.run()
