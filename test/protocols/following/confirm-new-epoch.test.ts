@@ -4,9 +4,11 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { present } from '../../../src/lib/base/errors.js'
 import { fake } from '../../../src/lib/bls/fake-signatures.js'
+import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import {
   approve,
   makeReconfigurationTransaction,
+  manifestAfter,
   type ReconfigurationStep,
 } from '../../../src/lib/core/model/reconfiguration.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
@@ -67,6 +69,35 @@ test('a signer learns of its eviction from a chain, or from more refusals than c
   assert.not.ok(witnesses.reportEviction(linkKey(4), 2))
   assert.ok(witnesses.reportEviction(linkKey(4), 1))
   assert.not.ok([1, 2, 3, 4, 5].some((index) => witnesses.reportEviction(linkKey(index), 0)))
+})
+
+test('under retention, one signer cannot move an eviction to another epoch', () => {
+  const options = { n: 5, tolerance: '1/3' as const, deltaMs: 0, fanout: 2, regions: [], timing: {} }
+  const { manifest, keys } = getSigners(FAKE, { ...options, retentionSeconds: 60 })
+  const signer = (index: number) => present(manifest.signers[index], 'a signer')
+  const ordered = (before: Manifest, step: ReconfigurationStep): Transaction => {
+    const approvals = new Map(keys.slice(0, before.n).map(({ bls }, i) => [i, approve(fake, before, step, bls, 2)]))
+    return present(makeReconfigurationTransaction(FAKE, before, step, approvals, new Uint8Array(16), 2), 'a step')
+  }
+  const { publicKey } = signer(4)
+  const evict = { type: 'evict', publicKey } as const
+  const renew = { type: 'renew', time: 1 } as const
+  const renewed = manifestAfter(manifest, renew)
+  const last = ordered(manifestAfter(renewed, evict), renew)
+  const honest = { changes: [ordered(manifest, renew), ordered(renewed, evict), last] }
+  // The approvals of the eviction are valid in epoch 0 too, and a gap may precede a renewal.
+  const moved = { changes: [ordered(manifest, evict), last] }
+  for (const lists of [
+    [moved, honest, honest],
+    [honest, moved, honest],
+  ]) {
+    const witnesses = new EpochWitnesses(FAKE, manifest)
+    const epochs = lists.flatMap((list, index) => {
+      const later = witnesses.report(signer(index).linkKey, list)
+      return later ? [witnesses.evictionOf(publicKey, later)] : []
+    })
+    assert.equal(new Set(epochs), new Set([2]))
+  }
 })
 
 test.run()

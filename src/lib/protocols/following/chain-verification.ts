@@ -62,6 +62,13 @@ export class ReconfigurationChain {
     this.#transactions = later
   }
 
+  /** The epochs that began with the removal of a signer. */
+  get removalEpochs(): number[] {
+    return this.#transactions
+      .map(decodeReconfiguration)
+      .flatMap(({ epoch, step }) => (removedKeyOf(step) ? [epoch] : []))
+  }
+
   /** Returns the epoch from which on the verified reconfigurations have removed a signer. */
   evictionOf(publicKey: Uint8Array): number | undefined {
     if (signerIndexOf(this.manifest, publicKey) >= 0) return undefined

@@ -21,8 +21,10 @@ function isSignerOf({ signers }: Manifest, linkKey: Uint8Array, publicKey?: Id):
 export class EpochWitnesses {
   /** The verified chains, so that equal chains are verified only once. */
   readonly #chains = new Map<string, ReconfigurationChain>()
-  /** For each manifest id, the link keys of its signers that have reported it. */
-  readonly #witnesses = new Map<Id, Uint8Array[]>()
+  /** For each manifest and its removal epochs, the link keys of the signers that reported them. */
+  readonly #witnesses = new Map<string, Uint8Array[]>()
+  /** For each manifest id, a chain that has enough witnesses. */
+  readonly #confirmed = new Map<Id, ReconfigurationChain>()
   /** For each epoch, the link keys of the nodes that report this node's eviction in it. */
   readonly #evictionWitnesses = new Map<number, Uint8Array[]>()
 
@@ -52,10 +54,13 @@ export class EpochWitnesses {
     })
     const { manifest } = verified
     if (manifest.epoch <= trusted.epoch || !isSignerOf(manifest, linkKey, publicKey)) return undefined
-    const witnesses = getOrAdd(this.#witnesses, manifest.manifestId, () => [])
+    // Under retention, neither the approvals nor the manifest fix the epoch of an earlier removal.
+    const witnesses = getOrAdd(this.#witnesses, [manifest.manifestId, ...verified.removalEpochs].join(), () => [])
     if (!witnesses.some((key) => equalBytes(key, linkKey))) witnesses.push(linkKey)
     const others = ownLinkKey && isSignerOf(manifest, ownLinkKey) ? manifest.n - 1 : manifest.n
-    return verified.includesHonestSigner(witnesses) || witnesses.length >= others ? manifest : undefined
+    if (!verified.includesHonestSigner(witnesses) && witnesses.length < others) return undefined
+    this.#confirmed.set(manifest.manifestId, verified)
+    return manifest
   }
 
   /**
@@ -72,6 +77,6 @@ export class EpochWitnesses {
 
   /** Returns the epoch in which a signer was evicted on the way to a manifest that `report` gave. */
   evictionOf(publicKey: Uint8Array, { manifestId }: Manifest): number | undefined {
-    return [...this.#chains.values()].find(({ manifest }) => manifest.manifestId === manifestId)?.evictionOf(publicKey)
+    return this.#confirmed.get(manifestId)?.evictionOf(publicKey)
   }
 }
