@@ -49,4 +49,9 @@ test('seed 3569996012: a Byzantine server replaces a cursor that the witnesses h
   assert.equal((await simulateReplicas(variation)).violations, [])
 })
 
+test('seed 2443695828: a peer gives up a snapshot with a moved reconfiguration, in which no batch executes', async () => {
+  const variation = withFocus(withMutations(withMoves(variationOf(2443695828))))
+  assert.equal((await simulateReplicas(variation)).violations, [])
+})
+
 test.run()

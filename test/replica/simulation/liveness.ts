@@ -17,6 +17,8 @@ import { contestedBatches, needsWithheldReport } from './withheld-report.js'
 
 /** The time for each step. One silent source of a snapshot costs 90 s. */
 const BOUND_MS = 200_000
+/** A false snapshot can hold a node for f + 1 minutes (SNAP-19). The next source then has 20 s. */
+const falseSnapshotMs = (byzantineBound: number): number => (byzantineBound + 1) * 60_000 + 20_000
 /** In a run with a focus, no signer needs a snapshot before a write succeeds. */
 const FOCUSED_WRITE_MS = 60_000
 /** The time for an accepted transaction once the cluster serves. One that expires sooner may lapse. */
@@ -133,7 +135,9 @@ export class Liveness {
 
   async #converge(when: string): Promise<void> {
     const hasConverged = () => this.cluster.haveCaughtUp(this.#running)
-    await this.#expect(`${when}, a node does not catch up`, this.#until(hasConverged))
+    const { variation, manifest } = this.cluster
+    const boundMs = Math.max(BOUND_MS, variation.attack ? falseSnapshotMs(byzantineBoundOf(manifest)) : 0)
+    await this.#expect(`${when}, a node does not catch up`, this.#until(hasConverged), boundMs)
   }
 
   #until(holds: () => boolean): Promise<boolean> {
