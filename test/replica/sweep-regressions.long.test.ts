@@ -54,4 +54,9 @@ test('seed 2443695828: a peer gives up a snapshot with a moved reconfiguration, 
   assert.equal((await simulateReplicas(variation)).violations, [])
 })
 
+test('seed 2194025691: the confirmations of a snapshot arrive after the point of the one signer that is ahead', async () => {
+  const variation = withFocus(withMutations(withMoves(variationOf(2194025691))))
+  assert.equal((await simulateReplicas(variation)).violations, [])
+})
+
 test.run()

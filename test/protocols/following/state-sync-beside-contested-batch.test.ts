@@ -72,6 +72,24 @@ test('the snapshot is not trusted if the absent signer had a link meanwhile', ()
   assert.not.ok(beside.isOver)
 })
 
+test('the confirmations count without a pause if they arrive after the point of the signer that is ahead', () => {
+  const beside = join({ ahead: [2], lateMs: (signer) => (signer === 2 ? 0 : 100) })
+  beside.run(40_000)
+  assert.ok(beside.isOver)
+})
+
+test('the snapshot is trusted 30 s after a signer dies, although the one that is ahead has a pause', () => {
+  const linked = [1, 2, 3, AHEAD, 5]
+  const beside = join({ linked, ahead: [AHEAD, 5] })
+  beside.run(70_000)
+  linked.pop()
+  beside.setLink(5, 'disconnected')
+  beside.run(29_000)
+  assert.not.ok(beside.isOver)
+  beside.run(10_000)
+  assert.ok(beside.isOver)
+})
+
 test('a signer that has confirmed does not count as absent too', () => {
   const linked = [1, 2, 3, AHEAD, 5]
   const beside = join({ linked, ahead: [AHEAD, 5] })

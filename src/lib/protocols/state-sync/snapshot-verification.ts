@@ -74,8 +74,6 @@ interface Target {
   /** The position at which the signer's list begins. */
   from: number
   chosenAt: number
-  /** The signers that have had no link since this point became the target. */
-  absent?: Set<number>
   /**
    * The signer's signed state digests at that point. Undefined if the signer had executed more
    * batches than it could list, so that this target is only an intermediate step.
@@ -136,6 +134,10 @@ export class SnapshotVerification {
   #heldKeys = new Set<string>()
   /** Batches that were applied since the snapshot. */
   readonly #applied = new Set<Id>()
+  /** When each signer last lost its link during the verification. */
+  readonly #disconnectedAt = new Map<number, number>()
+  /** How many batches the trial had executed when it last waited in vain for a target. */
+  #stalledAt: number | undefined
   #heldBytes = 0
   #target: Target | undefined
   #retryMs = MIN_RETRY_MS
@@ -237,11 +239,8 @@ export class SnapshotVerification {
     return signers.length >= confirm && canVouchForHandover(trial.learner.journal, signers)
   }
 
-  connected(signer: number): void {
-    this.#target?.absent?.delete(signer)
-  }
-
   disconnected(signer: number): void {
+    this.#disconnectedAt.set(signer, this.#options.ctx.now)
     this.#requestedAt.delete(signer)
     this.#responses.delete(signer)
     // The signer may return with the order of a snapshot.
@@ -283,6 +282,7 @@ export class SnapshotVerification {
     timers.set('again', now + this.#retryMs, () => {
       if (this.#options.trial.learner.beyondReach !== undefined) return this.#options.unusable()
       this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
+      this.#decide()
       this.advance()
     })
   }
@@ -336,10 +336,9 @@ export class SnapshotVerification {
   #goTo(target: Target): void {
     const { timers, now } = this.#options.ctx
     this.#target = target
-    target.absent = new Set(this.#options.absent())
     timers.clear('again')
     timers.set('target', now + TARGET_MS, () => {
-      if (this.#isWaitedFor(target)) return this.#succeed()
+      this.#stalledAt = this.executed
       this.#finishTarget(() => {})
       this.advance()
     })
@@ -347,12 +346,16 @@ export class SnapshotVerification {
   }
 
   /** SNAP-31: whether the batches up to an unreached target may be waiting for this signer. */
-  #isWaitedFor({ absent }: Target): boolean {
-    const { ctx, trial, needed } = this.#options
+  #isWaitedFor(): boolean {
+    if (this.#stalledAt !== this.executed) return false
+    const { ctx, trial, needed, absent } = this.#options
     const { confirmed, contradicted } = this.#verdictsBySigner
     const { manifest, epochStartPosition } = trial.learner.journal
     // A signer that has confirmed counts already, and a Byzantine one can close its link at will.
-    const isAnotherAbsent = [...(absent ?? [])].some((signer) => !confirmed.has(signer))
+    const isAnotherAbsent = absent().some(
+      (signer) =>
+        !confirmed.has(signer) && ctx.now - (this.#disconnectedAt.get(signer) ?? Number.NEGATIVE_INFINITY) >= TARGET_MS,
+    )
     if (!isAnotherAbsent || contradicted.size > 0 || manifest.n > 2 * ctx.byzantineBound) return false
     // A response that has arrived meanwhile may contradict the trial.
     if ([...this.#responses.values()].some(({ executed }) => executed === this.executed)) return false
@@ -443,7 +446,7 @@ export class SnapshotVerification {
   #decide(): void {
     if (this.#isFinished) return
     if (this.#verdictsBySigner.contradicted.size > this.#options.ctx.byzantineBound) return this.#fail()
-    if (this.#areEnough(this.confirmed)) this.#succeed()
+    if (this.#areEnough(this.confirmed) || this.#isWaitedFor()) this.#succeed()
   }
 
   #succeed(): void {
