@@ -4,6 +4,7 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { EPOCH_KEY } from '../../../src/lib/core/model/dependency-keys.js'
 import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { longTest } from '../../long-run.js'
@@ -121,6 +122,22 @@ test('a certificate whose history is missing waits only for that history, and it
   )
   alone.tell(0, a, b)
   assert.equal(alone.executed, idsOf(A, B, C))
+})
+
+test('a certificate that waits for ever does not end the fetch of a batch that a reconfiguration needs', () => {
+  const alone = new Alone()
+  const reconfiguration = batchOn(EPOCH_KEY)
+  const views = EVERYONE.map((signer) => ({ heights: new Map(signer === 3 ? [['k', 1000]] : []), pending: [] }))
+  alone.tell(3, fast(A, views))
+  alone.tell(0, slow(reconfiguration, value([A])))
+  for (let round = 0; round < 2; round++) {
+    alone.forgetSent()
+    alone.pass(timing.syncIntervalMs)
+    assert.equal(
+      alone.sent('fetch', 0).map(({ message }) => message.ids),
+      [idsOf(A)],
+    )
+  }
 })
 
 test('if a learner has not reached the base of a value, it requests the sender’s log', () => {

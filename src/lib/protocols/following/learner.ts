@@ -15,6 +15,7 @@ import { decodeSnapshot } from '../../core/journal/snapshot.js'
 import type { RequiredHeight } from '../../core/model/arrival-view.js'
 import { type Certificate, certificateId, certifiedValue, validateCertificate } from '../../core/model/certificate.js'
 import type { History } from '../../core/model/dependency-key-log-interface.js'
+import { isVersion1Reconfiguration } from '../../core/model/dependency-keys.js'
 import { isSameSet } from '../../core/model/epoch-closing-certificate.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Message, MessageOf } from '../../core/model/message.js'
@@ -262,6 +263,21 @@ export class Learner implements Steppable {
     this.#restored.clear()
     this.#confirmations.deliverConfirmed()
     this.#logSync.start()
+    this.#fetchForReconfiguration()
+  }
+
+  /**
+   * A version 1 reconfiguration can need a batch that it leaves unexecuted, so that no log lists it.
+   * A held certificate ends the fetch, although one false vote can make it wait for ever (PEER-6).
+   */
+  #fetchForReconfiguration(): void {
+    const { journal, connected, timers, now, manifest } = this.#ctx
+    timers.set('reconfiguration', now + manifest.timing.syncIntervalMs, () => this.#fetchForReconfiguration())
+    for (const [batchId, awaited] of journal.waiting) {
+      if (!('batchId' in awaited) || !isVersion1Reconfiguration(journal.get(batchId)?.batch.keys ?? [])) continue
+      if (journal.isDecided(awaited.batchId) || this.#missingBatches.isFetching(awaited.batchId)) continue
+      for (const signer of connected) this.#ctx.send(signer, { type: 'fetch', ids: [awaited.batchId] })
+    }
   }
 
   #receive(from: number, message: Message): void {
