@@ -173,6 +173,21 @@ test('a signer that holds the watermark back and disconnects does not exclude th
   assert.ok(cluster.runUntil(attack, 2 * TURN_MS))
 })
 
+for (const [rootHolds, holders] of [
+  ['holds', [0, 1, 2, 3, 4, 5]],
+  ['lacks', [1, 2, 3, 4, 5]],
+] as const)
+  test(`a silent signer cannot use up the timeout of a distant root that ${rootHolds} the first transaction`, () => {
+    const { cluster, make } = fairCluster()
+    cluster.delay = ({ from, to, message }) => {
+      if (from === 6 || message.type === 'relay' || (message.type === 'report-request' && from > 0)) return undefined
+      return from === 0 || to === 0 ? 0.3 * cluster.manifest.timing.hopTimeoutMs : HOP_MS
+    }
+    const [txId = ''] = cluster.broadcast(make(1), holders)
+    cluster.broadcast(make(1))
+    assert.ok(cluster.runUntil(() => cluster.signers[3]?.journal.hasExecuted(txId) === true, TURN_MS))
+  })
+
 longTest('signers whose pools are full of different transactions execute them all', () => {
   const { cluster, make, waitFor, poolOf } = fairCluster({ n: 4 })
   for (const signer of cluster.signers.keys()) cluster.broadcast(make(2100), [signer])

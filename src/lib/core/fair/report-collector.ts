@@ -47,8 +47,10 @@ export class ReportCollector {
   /** `after` is the latest batch that this signer has executed. */
   start(after: Id | null): void {
     const { manifest, now, self, connected } = this.ctx
-    this.#attempt = { number: ++this.#attempts, startedAt: now, responded: new Set(), reports: [] }
-    this.ctx.setAdaptiveTimer('reports', manifest.timing.hopTimeoutMs, () => this.#end())
+    const attempt: Attempt = { number: ++this.#attempts, startedAt: now, responded: new Set(), reports: [] }
+    this.#attempt = attempt
+    // A quorum's reports still count at the timeout, or a silent signer could spoil every attempt.
+    this.ctx.setAdaptiveTimer('reports', manifest.timing.hopTimeoutMs, () => this.#deriveOrder(attempt, true))
     const request = { type: 'report-request', epoch: manifest.epoch, attempt: this.#attempts, after } as const
     for (const signer of [...connected, self]) this.ctx.sendImmediately(signer, request)
   }
@@ -90,13 +92,13 @@ export class ReportCollector {
     return epoch === this.ctx.manifest.epoch && attempt === this.#attempt?.number ? this.#attempt : undefined
   }
 
-  #deriveOrder(attempt: Attempt, hasAllReports: boolean): void {
+  #deriveOrder(attempt: Attempt, isLastChance: boolean): void {
     const { journal, manifest, batchSize, fairThresholds, self, timers, now } = this.ctx
     timers.clear('late reports')
     const order = fairOrderOf(attempt.reports, fairThresholds).slice(0, batchSize)
     const [first] = order
     if (!first || order.every(({ txId }) => journal.hasExecuted(txId)))
-      return this.#awaitsReports(attempt, hasAllReports) ? undefined : this.#end()
+      return this.#awaitsReports(attempt, isLastChance) ? undefined : this.#end()
     const content = this.#contentOf(attempt, order)
     if (content) return this.#end(content)
     // Byzantine signers choose which transaction is first and who holds it, but not their turns.
@@ -105,6 +107,7 @@ export class ReportCollector {
     const [supplier] = holders.map(({ signer }) => signer).sort((a, b) => turnOf(a) - turnOf(b))
     if (supplier === undefined) return this.#end()
     attempt.fetch = { order, supplier, askedAt: now }
+    this.ctx.setAdaptiveTimer('reports', manifest.timing.hopTimeoutMs, () => this.#end())
     const txIds = order.map(({ txId }) => txId).filter((txId) => !this.pool.get(txId))
     this.ctx.sendImmediately(supplier, {
       type: 'bodies-request',
@@ -118,9 +121,9 @@ export class ReportCollector {
    * Whether a slow signer's report could still give this signer's oldest transaction a majority
    * time. Starting again at once would leave that signer out every time.
    */
-  #awaitsReports({ startedAt }: Attempt, hasAllReports: boolean): boolean {
+  #awaitsReports({ startedAt }: Attempt, isLastChance: boolean): boolean {
     const waitedMs = startedAt - (this.pool.oldest?.since ?? startedAt)
-    return !hasAllReports && waitedMs > this.ctx.manifest.timing.catchUpWaitMs
+    return !isLastChance && waitedMs > this.ctx.manifest.timing.catchUpWaitMs
   }
 
   /** Returns the longest prefix of the order that this signer holds and that fits into a batch. */
