@@ -4,6 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
 import type { MusigError } from '../../src/lib/base/errors.js'
+import { SeenHeights } from '../../src/lib/client/seen-heights.js'
 import type { ValuesResponse } from '../../src/lib/contract/proofs.js'
 import { documentsDraft } from '../../src/lib/machines/json-document-store.js'
 import { asError, type Lies, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
@@ -164,6 +165,25 @@ test('an old valid proof is not accepted after a receipt in a page', async () =>
   await client.submitAll(puts, { to: 1 })
   assert.match(await failureOf(client.query('doc:paged', { from: 0 })), 'this client has seen a later one')
 })
+
+for (const reminder of ['nothing', 'an old receipt', 'an old value'])
+  test(`an old valid proof of a forgotten key is not accepted after ${reminder}`, async () => {
+    const id = `forgotten-${nonces++}`
+    const old = await cluster.put(id, 1)
+    await freeze(id)
+    const { txId } = await cluster.put(id, 2)
+    const { client } = cluster.connect()
+    const { recordPosition } = SeenHeights.prototype
+    // The receipt is followed by so many other keys that the client forgets this one.
+    SeenHeights.prototype.recordPosition = function (...args) {
+      recordPosition.apply(this, args)
+      for (let i = 0; i < 100_000; i++) recordPosition.call(this, { [`other-${i}`]: 1 })
+    }
+    await client.wait(txId).finally(() => Object.assign(SeenHeights.prototype, { recordPosition }))
+    if (reminder === 'an old receipt') await client.wait(old.txId)
+    if (reminder === 'an old value') await client.query(`doc:${id}`, { from: 0 })
+    assert.equal(await client.query(`doc:${id}`), { id, version: 2, document: 2 })
+  })
 
 test('an old value with a false age deceives no read that verifies the age', async () => {
   await cluster.put('aged', 1)

@@ -11,11 +11,16 @@ export interface KeyVersion {
 }
 
 /**
- * A lower limit for a key. Unless it `isExact`, it may come from another key that was forgotten, so
- * that only a linearizable read can tell whether a lower version is current.
+ * A lower limit for a key. It may come from another key that was forgotten, so that only a
+ * linearizable read can tell whether a lower version is current. `exact` was seen on the key itself.
  */
 export interface Floor extends KeyVersion {
-  isExact: boolean
+  exact: KeyVersion | undefined
+}
+
+/** `shared` is the limit of the key's bucket when the key returned to memory, perhaps with an old version. */
+interface Seen extends KeyVersion {
+  shared: KeyVersion | undefined
 }
 
 /** The number of keys in one generation. Two generations are remembered exactly. */
@@ -24,8 +29,8 @@ const GENERATION_KEYS = 32_768
 const BUCKETS = 65_536
 
 export class SeenHeights {
-  #recent = new Map<string, KeyVersion>()
-  #older = new Map<string, KeyVersion>()
+  #recent = new Map<string, Seen>()
+  #older = new Map<string, Seen>()
   /** For each bucket, the highest version of any forgotten key in it. */
   readonly #forgotten = new Map<number, KeyVersion>()
 
@@ -34,11 +39,19 @@ export class SeenHeights {
   /** Returns the lowest version of a key that a read may accept now, if there is a limit. */
   floorOf(key: string): Floor | undefined {
     const seen = this.#recent.get(key) ?? this.#older.get(key)
-    const { epoch, height } = seen ?? this.#forgotten.get(bucketOf(key)) ?? {}
-    return epoch === undefined || height === undefined ? undefined : { epoch, height, isExact: seen !== undefined }
+    if (seen) return { ...highest(seen, seen.shared), exact: highest(seen) }
+    const shared = this.#forgotten.get(bucketOf(key))
+    return shared && { ...shared, exact: undefined }
   }
 
   /** Records a version that is known to be at least as high as any forgotten one of this key. */
+  recordLatest(key: string, version: KeyVersion): void {
+    this.record(key, version)
+    const seen = this.#recent.get(key) ?? this.#older.get(key)
+    if (seen) seen.shared = undefined
+  }
+
+  /** Records a version that may be lower than a forgotten one of this key. */
   record(key: string, version: KeyVersion): void {
     const seen = this.#recent.get(key)
     if (seen) {
@@ -46,7 +59,9 @@ export class SeenHeights {
       seen.height = Math.max(seen.height, version.height)
       return
     }
-    this.#recent.set(key, highest(version, this.#older.get(key)))
+    const older = this.#older.get(key)
+    const { epoch, height } = highest(version, older)
+    this.#recent.set(key, { epoch, height, shared: older ? older.shared : this.#forgotten.get(bucketOf(key)) })
     if (this.#recent.size < this.generationKeys) return
     for (const [old, last] of this.#older) if (!this.#recent.has(old)) this.#forget(old, last)
     this.#older = this.#recent

@@ -16,7 +16,7 @@ import { type ReadFailover, within } from './read-failover.js'
 import { type KeyReply, olderValueError, requestKey } from './request-key.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { ignoreFailure } from './retry-policy.js'
-import { type Floor, isBefore } from './seen-heights.js'
+import { type Floor, isBefore, type KeyVersion } from './seen-heights.js'
 import { ADDRESSES_ADVICE } from './signer-finder.js'
 import {
   coverUntracked,
@@ -113,7 +113,7 @@ export class VerifiedReads {
       const agreed = keyRead && (await this.#readKey(keyRead))
       if (!keyRead || !agreed) return await this.#readMatching(read)
       // After a restore from a backup, honest signers also have older values than were seen.
-      if (first && reply?.isReplay && !isBelow(agreed.stored, keyRead.floor))
+      if (first && reply?.isReplay && !isBelow(agreed.stored, keyRead.floor?.exact))
         this.nodes.culprits.report(first, `its value of “${excerpt(keyRead.key)}” is older than one that was seen`)
       const { stored, value, ageMs, executed } = agreed
       const at = positionOf(stored)
@@ -129,7 +129,7 @@ export class VerifiedReads {
     const keyRead = this.#keyReadOf(read)
     const reply = keyRead && (await this.#prove(endpoint, keyRead).catch(unlessUnsupported))
     if (keyRead && reply) {
-      if (keyRead.floor?.isExact && isBelow(reply.stored, keyRead.floor)) throw olderValueError(endpoint, reply.stored)
+      if (isBelow(reply.stored, keyRead.floor?.exact)) throw olderValueError(endpoint, reply.stored)
       if (reply.isProved && !Number.isFinite(this.#meaning.epoch))
         await this.#askSigners({ ...keyRead, leftMs: () => Math.min(MEANING_PATIENCE_MS, read.leftMs() / 2) }).catch(
           ignoreFailure,
@@ -160,7 +160,7 @@ export class VerifiedReads {
       requestKey(this.nodes, this.verifier, endpoint, { key, fresh: isFresh, prove: true, timeoutMs: leftMs() })
     const first = await request(fresh)
     const reply = !fresh && isBelow(first.stored, floor) ? await request(true) : first
-    return { ...reply, isReplay: floor?.isExact === true && isBelow(reply.stored, floor) }
+    return { ...reply, isReplay: isBelow(reply.stored, floor?.exact) }
   }
 
   /** Returns the answer that follows from one node's reply alone, or undefined if none does. */
@@ -184,7 +184,7 @@ export class VerifiedReads {
       let agreed = await this.#askSigners(read)
       if (!read.fresh && isBelow(agreed.stored, read.floor)) agreed = await this.#askSigners({ ...read, fresh: true })
       if (keyOfPath(agreed.queries, read.path) !== read.key) return undefined
-      this.verifier.heights.record(read.key, agreed.stored)
+      this.verifier.heights.recordLatest(read.key, agreed.stored)
       return { ...agreed, ageMs: this.#recordAges(agreed.ages) }
     } catch (error) {
       if (error instanceof MusigError && error.code === 'UNSUPPORTED')
@@ -269,7 +269,7 @@ export class VerifiedReads {
   }
 }
 
-function isBelow(stored: KeyValue, floor: Floor | undefined): boolean {
+function isBelow(stored: KeyValue, floor: KeyVersion | undefined): boolean {
   return floor !== undefined && isBefore(stored, floor)
 }
 
