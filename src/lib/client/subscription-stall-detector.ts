@@ -84,16 +84,13 @@ export class StallDetector {
       const health = isSkipped ? undefined : await healthOf(other ?? endpoint, path, checkMs, stop.signal)
       if (stop.signal.aborted) return
       const theirs = health?.watermark
+      const own = this.options.reached()
+      // Every check counts, or a node could send batches only while the same other node is asked.
+      const ahead = isWatchful && other && own !== undefined ? overdue.count(parseWatermark(own), other, theirs) : 0
       if (this.#hasProgressed) {
         this.#witnesses.clear()
         this.#cutOffChecks = 0
-        const own = this.options.reached()
-        if (
-          isWatchful &&
-          other &&
-          own !== undefined &&
-          overdue.count(parseWatermark(own), other, theirs) >= Math.min(2, others.length)
-        )
+        if (other && ahead >= Math.min(2, others.length))
           return leave('the node withholds or delays transactions that other nodes have executed')
       } else if (!other && health) this.#recordOwnHealth(endpoint, health.status)
       else if (other && theirs && this.#isWitness(endpoint, theirs)) {

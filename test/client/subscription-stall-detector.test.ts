@@ -1,0 +1,34 @@
+/** READ-17: a server withholds a batch, and times its other batches to the client's checks. */
+// runs in CI
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { StallDetector } from '../../src/lib/client/subscription-stall-detector.js'
+import { afterTest, cleanUp, honestNode, newBatch } from '../node/subscription-fixture.js'
+import { until } from '../until.js'
+
+test.after.each(cleanUp)
+
+for (const [name, isBusy] of [
+  ['nothing else', () => false],
+  ['others all the time', () => true],
+  ['others before every second check', (check: number) => check % 2 === 0],
+] as const)
+  test(`a subscription leaves a server that withholds a batch and sends ${name}`, async () => {
+    const withheld = [newBatch(0)]
+    const [server, ...others] = [await honestNode(), await honestNode(withheld), await honestNode(withheld)] as const
+    const detector = new StallDetector({
+      endpoints: () => [server, ...others].map(({ place }) => place),
+      checkMs: 50,
+      reached: () => '0-',
+      isWatchful: true,
+      cutOff: () => {},
+    })
+    let [checks, hasLeft] = [0, false]
+    for (const { health } of others)
+      Object.defineProperty(health, 'status', { get: () => isBusy(checks++) && detector.progressed() })
+    afterTest(detector.watch(server.place, () => (hasLeft = true)))
+    await until('an outcome', () => hasLeft || checks > 40)
+    assert.ok(hasLeft)
+  })
+
+test.run()
