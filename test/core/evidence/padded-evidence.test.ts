@@ -4,7 +4,9 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../../src/lib/base/bitmap.js'
 import { type Evidence, verifyEvidence } from '../../../src/lib/core/model/evidence.js'
+import type { SignedStatement } from '../../../src/lib/core/model/evidence-gossip-messages.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { acceptDigest, promiseDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { Attack } from '../attack.js'
 import { FAKE } from '../small-cluster.js'
 
@@ -53,6 +55,36 @@ test('a second padded proof of the same kind is not reported', () => {
   const evidence = { type: 'false-order', batch, order: falseOrder(INVENTED.slice(1)) } as const
   cluster.inject(LIAR, 0, { type: 'proof', evidence })
   assert.equal(accusers(), [])
+})
+
+test('a padded statement is not encoded again for each small one that contradicts it', () => {
+  const story = new Attack({ n: 4, liars: [LIAR], tolerance: '1/3' })
+  const { manifest, keys, signers: nodes } = story.cluster
+  const [batchId, signers] = [story.batch(LIAR).id, bitmapOf(4, [LIAR])]
+  const sign = (digest: Uint8Array) => FAKE.bls.sign(keys[LIAR]?.bls ?? new Uint8Array(), digest)
+  const receive = (item: SignedStatement) =>
+    nodes[0]?.components.gossip.receive(LIAR, { type: 'halves', items: [item] })
+  let reads = 0
+  const statement = {
+    voteDigest: batchId,
+    accepted: null,
+    get blockers() {
+      reads++
+      return INVENTED
+    },
+    restated: { heights: new Map(INVENTED.map((key) => [key + key, 1])), pending: [] },
+    signers,
+  }
+  const signature = sign(promiseDigest(manifest, batchId, 9, statement))
+  receive({ type: 'promises', batchId, promises: { ballot: 9, statements: [statement], signature } })
+  const readsFor = (ballot: number) => {
+    reads = 0
+    const accepts = { valueDigest: batchId, signers, signature: sign(acceptDigest(manifest, batchId, ballot, batchId)) }
+    receive({ type: 'accepts', batchId, ballot, accepts })
+    return reads
+  }
+  assert.ok(readsFor(0) > 0)
+  assert.equal([1, 2, 3].map(readsFor), [0, 0, 0])
 })
 
 test.run()
