@@ -155,7 +155,7 @@ test('a large first frame closes the connection before it is read', async () => 
   for (const send of [
     (webSocket: WebSocket) => webSocket.send(new Uint8Array(100_000)),
     (webSocket: WebSocket) => {
-      for (let i = 0; i < 300; i++) webSocket.send(new Uint8Array(20), { fin: false, binary: true })
+      for (let i = 0; i < 15; i++) webSocket.send(new Uint8Array(400), { fin: false, binary: true })
     },
     (webSocket: WebSocket) => {
       for (let i = 0; i < 2000; i++) webSocket.ping()
@@ -166,6 +166,48 @@ test('a large first frame closes the connection before it is read', async () => 
     assert.match(await attacker.ended, /^1006/)
   }
   assert.is(node.transport.metrics.refused, 3)
+})
+
+/** Sends one frame in this many WebSocket fragments, each of which could retain a socket buffer. */
+function sendInFragments(webSocket: WebSocket, count: number): void {
+  for (const [i, byte] of [0, 0, 0, count - 4, ...Array(count - 4).fill(7)].entries())
+    webSocket.send(Uint8Array.of(byte), { fin: i === count - 1, binary: true })
+}
+
+test('a message in more than 16 fragments closes the link, whichever side has dialled', async () => {
+  const [own, other] = [await listen(), await listen()]
+  const addresses = [undefined, ...[own, other].map(({ port }) => `http://127.0.0.1:${port}`)]
+  const send = (webSocket: WebSocket) => {
+    for (const count of [16, 17]) sendInFragments(webSocket, count)
+  }
+  const server = new WebSocketServer({ server: other.server })
+  server.on('headers', (lines) => lines.push(...Object.entries(LINK_HEADERS).map((header) => header.join(': '))))
+  server.once('connection', (webSocket) => {
+    const acceptor = new AcceptorHandshake(context(2))
+    webSocket.on('error', () => {})
+    webSocket.once('message', (hello: Buffer) => {
+      webSocket.send(acceptor.answer(new Uint8Array(hello)))
+      webSocket.once('message', () => {
+        webSocket.send(acceptor.welcome())
+        send(webSocket)
+      })
+    })
+  })
+  const node = await startNode(cluster, 1, { server: own.server, addresses, timing })
+  const { webSocket, messages } = await attack(`http://127.0.0.1:${own.port}`)
+  const dialler = new DiallerHandshake(context(0), 1)
+  webSocket.send(dialler.hello())
+  await until('the answer', () => messages.length === 1)
+  webSocket.send(dialler.proof(messages[0] ?? new Uint8Array(0)))
+  await until('the welcome', () => messages.length === 2)
+  send(webSocket)
+  await until('four outcomes', () => node.received.length + node.transport.metrics.disconnects === 4)
+  server.close()
+  assert.equal(node.links.toSorted(), ['+0', '+2', '-0', '-2'])
+  assert.equal(
+    node.received.map((one) => one.frame.length),
+    [12, 12],
+  )
 })
 
 test('a caller that sends no hello, or sends it byte by byte, is disconnected after the timeout', async () => {

@@ -10,6 +10,7 @@ import { MusigError } from '../../base/errors.js'
 import { readCursor } from '../../contract/cursor.js'
 import { keyFilter } from '../../contract/key-filter.js'
 import { sharesOf } from '../../system/process-limits.js'
+import { MAX_FRAGMENTS } from '../links/framing.js'
 import { type Certifier, wantsProof } from './add-proofs.js'
 import { EventStreamChannel, lastEventIdOf } from './event-stream-channel.js'
 import { BatchProofs } from './prove-batches-for-subscribers.js'
@@ -54,6 +55,7 @@ export class SubscriptionServer {
   readonly #webSockets = new WebSocketServer({
     noServer: true,
     maxPayload: 1024,
+    maxFragments: MAX_FRAGMENTS,
     perMessageDeflate: false,
     clientTracking: false,
     autoPong: false,

@@ -15,6 +15,7 @@ import { capabilitiesOf, LINK_HEADERS } from '../../contract/capabilities.js'
 import { provedKey } from '../../crypto/link-agent.js'
 import { isLoopback } from '../../system/address-validation.js'
 import { ownerOf } from './endorsement.js'
+import { MAX_FRAGMENTS } from './framing.js'
 import { AcceptorHandshake, checkRelease, HANDSHAKE_BYTES, type HandshakeContext, type Identity } from './handshake.js'
 import { HandshakeGuard, selectDisplaced } from './handshake-limits.js'
 import { signerOfSocket } from './link-tls.js'
@@ -79,6 +80,7 @@ export class LinkAcceptor {
       clientTracking: false,
       perMessageDeflate: false,
       maxPayload,
+      maxFragments: MAX_FRAGMENTS,
       autoPong: role === 'signer',
     })
     this.#server.on('headers', (lines) => {

@@ -12,6 +12,12 @@ const PREFIX_BYTES = 4
 /** The maximum size of an ordinary WebSocket message: one ordinary frame plus its length prefix. */
 export const PACKED_BYTES = LIMITS.messageBytes + PREFIX_BYTES
 
+/**
+ * The most WebSocket fragments of a received message. Each fragment, however short, can retain a
+ * socket buffer of 64 KiB until the message is complete.
+ */
+export const MAX_FRAGMENTS = 16
+
 /** The maximum size of a WebSocket message with one large frame, in a cluster of n signers. */
 export function largePackedBytes(n: number): number {
   return maxMessageBytes(n) + PREFIX_BYTES

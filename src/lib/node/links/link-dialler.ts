@@ -11,7 +11,7 @@ import { capabilitiesOf, LINK_HEADERS } from '../../contract/capabilities.js'
 import { LinkAgent } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { LINK_PATHS } from './accept-incoming-connections.js'
-import { largePackedBytes } from './framing.js'
+import { largePackedBytes, MAX_FRAGMENTS } from './framing.js'
 import { checkRelease, DiallerHandshake, type HandshakeContext, signerIdentity } from './handshake.js'
 import { HandshakeGuard } from './handshake-limits.js'
 import type { LinkProblems } from './link-failure-reasons.js'
@@ -85,6 +85,7 @@ export class LinkDialler {
       headers: { ...LINK_HEADERS, ...this.#options.headers },
       perMessageDeflate: false,
       maxPayload: largePackedBytes(context.manifest.n),
+      maxFragments: MAX_FRAGMENTS,
       // Use a zero mask. Masking protects HTTP proxies that could mistake a message for a request.
       // No such proxy reads these links, and masking would process each byte twice.
       generateMask: (mask) => mask.fill(0),
