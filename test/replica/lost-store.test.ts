@@ -2,6 +2,7 @@
 /** A signer whose store is lost votes again by itself, in an epoch that began after the loss. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { present } from '../../src/lib/base/errors.js'
 import { type Scenario, scenario } from './simulation/scenario.js'
 
 const epochOf = (s: Scenario) => s.replica(0).journal.manifest.epoch
@@ -63,5 +64,43 @@ test('a copy of a store that was recovering does not accept a later loss, even i
     const { state, journal } = s.replica(4)
     assert.equal([state, journal.manifest.epoch, epochOf(s)], ['lost-records', epoch, epoch])
   }))
+
+/** Makes a signer react to the SYNC messages of another one only in this way. */
+function answerSync(s: Scenario, signer: number, asker: number, answer: (from: number, truly: () => void) => unknown) {
+  const { logSync } = present(s.host(signer).replica, 'the replica').role.signer.components
+  const [onSync, compareWith] = [logSync.onSync.bind(logSync), logSync.compareWith.bind(logSync)]
+  logSync.compareWith = (to) => (to === asker ? undefined : compareWith(to))
+  logSync.onSync = (from, sync) =>
+    from === asker ? void answer(sync.from, () => onSync(from, sync)) : onSync(from, sync)
+}
+
+for (const isPruningClaimed of [false, true])
+  test(`a signer recovers while one signer stalls it${isPruningClaimed ? ' and one claims to have pruned' : ''}`, () =>
+    scenario({ n: 10, tolerance: '1/3' }, async (s) => {
+      const [liar, staller, lost] = [1, 2, 9]
+      const invent = (sender: number, from: number, pruned: number) => {
+        const ids = [`${from}`.padStart(64, 'f')]
+        s.replica(sender).send(lost, { type: 'page', from, ids, executed: from + 1, pruned })
+      }
+      await s.commit(0)
+      let next = 0
+      for (let signer = 0; signer < lost; signer++)
+        answerSync(s, signer, lost, async (from, truly) => {
+          if (signer === liar && isPruningClaimed) return invent(liar, from, from + 1)
+          await s.advance(signer === staller ? 60 : 150)
+          if (signer !== staller) return truly()
+          next = from
+          invent(staller, next++, 0)
+        })
+      s.loseStore(lost)
+      await s.start(lost)
+      const isRecovering = () => s.host(lost).replica?.journal.isRecoveringState !== false
+      for (let second = 0; second < 30 && isRecovering(); second++) {
+        s.submit(0)
+        await s.advance(1000)
+        invent(staller, next++, 0)
+      }
+      assert.not.ok(isRecovering())
+    }))
 
 test.run()
