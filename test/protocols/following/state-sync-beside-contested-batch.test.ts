@@ -1,18 +1,30 @@
 // runs in CI
 /** SNAP-31: signer 0 needs a snapshot, signer 5 is dead, and only signer 4 is a batch ahead. */
+import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
 import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { SnapshotTrial } from '../../../src/lib/replica/snapshots/snapshot-trial.js'
+import { change } from '../../core/membership/eviction.js'
 import { FAKE, HOP_MS, SmallCluster } from '../../core/small-cluster.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
 const OTHER_ID = 'ab'.repeat(32)
 const AHEAD = 4
 
-function join(options: BesideOptions & { n?: number; ahead?: number[]; dissenter?: number } = {}) {
-  const cluster = new SmallCluster({ n: options.n ?? 6, deltaMs: 50 })
+function withOneBatch(n = 6): SmallCluster {
+  const cluster = new SmallCluster({ n, deltaMs: 50 })
   cluster.submit(1, cluster.transaction(['key']))
   cluster.run(2000)
+  return cluster
+}
+
+function join(
+  options: BesideOptions & { n?: number; ahead?: number[]; dissenter?: number } = {},
+  cluster = withOneBatch(options.n),
+) {
   return new BeginningBeside(cluster, {
     ...{ isSigner: true, self: 0, first: 1, linked: [1, 2, 3, AHEAD] },
     ...options,
@@ -90,6 +102,59 @@ test('the snapshot is trusted 30 s after a signer dies, although the one that is
   assert.ok(beside.isOver)
 })
 
+test('a wait in vain no longer counts once the trial has executed a batch', () => {
+  const [cluster, linked] = [withOneBatch(), [1, 2, AHEAD]]
+  const beside = join({ linked }, cluster)
+  beside.run(35_000)
+  cluster.submit(1, cluster.transaction(['key']))
+  beside.run(2000)
+  linked.push(3)
+  beside.setLink(3, 'connected')
+  beside.run(25_000)
+  assert.equal([beside.beginning.progress.confirmed, beside.isOver], [3, false])
+  assert.ok(isOverSoon(beside))
+})
+
+test('the snapshot is not trusted while the state machine is busy', () => {
+  const beside = join()
+  beside.run(20_000)
+  const digests = mock.method(SnapshotTrial.prototype, 'digests', () => undefined)
+  try {
+    beside.run(15_000)
+  } finally {
+    digests.mock.restore()
+  }
+  assert.not.ok(beside.isOver)
+  assert.ok(isOverSoon(beside))
+})
+
+test('the snapshot is not trusted between the end of an epoch and the execution of its last batch', () => {
+  const [cluster, linked] = [withOneBatch(), [1, 2, 3, AHEAD, 5]]
+  const reconfigure = (step: ReconfigurationStep) => {
+    cluster.submit(1, change(cluster, step, present(cluster.signers[1], 'a signer').journal.manifest, 2).transaction)
+    cluster.run(2000)
+    cluster.restartEach()
+    cluster.run(1000)
+  }
+  reconfigure({ type: 'retention', seconds: 3600 })
+  const beside = join({ linked, ahead: [AHEAD, 5] }, cluster)
+  beside.run(9000)
+  linked.pop()
+  beside.setLink(5, 'disconnected')
+  // Both waits are over, and the node has not tested the rule again.
+  beside.run(30_500)
+  assert.equal([beside.beginning.progress.confirmed, beside.isOver], [3, false])
+  const execute = mock.method(SnapshotTrial.prototype, 'execute')
+  try {
+    reconfigure({ type: 'renew', time: 1_699_999_000 })
+    for (const type of ['disconnected', 'connected'] as const) for (const signer of linked) beside.setLink(signer, type)
+    beside.run(3000)
+    assert.equal([execute.mock.callCount() > 0, beside.isOver], [true, false])
+  } finally {
+    execute.mock.restore()
+  }
+})
+
 test('a signer that has confirmed does not count as absent too', () => {
   const linked = [1, 2, 3, AHEAD, 5]
   const beside = join({ linked, ahead: [AHEAD, 5] })
@@ -102,9 +167,7 @@ test('a signer that has confirmed does not count as absent too', () => {
 })
 
 test('a snapshot that is ahead of the other signers is given up long before verification expires', () => {
-  const cluster = new SmallCluster({ n: 7, deltaMs: 50 })
-  cluster.submit(1, cluster.transaction(['key']))
-  cluster.run(2000)
+  const cluster = withOneBatch(7)
   cluster.delay = ({ to, message }) =>
     to < 7 && ['certificate', 'have', 'timeout', 'page'].includes(message.type) ? undefined : HOP_MS
   const { id } = cluster.propose(6, ['key'])
