@@ -11,6 +11,7 @@ import { valueDigest } from '../../../src/lib/core/model/signed-statement-digest
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews } from '../../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
+import { Signer } from '../../../src/lib/core/signer.js'
 import { change } from '../membership/eviction.js'
 import { Liars, view } from '../model/evidence-samples.js'
 import { FAKE, SmallCluster } from '../small-cluster.js'
@@ -108,6 +109,27 @@ test('GUARD-20: the log of another late signer does not show that a signer has c
   story.run(DELTA_MS)
   story.showFastCertificate(0)
   story.run(10_000)
+  assert.equal(story.predecessorsAt(0), [story.u.id])
+})
+
+test('GUARD-18: a signer that enters an epoch waits for links whose handshakes take several Δ', () => {
+  const story = new Story(9, [2, 3, 4], [5, 6, 7, 8])
+  story.replaceIt()
+  assert.ok(story.runUntil(() => story.journalOf(0).manifest.epoch === 1))
+  const [journal, { bls, link }] = [story.journalOf(0), present(story.keys[0], 'keys')]
+  story.crash(0)
+  // A replica keeps its journal and verifies nothing, but opens all links again.
+  const options = { self: 0, manifest: story.manifest, crypto: FAKE, blsSecretKey: bls, linkSecretKey: link }
+  const signer = new Signer({ ...options, check: () => undefined, journal, isToCompare: false })
+  story.signers[0] = signer
+  signer.step({ type: 'start', now: story.now })
+  const honest = [1, ...story.deciders]
+  for (const other of honest) story.cut(0, other)
+  for (const liar of story.liars) story.join(0, liar)
+  story.showFastCertificate(0)
+  story.run(4 * DELTA_MS)
+  for (const other of honest) story.join(0, other)
+  assert.ok(story.runUntil(() => journal.isDecided(story.b.id)))
   assert.equal(story.predecessorsAt(0), [story.u.id])
 })
 

@@ -7,7 +7,7 @@
  */
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Certificate } from '../../../src/lib/core/model/certificate.js'
+import { type Certificate, digestsOf } from '../../../src/lib/core/model/certificate.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
 import { newIds } from '../../held-memory.js'
@@ -99,9 +99,10 @@ attack('inquiryWarned', 'a restarted signer executes a fast certificate that bec
 
 /**
  * Signer 3 restarts with a void certificate, and gets NOTICE messages for the voiding batch, which
- * it lacks. Before them, an attacker shows the certificate of that batch `mentions` times.
+ * it lacks. Before them, an attacker shows the certificate of that batch `mentions` times. After
+ * them, it announces `invented` batches.
  */
-function commitsVoidCertificate(mentions: number, sequence: number): boolean {
+function commitsVoidCertificate(mentions: number, sequence: number, invented = 0): boolean {
   const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS })
   const { cluster } = story
   story.delayOf = () => DELTA_MS - 1
@@ -118,6 +119,15 @@ function commitsVoidCertificate(mentions: number, sequence: number): boolean {
   assert.ok(certificate)
   cluster.restart(3)
   for (let i = 0; i < mentions; i++) cluster.inject(4, 3, { type: 'certificate', certificate })
+  if (invented > 0) {
+    // With a fourth log, the signer has caught up and sends no INQUIRE.
+    cluster.inject(4, 3, { type: 'page', from: 0, ids: [], executed: 0, pruned: 0 })
+    cluster.run(DELTA_MS)
+    const round = { type: 'order', ...digestsOf(cluster.manifest, alone) } as const
+    for (const batchId of newIds(invented))
+      cluster.inject(4, 3, { type: 'notice', batchId, ballot: 0, heights: new Map(), round })
+    cluster.run(2 * DELTA_MS)
+  }
   story.give(hidden, [3])
   cluster.run(6 * DELTA_MS)
   return cluster.orderAt(3).includes(u.id)
@@ -129,6 +139,10 @@ test('the batch of a NOTICE is fetched from its sender, although an attacker was
 
 test('the batch of a NOTICE does not wait for earlier batches of its root signer', () => {
   assert.not.ok(commitsVoidCertificate(0, 5))
+})
+
+test('GUARD-6: NOTICE messages for invented batches do not displace that of an honest signer', () => {
+  assert.not.ok(commitsVoidCertificate(0, 5, 16_384))
 })
 
 attack('noticeAnsweredAgain', 'signers that restart in turn get no second answer to their NOTICE', (rules) => {
