@@ -188,6 +188,12 @@ for (const [rootHolds, holders] of [
     assert.ok(cluster.runUntil(() => cluster.signers[3]?.journal.hasExecuted(txId) === true, TURN_MS))
   })
 
+test('a round trip above the hop timeout does not stall fair order', () => {
+  const { cluster, make, waitFor } = fairCluster({ n: 4 })
+  cluster.delay = () => 0.6 * cluster.manifest.timing.hopTimeoutMs
+  assert.ok(waitFor(cluster.broadcast(make(1))) < TURN_MS)
+})
+
 longTest('signers whose pools are full of different transactions execute them all', () => {
   const { cluster, make, waitFor, poolOf } = fairCluster({ n: 4 })
   for (const signer of cluster.signers.keys()) cluster.broadcast(make(2100), [signer])

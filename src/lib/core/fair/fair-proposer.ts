@@ -12,6 +12,7 @@ import type { MessageOf } from '../model/message.js'
 import { validateRetentionOnSubmission } from '../model/retention.js'
 import { type Transaction, transactionId } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import type { AdaptiveTimeouts } from '../sync/adaptive-timeouts.js'
 import { type Arrival, ArrivalPool, CLIENTS, isOver } from './arrival-pool.js'
 import { OutlierDetector } from './outlier-detector.js'
 import { Relay } from './relay.js'
@@ -37,11 +38,12 @@ export class FairProposer {
   constructor(
     private readonly ctx: SignerContext,
     private readonly proposer: BatchProposer,
+    adaptiveTimeouts: AdaptiveTimeouts,
   ) {
     this.pool = new ArrivalPool(ctx)
     this.#turns = new Turns(ctx)
     this.reporter = new Reporter(ctx, this.pool, this.#turns)
-    this.collector = new ReportCollector(ctx, this.pool, (content) => this.#onAttemptEnded(content))
+    this.collector = new ReportCollector(ctx, this.pool, adaptiveTimeouts, (content) => this.#onAttemptEnded(content))
     this.#relay = new Relay(ctx, this.pool)
     this.#outliers = new OutlierDetector(ctx)
   }

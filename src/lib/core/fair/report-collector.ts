@@ -11,6 +11,7 @@ import { encodeReports, fairOrderOf, type MajorityTime, millisecondsOf } from '.
 import type { MessageOf } from '../model/message.js'
 import { transactionId } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import type { AdaptiveTimeouts } from '../sync/adaptive-timeouts.js'
 import type { ArrivalPool } from './arrival-pool.js'
 import { mayBeInFairBatch } from './relay.js'
 
@@ -37,6 +38,7 @@ export class ReportCollector {
   constructor(
     private readonly ctx: SignerContext,
     private readonly pool: ArrivalPool,
+    private readonly adaptiveTimeouts: AdaptiveTimeouts,
     private readonly onEnd: (content: BatchContent | undefined) => void,
   ) {}
 
@@ -49,8 +51,12 @@ export class ReportCollector {
     const { manifest, now, self, connected } = this.ctx
     const attempt: Attempt = { number: ++this.#attempts, startedAt: now, responded: new Set(), reports: [] }
     this.#attempt = attempt
-    // A quorum's reports still count at the timeout, or a silent signer could spoil every attempt.
-    this.ctx.setAdaptiveTimer('reports', manifest.timing.hopTimeoutMs, () => this.#deriveOrder(attempt, true))
+    this.ctx.setAdaptiveTimer('reports', manifest.timing.hopTimeoutMs, () => {
+      // If the timeout is too short for the network, no batch arrives to start the probes (WAIT-1).
+      this.adaptiveTimeouts.startProbing()
+      // A quorum's reports still count, or a silent signer could spoil every attempt.
+      this.#deriveOrder(attempt, true)
+    })
     const request = { type: 'report-request', epoch: manifest.epoch, attempt: this.#attempts, after } as const
     for (const signer of [...connected, self]) this.ctx.sendImmediately(signer, request)
   }
