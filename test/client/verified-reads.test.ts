@@ -166,7 +166,7 @@ test('an old valid proof is not accepted after a receipt in a page', async () =>
   assert.match(await failureOf(client.query('doc:paged', { from: 0 })), 'this client has seen a later one')
 })
 
-for (const reminder of ['nothing', 'an old receipt', 'an old value'])
+for (const reminder of ['nothing', 'an old receipt', 'a read from the liar'])
   test(`an old valid proof of a forgotten key is not accepted after ${reminder}`, async () => {
     const id = `forgotten-${nonces++}`
     const old = await cluster.put(id, 1)
@@ -181,9 +181,26 @@ for (const reminder of ['nothing', 'an old receipt', 'an old value'])
     }
     await client.wait(txId).finally(() => Object.assign(SeenHeights.prototype, { recordPosition }))
     if (reminder === 'an old receipt') await client.wait(old.txId)
-    if (reminder === 'an old value') await client.query(`doc:${id}`, { from: 0 })
+    if (reminder === 'a read from the liar')
+      assert.match(await failureOf(client.query(`doc:${id}`, { from: 0 })), 'this client has seen a later one')
     assert.equal(await client.query(`doc:${id}`), { id, version: 2, document: 2 })
   })
+
+test('an honest signer proves a value below the limit that its key shares with forgotten ones', async () => {
+  const { client, culprits } = cluster.connect()
+  const { txId } = await cluster.put('low', 1)
+  const { recordPosition } = SeenHeights.prototype
+  // These heights stand for other keys in the same buckets.
+  SeenHeights.prototype.recordPosition = function () {
+    recordPosition.call(this, { 'doc:a': 9, 'doc:b': 9 })
+    for (let i = 0; i < 100_000; i++) recordPosition.call(this, { [`other-${i}`]: 1 })
+  }
+  await client.wait(txId).finally(() => Object.assign(SeenHeights.prototype, { recordPosition }))
+  const pinned = await client.read('doc:a', { from: 1 })
+  assert.equal([pinned.value, pinned.verifiedBy], [A, 'proof'])
+  assert.equal(await client.query('doc:b'), { id: 'b', version: 1, document: 'other' })
+  assert.equal(culprits, [])
+})
 
 test('an old value with a false age deceives no read that verifies the age', async () => {
   await cluster.put('aged', 1)

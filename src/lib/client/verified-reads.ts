@@ -36,8 +36,8 @@ const PROOF_PATIENCE_MS = 500
  * a state machine with queries of its own, in milliseconds.
  */
 const ONLY_QUERIES_MS = 10_000
-/** How long a pinned read waits for the signers to confirm what paths mean, in milliseconds. */
-const MEANING_PATIENCE_MS = 1_000
+/** How long a pinned read waits for the signers to confirm a limit or what paths mean, in milliseconds. */
+const SIGNERS_PATIENCE_MS = 1_000
 
 /** A query, with the options of `Client.read`. */
 export interface VerifiedQuery extends StateQuery {
@@ -130,11 +130,13 @@ export class VerifiedReads {
     const reply = keyRead && (await this.#prove(endpoint, keyRead).catch(unlessUnsupported))
     if (keyRead && reply) {
       if (isBelow(reply.stored, keyRead.floor?.exact)) throw olderValueError(endpoint, reply.stored)
-      if (reply.isProved && !Number.isFinite(this.#meaning.epoch))
-        await this.#askSigners({ ...keyRead, leftMs: () => Math.min(MEANING_PATIENCE_MS, read.leftMs() / 2) }).catch(
-          ignoreFailure,
-        )
-      const proved = this.#answerFrom(reply, { ...keyRead, floor: undefined })
+      const brief = { ...keyRead, leftMs: () => Math.min(SIGNERS_PATIENCE_MS, read.leftMs() / 2) }
+      if (reply.isProved && isBelow(reply.stored, keyRead.floor)) {
+        // No proof shows that the node ran the barrier, so a majority must make the shared limit exact.
+        if (await this.#readKey({ ...brief, fresh: true }).catch(ignoreFailure)) return this.#readPinned(read, endpoint)
+      } else if (reply.isProved && !Number.isFinite(this.#meaning.epoch))
+        await this.#askSigners(brief).catch(ignoreFailure)
+      const proved = this.#answerFrom(reply, keyRead)
       if (proved) return proved
     }
     const query = { ...read, timeoutMs: read.leftMs() }
