@@ -8,6 +8,15 @@ import type { ResponseHeaders, Socket, SocketEvents, SocketTarget } from './plat
 export function openSocket({ url, agent, token, maxMessageBytes }: SocketTarget, events: SocketEvents): Socket {
   let socket: WebSocket | undefined
   let isTerminated = false
+  let bytesSinceMessage = 0
+  // A fragment, however short, retains the socket buffer in which it arrived. Counting all bytes
+  // bounds that memory, and still lets a proxy split a message into many fragments.
+  const countBytes = ({ length }: Uint8Array) => {
+    bytesSinceMessage += length
+    if (bytesSinceMessage <= 2 * maxMessageBytes) return
+    events.closed('the node sends too much data without completing a message')
+    socket?.terminate()
+  }
   const connect = async () => {
     // Loaded only when needed, so that other commands start faster.
     const { WebSocket } = await import('ws')
@@ -21,9 +30,14 @@ export function openSocket({ url, agent, token, maxMessageBytes }: SocketTarget,
     let headers: ResponseHeaders = {}
     socket.on('upgrade', (response) => {
       headers = response.headers
+      // Reading any earlier would take data away from the WebSocket.
+      socket?.once('open', () => response.socket.on('data', countBytes))
     })
     socket.on('open', () => events.opened(headers))
-    socket.on('message', (data) => events.received(String(data)))
+    socket.on('message', (data) => {
+      bytesSinceMessage = 0
+      events.received(String(data))
+    })
     socket.on('pong', () => events.ponged())
     socket.on('unexpected-response', (_, response) => events.rejected(response.statusCode ?? 0, response))
     socket.on('error', (error) => events.closed(describeConnectionFailure(error, url)))
