@@ -57,7 +57,7 @@ test('a second padded proof of the same kind is not reported', () => {
   assert.equal(accusers(), [])
 })
 
-test('a padded statement is not encoded again for each small one that contradicts it', () => {
+test('further small statements that contradict a padded one cost no encoding and no verification', () => {
   const story = new Attack({ n: 4, liars: [LIAR], tolerance: '1/3' })
   const { manifest, keys, signers: nodes } = story.cluster
   const [batchId, signers] = [story.batch(LIAR).id, bitmapOf(4, [LIAR])]
@@ -84,7 +84,14 @@ test('a padded statement is not encoded again for each small one that contradict
     return reads
   }
   assert.ok(readsFor(0) > 0)
-  assert.equal([1, 2, 3].map(readsFor), [0, 0, 0])
+  // The size of the promise is measured once.
+  readsFor(1)
+  assert.equal([2, 3].map(readsFor), [0, 0])
+  const cached = [...(nodes[0]?.components.gossip.detector.memory.get(batchId)?.statements.values() ?? [])]
+  assert.equal(
+    cached.map(({ held }) => held[0]?.isValid),
+    [true, true, undefined, undefined, undefined],
+  )
 })
 
 test.run()
