@@ -418,7 +418,8 @@ const tooOld = (signer: number) =>
   `handshake refused: signer ${signer} runs a musig older than 0.2.0; upgrade it (a rolling upgrade must go through 0.2.0)`
 
 test('a dialler older than 0.2.0 gets no link, and both ends learn why', async () => {
-  const { node, address } = await target()
+  // Without addresses, there is no dial-back request whose failure could replace the reason.
+  const { node, address } = await target({ addresses: [undefined, undefined, undefined] })
   const old = await attack(address, {})
   await login(old, 0)
   assert.is(await old.ended, `4000 ${tooOld(0)}`)
