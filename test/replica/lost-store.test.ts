@@ -103,4 +103,24 @@ for (const isPruningClaimed of [false, true])
       assert.not.ok(isRecovering())
     }))
 
+test('a responder to RECALL reads one batch at a time, and none for an epoch check', () =>
+  scenario({}, async (s) => {
+    for (let i = 0; i < 3; i++) await s.commit(0)
+    const { journal, components } = present(s.host(0).replica, 'the replica').role.signer
+    const [about, get] = [journal.logs.from(0), journal.get.bind(journal)]
+    const readsOf = (asker: number, from: number) => {
+      const reads: string[] = []
+      journal.get = (batchId) => {
+        if (reads.at(-1) !== batchId) reads.push(batchId)
+        return get(batchId)
+      }
+      const { epoch } = journal.manifest
+      components.stateRecoveryResponder.onRecall(asker, { type: 'recall', epoch, question: 1, from, about })
+      journal.get = get
+      return reads
+    }
+    assert.equal(readsOf(3, 0), about)
+    assert.equal(readsOf(4, 2 ** 48), [])
+  }))
+
 test.run()
