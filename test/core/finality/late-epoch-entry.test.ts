@@ -6,7 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
-import type { Certificate } from '../../../src/lib/core/model/certificate.js'
+import { type Certificate, digestsOf } from '../../../src/lib/core/model/certificate.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews } from '../../../src/lib/core/model/vote-set.js'
@@ -57,12 +57,12 @@ class Story extends SmallCluster {
     this.inject(batch.initiator, to, { type: 'have', batch, certificate: null })
   }
 
-  #votes({ id }: Batch, liarsName: readonly string[]) {
+  #votes({ id }: Batch, liarsName: readonly string[], honest = this.deciders) {
     const viewOf = (signer: number) =>
       this.liars.includes(signer) ? view([...liarsName]) : present(this.journalOf(signer).get(id)?.vote, 'a vote').view
     return this.#forger.votes(
       id,
-      [...this.deciders, ...this.liars].map((signer) => [signer, viewOf(signer)]),
+      [...honest, ...this.liars].map((signer) => [signer, viewOf(signer)]),
     )
   }
 
@@ -97,6 +97,47 @@ class Story extends SmallCluster {
     for (const signer of LATE) assert.is(this.journalOf(signer).manifest.epoch, 0)
   }
 
+  /** Signer 0 enters the epoch as a replica does: it keeps its journal, and opens all links again. */
+  enterWithLinksToLiars(): void {
+    assert.ok(this.runUntil(() => this.journalOf(0).manifest.epoch === 1))
+    const [journal, { bls, link }] = [this.journalOf(0), present(this.keys[0], 'keys')]
+    this.crash(0)
+    const options = { self: 0, manifest: this.manifest, crypto: FAKE, blsSecretKey: bls, linkSecretKey: link }
+    const signer = new Signer({ ...options, check: () => undefined, journal, isToCompare: false })
+    this.signers[0] = signer
+    signer.step({ type: 'start', now: this.now })
+    for (const other of [1, ...this.deciders]) this.cut(0, other)
+    for (const liar of this.liars) this.join(0, liar)
+  }
+
+  /** The only decider with a link to signer 0 announces a batch that voids a fast certificate. */
+  executesVoidCertificate(): boolean {
+    const [fast, slow] = [this.#forger.batch(5, ['j']), this.#forger.batch(6, ['j'], 5, 'other')]
+    for (const signer of [2, 3]) this.show(fast, signer)
+    for (const signer of this.deciders) this.show(slow, signer)
+    this.run(this.manifest.timing.sequenceWaitMs)
+    const votes = this.#votes(slow, [])
+    const tally = tallyOf(slow.keys, countedViews(votes), this.journalOf(3).logs)
+    if (!tally || 'behindOn' in tally) throw new Error('the votes do not count together')
+    const order = this.#forger.order(slow, 0, slowValue(tally, this.manifest), { type: 'votes', votes })
+    for (const signer of this.deciders) this.inject(6, signer, { type: 'order', order })
+    this.run(3 * DELTA_MS)
+    for (const signer of this.deciders)
+      assert.equal(this.journalOf(signer).get(slow.id)?.accepted?.value.predecessors, [])
+    assert.is(this.journalOf(0).manifest.epoch, 0)
+    this.enterWithLinksToLiars()
+    for (const signer of this.deciders) this.cut(1, signer)
+    const round = { type: 'order', ...digestsOf(this.journalOf(0).manifest, order) } as const
+    this.inject(6, 0, { type: 'notice', batchId: slow.id, ballot: 0, heights: new Map(), round })
+    this.show(fast, 0)
+    this.run(2.5 * DELTA_MS)
+    for (const other of [1, 4]) this.join(0, other)
+    this.run(2.2 * DELTA_MS)
+    const certificate = { type: 'fast', epoch: 1, batchId: fast.id, votes: this.#votes(fast, [], [0, 2, 3]) } as const
+    this.inject(5, 0, { type: 'certificate', certificate })
+    return this.journalOf(0).isExecuted(fast.id)
+  }
+
   predecessorsAt(signer: number): string[] | undefined {
     return this.journalOf(signer).get(this.b.id)?.committed?.value.predecessors
   }
@@ -115,22 +156,16 @@ test('GUARD-20: the log of another late signer does not show that a signer has c
 test('GUARD-18: a signer that enters an epoch waits for links whose handshakes take several Δ', () => {
   const story = new Story(9, [2, 3, 4], [5, 6, 7, 8])
   story.replaceIt()
-  assert.ok(story.runUntil(() => story.journalOf(0).manifest.epoch === 1))
-  const [journal, { bls, link }] = [story.journalOf(0), present(story.keys[0], 'keys')]
-  story.crash(0)
-  // A replica keeps its journal and verifies nothing, but opens all links again.
-  const options = { self: 0, manifest: story.manifest, crypto: FAKE, blsSecretKey: bls, linkSecretKey: link }
-  const signer = new Signer({ ...options, check: () => undefined, journal, isToCompare: false })
-  story.signers[0] = signer
-  signer.step({ type: 'start', now: story.now })
-  const honest = [1, ...story.deciders]
-  for (const other of honest) story.cut(0, other)
-  for (const liar of story.liars) story.join(0, liar)
+  story.enterWithLinksToLiars()
   story.showFastCertificate(0)
   story.run(4 * DELTA_MS)
-  for (const other of honest) story.join(0, other)
-  assert.ok(story.runUntil(() => journal.isDecided(story.b.id)))
+  for (const other of [1, ...story.deciders]) story.join(0, other)
+  assert.ok(story.runUntil(() => story.journalOf(0).isDecided(story.b.id)))
   assert.equal(story.predecessorsAt(0), [story.u.id])
+})
+
+test('GUARD-6: an earlier NOTICE of a Byzantine signer does not shorten the wait for a batch', () => {
+  assert.not.ok(new Story(9, [2, 3, 4], [5, 6, 7, 8]).executesVoidCertificate())
 })
 
 test('RESTART-8: the silence of late signers does not confirm a certificate after a restart', () => {
