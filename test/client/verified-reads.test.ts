@@ -166,25 +166,47 @@ test('an old valid proof is not accepted after a receipt in a page', async () =>
   assert.match(await failureOf(client.query('doc:paged', { from: 0 })), 'this client has seen a later one')
 })
 
+/** Returns a client that has seen a later version of a document than the liar shows, and has forgotten its key. */
+async function afterForgetting(id: string) {
+  const old = await cluster.put(id, 1)
+  await freeze(id)
+  const { txId } = await cluster.put(id, 2)
+  const { client } = cluster.connect()
+  const { recordPosition } = SeenHeights.prototype
+  // The receipt is followed by so many other keys that the client forgets this one.
+  SeenHeights.prototype.recordPosition = function (...args) {
+    recordPosition.apply(this, args)
+    for (let i = 0; i < 100_000; i++) recordPosition.call(this, { [`other-${i}`]: 1 })
+  }
+  await client.wait(txId).finally(() => Object.assign(SeenHeights.prototype, { recordPosition }))
+  return { client, old }
+}
+
 for (const reminder of ['nothing', 'an old receipt', 'a read from the liar'])
   test(`an old valid proof of a forgotten key is not accepted after ${reminder}`, async () => {
     const id = `forgotten-${nonces++}`
-    const old = await cluster.put(id, 1)
-    await freeze(id)
-    const { txId } = await cluster.put(id, 2)
-    const { client } = cluster.connect()
-    const { recordPosition } = SeenHeights.prototype
-    // The receipt is followed by so many other keys that the client forgets this one.
-    SeenHeights.prototype.recordPosition = function (...args) {
-      recordPosition.apply(this, args)
-      for (let i = 0; i < 100_000; i++) recordPosition.call(this, { [`other-${i}`]: 1 })
-    }
-    await client.wait(txId).finally(() => Object.assign(SeenHeights.prototype, { recordPosition }))
+    const { client, old } = await afterForgetting(id)
     if (reminder === 'an old receipt') await client.wait(old.txId)
     if (reminder === 'a read from the liar')
       assert.match(await failureOf(client.query(`doc:${id}`, { from: 0 })), 'this client has seen a later one')
     assert.equal(await client.query(`doc:${id}`), { id, version: 2, document: 2 })
   })
+
+test('without a majority, an old valid proof of a forgotten key is not verified', async () => {
+  const { client } = await afterForgetting('alone')
+  const { lies } = cluster.liar
+  // The liar repeats its proof, and then answers the query that follows.
+  cluster.liar.lies = {
+    respond: async (url, forward) =>
+      (url.pathname === '/api/values' && (await lies.respond?.(url, forward))) || forward(),
+  }
+  for (const respond of [() => Promise.reject(new Error('down')), () => new Promise<never>(() => {})]) {
+    for (const proxy of cluster.proxies.slice(1)) proxy.lies = { respond }
+    assert.is((await client.read('doc:alone', { from: 0 })).verified, false)
+  }
+  for (const proxy of cluster.proxies.slice(1)) proxy.reset()
+  assert.equal(await client.query('doc:alone'), { id: 'alone', version: 2, document: 2 })
+})
 
 test('an honest signer proves a value below the limit that its key shares with forgotten ones', async () => {
   const { client, culprits } = cluster.connect()
