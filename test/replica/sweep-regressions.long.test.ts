@@ -59,4 +59,9 @@ test('seed 2194025691: the confirmations of a snapshot arrive after the point of
   assert.equal((await simulateReplicas(variation)).violations, [])
 })
 
+test('seed 2236955280: a new peer gives up an outdated snapshot whose source withholds the later batches', async () => {
+  const variation = withFocus(withMutations(withMoves(variationOf(2236955280))))
+  assert.equal((await simulateReplicas(variation)).violations, [])
+})
+
 test.run()

@@ -2,6 +2,7 @@
 import type { Cluster } from './cluster.js'
 import type { Host } from './host.js'
 import { Stuck } from './liveness.js'
+import { endsInTime } from './step-limit.js'
 
 const BOUND_MS = 200_000
 /** Without this file, a start replays all the records that garbage collection has left. */
@@ -25,5 +26,6 @@ export async function checkStores(cluster: Cluster): Promise<void> {
 
 async function expectCaughtUp(cluster: Cluster, hosts: Host[], failure: string): Promise<void> {
   const all = () => [...hosts, ...cluster.honestMembers.filter(({ isUp }) => isUp)]
-  if (!(await cluster.within(BOUND_MS, () => cluster.haveCaughtUp(all())))) throw new Stuck(failure)
+  const catchingUp = cluster.within(Number.POSITIVE_INFINITY, () => cluster.haveCaughtUp(all()))
+  if (!(await endsInTime(cluster, catchingUp, BOUND_MS))) throw new Stuck(failure)
 }

@@ -12,13 +12,12 @@ import type { Cluster } from './cluster.js'
 import type { Faults } from './faults.js'
 import type { Host } from './host.js'
 import type { Operator } from './operator.js'
+import { endsInTime } from './step-limit.js'
 import { DELTA_MS } from './variation.js'
 import { contestedBatches, needsWithheldReport } from './withheld-report.js'
 
 /** The time for each step. One silent source of a snapshot costs 90 s. */
 const BOUND_MS = 200_000
-/** A false snapshot can hold a node for f + 1 minutes (SNAP-19). The next source then has 20 s. */
-const falseSnapshotMs = (byzantineBound: number): number => (byzantineBound + 1) * 60_000 + 20_000
 /** In a run with a focus, no signer needs a snapshot before a write succeeds. */
 const FOCUSED_WRITE_MS = 60_000
 /** The time for an accepted transaction once the cluster serves. One that expires sooner may lapse. */
@@ -135,9 +134,7 @@ export class Liveness {
 
   async #converge(when: string): Promise<void> {
     const hasConverged = () => this.cluster.haveCaughtUp(this.#running)
-    const { variation, manifest } = this.cluster
-    const boundMs = Math.max(BOUND_MS, variation.attack ? falseSnapshotMs(byzantineBoundOf(manifest)) : 0)
-    await this.#expect(`${when}, a node does not catch up`, this.#until(hasConverged), boundMs)
+    await this.#expect(`${when}, a node does not catch up`, this.#until(hasConverged))
   }
 
   #until(holds: () => boolean): Promise<boolean> {
@@ -145,7 +142,7 @@ export class Liveness {
   }
 
   async #expect(failure: string, work: Promise<unknown>, boundMs = BOUND_MS): Promise<void> {
-    while (!(await Promise.race([work.then(() => true), this.cluster.sleep(boundMs)]))) {
+    while (!(await endsInTime(this.cluster, work, boundMs))) {
       const exception = this.#takeWayOut() ?? this.#restoreMissingLimit() ?? this.#restorePartSize()
       if (!exception) throw new Stuck(failure)
       this.cluster.log({ name: 'operator' }, `${failure}: ${exception}`)
