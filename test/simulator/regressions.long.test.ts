@@ -205,4 +205,13 @@ for (const [wrong, change] of REGRESSIONS) {
   })
 }
 
+test('the limit of messages allows for what signers resend after two partitions', () => {
+  const scenario: Scenario = {
+    ...DEFAULT_SCENARIO,
+    ...{ seed: 3029243410, n: 5, txs: 6, windowMs: 20, contention: 1, delay: 'exp:30', duplicate: 0.1 },
+    ...{ slow: 2, partitions: 2, timeBoundMs: 300, order: 'fair', priority: 'epoch', deltaMs: 50 },
+  }
+  assert.equal(simulate(scenario, { countBytes: false }).violations, [])
+})
+
 test.run()

@@ -181,7 +181,7 @@ export interface History {
   isFaultFree: boolean
   /** Whether the synchrony guard is on. */
   isGuarded: boolean
-  /** An upper bound on how often a batch was recovered or was resent to a restarted signer. */
+  /** An upper bound on how often a batch was recovered or was resent after a reconnection. */
   attempts: number
   /**
    * An upper bound on the latency of a single batch without faults, or null if this run's faults

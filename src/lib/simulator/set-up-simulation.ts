@@ -316,11 +316,14 @@ export function historyOf(run: Run): History {
     messages: world.messages,
     isFaultFree: false,
     isGuarded: manifest.deltaMs > 0,
-    // Each reconfiguration counts as an attempt, because all signers reconnect to each other.
+    // Signers resend a batch when they reconnect: after a restart, partition or reconfiguration,
+    // and on one link after a cut.
     attempts:
       1 +
       world.timeline.now / manifest.timing.recoveryTimeoutMs +
       scenario.restarts +
+      scenario.partitions +
+      scenario.cuts / scenario.n +
       Math.max(countReconfigurations(scenario), world.latest().epoch),
     faultFreeLatencyMs: null,
     time: timeHistoryOf(run),
