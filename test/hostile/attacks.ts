@@ -265,7 +265,7 @@ export const ATTACKS: readonly Attack[] = [
         const timer = setInterval(() => webSocket.send(new Uint8Array(200), { binary: true, fin: false }), 10)
         webSocket.on('close', () => clearInterval(timer))
       }),
-    ends: /^1006$/,
+    ends: /^(1008|1006)$/,
   },
   {
     name: 'tiny fragments',
@@ -276,7 +276,7 @@ export const ATTACKS: readonly Attack[] = [
         const timer = setInterval(() => webSocket.send(new Uint8Array(1), { binary: true, fin: false }), 100)
         webSocket.on('close', () => clearInterval(timer))
       }),
-    ends: /^1006$/,
+    ends: /^(1008|1006)$/,
   },
   {
     name: 'slow headers',

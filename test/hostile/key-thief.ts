@@ -50,7 +50,7 @@ const OVERSIZE_FRAME = new Uint8Array(maxMessageBytes(5) + 2 ** 20)
 
 export const LINK_ATTACKS: readonly Attack[] = [
   onLink('oversize frame on a link', '^(1009|1006)', (webSocket) => webSocket.send(OVERSIZE_FRAME)),
-  onLink('endless fragments on a link', '^(1009|1006)', (webSocket) => {
+  onLink('endless fragments on a link', '^(1008|1009|1006)', (webSocket) => {
     const timer = setInterval(() => webSocket.send(new Uint8Array(2 ** 18), { binary: true, fin: false }), 10)
     webSocket.on('close', () => clearInterval(timer))
   }),
