@@ -31,4 +31,26 @@ for (const [name, isBusy] of [
     assert.ok(hasLeft)
   })
 
+test('a subscription that returns to a withholding server leaves it again, later each time', async () => {
+  const withheld = [newBatch(0)]
+  const [server, ...others] = [await honestNode(), await honestNode(withheld), await honestNode(withheld)] as const
+  const detector = new StallDetector({
+    endpoints: () => [server, ...others].map(({ place }) => place),
+    checkMs: 10,
+    reached: () => '0-',
+    isWatchful: true,
+    cutOff: () => {},
+  })
+  let checks = 0
+  for (const { health } of others) Object.defineProperty(health, 'status', { get: () => void checks++ })
+  for (const atLeast of [2, 16, 32]) {
+    let hasLeft = false
+    checks = 0
+    const stop = detector.watch(server.place, () => (hasLeft = true))
+    await until('an outcome', () => hasLeft || checks > 200).finally(stop)
+    assert.ok(hasLeft)
+    assert.ok(checks >= atLeast, `left after ${checks} checks`)
+  }
+})
+
 test.run()

@@ -27,6 +27,8 @@ const CUT_OFF_REASONS: ReadonlyMap<unknown, string> = new Map([
 const CUT_OFF_CHECKS = 3
 /** For how many checks a busy subscription may lack a batch that other nodes have executed. */
 const OVERDUE_CHECKS = 3
+/** After how many checks a subscription leaves a node a second time for the same watermark. */
+const REPEAT_CHECKS = 16
 
 /** What the detector needs from a subscription. */
 export interface StallOptions {
@@ -48,9 +50,10 @@ export class StallDetector {
   readonly #witnesses = new Set<Endpoint>()
   /**
    * For each node, the watermark that last made the subscription leave it. Some differences are
-   * resolved by no node, such as a batch of duplicates, and must not cause endless reconnects.
+   * resolved by no node, such as a batch of duplicates, and must not cause constant reconnects.
+   * The node may still withhold a batch, so that watermark counts again after `checks`, which doubles.
    */
-  readonly #leftFor = new Map<Endpoint, ExecutedWatermark>()
+  readonly #leftFor = new Map<Endpoint, { watermark: ExecutedWatermark; checks: number }>()
   #hasProgressed = false
   /** The number of checks in a row in which the only node reported that it is cut off. */
   #cutOffChecks = 0
@@ -72,7 +75,9 @@ export class StallDetector {
     const stop = new AbortController()
     // Subscribers start at different nodes, to spread their requests.
     let turn = Math.floor(Math.random() * endpoints().length)
+    let checks = 0
     const check = async () => {
+      checks++
       const current = endpoints()
       if (!current.includes(endpoint)) return leave('the signer was evicted')
       for (const witness of this.#witnesses) if (!current.includes(witness)) this.#witnesses.delete(witness)
@@ -93,10 +98,11 @@ export class StallDetector {
         if (other && ahead >= Math.min(2, others.length))
           return leave('the node withholds or delays transactions that other nodes have executed')
       } else if (!other && health) this.#recordOwnHealth(endpoint, health.status)
-      else if (other && theirs && this.#isWitness(endpoint, theirs)) {
+      else if (other && theirs && this.#isWitness(theirs) && checks > this.#checksToWait(endpoint, theirs)) {
         this.#witnesses.add(other)
         if (this.#witnesses.size >= Math.min(2, others.length)) {
-          this.#leftFor.set(endpoint, theirs)
+          const wait = Math.max(REPEAT_CHECKS, 2 * this.#checksToWait(endpoint, theirs))
+          this.#leftFor.set(endpoint, { watermark: theirs, checks: wait })
           return leave('the node stopped sending transactions that other nodes have executed')
         }
       } else if (other && theirs) this.#witnesses.delete(other)
@@ -123,11 +129,15 @@ export class StallDetector {
     )
   }
 
-  #isWitness(endpoint: Endpoint, theirs: ExecutedWatermark): boolean {
+  #isWitness(theirs: ExecutedWatermark): boolean {
     const own = this.options.reached()
-    const leftFor = this.#leftFor.get(endpoint)
     // A cursor that is ahead of the other nodes is suspect too, because it may be forged.
-    return (own === undefined || differ(theirs, parseWatermark(own))) && (!leftFor || differ(theirs, leftFor))
+    return own === undefined || differ(theirs, parseWatermark(own))
+  }
+
+  #checksToWait(endpoint: Endpoint, theirs: ExecutedWatermark): number {
+    const leftFor = this.#leftFor.get(endpoint)
+    return leftFor && !differ(theirs, leftFor.watermark) ? leftFor.checks : 0
   }
 }
 
