@@ -34,6 +34,9 @@ interface Errand {
   reject(error: unknown): void
 }
 
+/** The `after` of a capture. No batch may overtake it, because it stands for the present state. */
+const BEFORE_ANY_BATCH = Number.NEGATIVE_INFINITY
+
 /** The delay before an idle state machine that has ended is started again, in milliseconds. */
 const REVIVE_DELAY_MS = 1000
 
@@ -78,7 +81,7 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
     this.machine = new CommittedMachine(() => this.#instances, watch, {
       failed: options.failed,
       knownDigest: () => (this.#isAtCommittedState ? this.#digests.committed : undefined),
-      runNext: (work) => this.#enqueue(-1, work),
+      runNext: (work) => this.#enqueue(BEFORE_ANY_BATCH, work),
       onRestored: (digest) => {
         this.#digests = { current: digest, committed: digest }
       },
@@ -255,7 +258,8 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
     const { state } = this.#instances
     if (!state.thread.isEnded) return
     // Execution catches up after each fatal query, so that a series of them cannot starve it.
-    for (const errand of this.#errands) errand.after = Math.max(errand.after, this.#batches.newest)
+    for (const errand of this.#errands)
+      if (errand.after !== BEFORE_ANY_BATCH) errand.after = Math.max(errand.after, this.#batches.newest)
     await state.revive()
     await state.renewSnapshotIfDue()
   }
