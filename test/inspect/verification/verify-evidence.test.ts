@@ -171,4 +171,20 @@ for (const retentionSeconds of [0, 60])
     if (retentionSeconds === 0) assert.is(await collected(genesis, file, framed), undefined)
   })
 
+test('under retention, only the collector trusts a derived manifest for an order with too few votes', async () => {
+  const cluster = new EpochsFixture(FAKE, 5, 60).renew(2)
+  const { manifest, liars, fileOf, judge } = latestEpochOf(cluster)
+  const batch = liars.batch(0, ['k'])
+  const votes = liars.votes(
+    batch.id,
+    [0, 1].map((signer) => [signer, view()]),
+  )
+  const value = { base: new Map(), predecessors: [], tallies: { m: 2, inc: new Map() } }
+  const file = fileOf({ type: 'false-order', batch, order: liars.order(batch, 0, value, { type: 'votes', votes }) })
+  const { verdict } = judge(file, manifest)
+  assert.equal(verdict.signers, [0])
+  assert.ok(await collected(cluster.genesis, file, verdict))
+  assert.match(judgeWithFolder(FAKE, [cluster.genesis], file, 'the file').verdict.reason, 'another signer set')
+})
+
 test.run()
