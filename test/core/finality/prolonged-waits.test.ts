@@ -73,4 +73,19 @@ test('RESTART-9: NOTICE messages for ever new batches do not postpone a rollback
   assert.ok(holdsDespite(story, announceUnknownBatch, 3 * deltaMs, isExecuted))
 })
 
+test('GUARD-6: announced batches that arrive just in time do not keep fast certificates from becoming final', () => {
+  const deltaMs = 50
+  const story = new Attack({ n: 6, liars: [LIAR], deltaMs })
+  const { cluster, honest } = story
+  for (let sequence = 0; sequence < 4; sequence++) {
+    const batch = story.batchWith(LIAR, sequence, cluster.transaction([`k${sequence}`]))
+    const { timeouts, signature } = story.prepareMessage(batch, 1, [LIAR])
+    const round = { type: 'prepare', timeouts, signature } as const
+    cluster.inject(LIAR, 0, { type: 'notice', batchId: batch.id, ballot: 1, heights: new Map(), round })
+    cluster.run(3 * deltaMs)
+    story.arrive(batch, honest)
+  }
+  assert.is(cluster.signers[0]?.components.guard.hasUnknownBatchNotices, false)
+})
+
 test.run()
