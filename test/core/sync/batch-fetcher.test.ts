@@ -21,4 +21,15 @@ test('Byzantine signers that open and close their links cannot keep the holder f
   assert.ok(ctx.takeEffects().some((effect) => effect.type === 'send' && effect.to === holder))
 })
 
+test('a fetch that a flood of invented batches displaces leaves no timer behind', () => {
+  const { manifest } = getSigners(FAKE, { n: 4, tolerance: '1/3', deltaMs: 0, fanout: 2, regions: [], timing: {} })
+  const ctx = new NodeContext({ manifest, crypto: FAKE })
+  const ids = Array.from({ length: 16_385 }, (_, i) => `${i}`.padStart(64, '0'))
+  new BatchFetcher(ctx, () => false).request(ids, [1])
+  assert.equal(
+    ids.slice(0, 2).map((batchId) => ctx.timers.has(`want ${batchId}`)),
+    [false, true],
+  )
+})
+
 test.run()
