@@ -466,4 +466,20 @@ test('a signer whose certificate was contradicted is not the source of every reb
   assert.equal(sources, [[liar], [0]])
 })
 
+test('a source that supplies one batch before each timeout loses its turn, and the next turn is longer', () => {
+  const peer = new Alone({ confirm: 2 })
+  const haves = chained(...Array.from({ length: Math.ceil(300_000 / timing.recoveryTimeoutMs) }, () => batchOn('k')))
+  const [first = 0, second = 0] = [0, 1].map((source) => {
+    peer.tell(3, ...haves.slice(0, 1))
+    peer.all([0, 1], NOT_THIS)
+    peer.forgetSent()
+    return haves.findIndex((have) => {
+      peer.tell(source, have)
+      peer.pass(timing.recoveryTimeoutMs - 1)
+      return peer.sent('sync', 2).length > 0
+    })
+  })
+  assert.ok(first > 1 && second > first, `the turns ended after ${first} and ${second} batches`)
+})
+
 test.run()

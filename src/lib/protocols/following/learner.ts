@@ -57,6 +57,10 @@ const MAX_HELD = 4096
 /** How long the peer ignores a signer that sent invalid data, in milliseconds. */
 const DISTRUST_MS = 60_000
 
+/** The longest first turn of a rebuild's source, and what each discarded batch adds (PEER-10). */
+const TURN_MS = 60_000
+const TURN_MS_PER_BATCH = 10
+
 export class Learner implements Steppable {
   readonly #ctx: NodeContext
   readonly #confirm: number
@@ -473,6 +477,9 @@ export class Learner implements Steppable {
     const turnOf = (signer: number) => this.#resyncTurns.get(signer) ?? 0
     this.#resyncSource = [...signers].sort((a, b) => turnOf(a) - turnOf(b) || a - b)[0]
     if (this.#resyncSource !== undefined) this.#resyncTurns.set(this.#resyncSource, ++this.#resyncAttempts)
+    const { logs, pruned } = this.#ctx.journal
+    // Turns grow, because an honest source may need longer than the first one.
+    const turnMs = this.#resyncAttempts * (TURN_MS + (logs.count - pruned) * TURN_MS_PER_BATCH)
     this.#hasDeliveredSinceResync = false
     this.#confirmations.beforeRebuild()
     // Replace the journal before the record is written. Applying the record to the old journal
@@ -490,16 +497,16 @@ export class Learner implements Steppable {
     this.#logSync.start()
     this.#ctx.connected.clear()
     if (this.#resyncSource !== undefined) this.#follow(this.#resyncSource)
-    this.#watchResyncSource()
+    this.#watchResyncSource(this.#ctx.now + turnMs)
   }
 
-  /** Returns to following all signers if the chosen source supplies no batch within the timeout. */
-  #watchResyncSource(): void {
+  /** Returns to following all signers if the source supplies no batch in time, or its turn ends. */
+  #watchResyncSource(endsAt: number): void {
     const { timers, now, manifest, journal } = this.#ctx
     const executed = journal.logs.count
     timers.set('guide', now + manifest.timing.recoveryTimeoutMs, () => {
       if (this.#resyncSource === undefined) return
-      if (this.#ctx.journal.logs.count > executed) return this.#watchResyncSource()
+      if (this.#ctx.journal.logs.count > executed && this.#ctx.now < endsAt) return this.#watchResyncSource(endsAt)
       this.#trustAllAgain()
     })
   }
