@@ -365,6 +365,9 @@ export class GuardMessages implements NoticeUpcalls {
   onConnected(signer: number): void {
     if (!this.ctx.isGuarded) return
     const { journal, rules } = this.ctx
+    // An accept waits only 2Δ for the response, so the signer has no time to fetch the batch.
+    if (this.guard.awaitsLinkTo(signer))
+      for (const { batchId } of this.guard.notices) this.certificates.onFetch(signer, { type: 'fetch', ids: [batchId] })
     this.guard.onConnected(signer)
     this.#warned.delete(signer)
     if (rules.noticeAnsweredAgain) this.guard.resetResponsesTo(signer)

@@ -1,0 +1,126 @@
+// runs in CI
+/**
+ * A signer opens all links again in each epoch. Signer 0 enters first and counts its old link to
+ * signer 2, whose NOTICE then has no link to take. No honest signer is ever down or slow.
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import type { Order } from '../../../src/lib/core/model/certificate.js'
+import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import { countedViews } from '../../../src/lib/core/model/vote-set.js'
+import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
+import { Signer } from '../../../src/lib/core/signer.js'
+import { change } from '../membership/eviction.js'
+import { Liars, view } from '../model/evidence-samples.js'
+import { batchOf, FAKE, SmallCluster } from '../small-cluster.js'
+
+const DELTA_MS = 50
+const ACCEPTORS = [1, 2]
+const LIARS = [3, 4]
+
+class Story extends SmallCluster {
+  readonly forger: Liars
+  readonly #withheldFrom = new Set(ACCEPTORS)
+
+  constructor() {
+    super({ n: 5, fanout: 4, deltaMs: DELTA_MS, entersEpochs: true })
+    this.run(3 * DELTA_MS)
+    this.delay = ({ from, to, message }) => {
+      if (LIARS.includes(from) && this.#withheldFrom.has(to) && message.type === 'finals') return undefined
+      const isIgnored = LIARS.includes(to) && this.journalOf(to).manifest.epoch === 1
+      return isIgnored && batchOf(message) ? undefined : 1
+    }
+    this.submit(0, change(this, { type: 'renew', time: 1 }, this.manifest, 2).transaction)
+    assert.ok(this.runUntil(() => [0, ...LIARS].every((signer) => this.journalOf(signer).manifest.epoch === 1)))
+    this.run(8 * DELTA_MS)
+    this.forger = new Liars(FAKE, { manifest: this.journalOf(0).manifest, keys: this.keys })
+  }
+
+  journalOf(signer: number) {
+    return present(this.signers[signer], 'a running signer').journal
+  }
+
+  /** The signer enters the epoch as a replica does. Its link to signer 0 is the last to open. */
+  enter(self: number): void {
+    assert.is(this.journalOf(self).manifest.epoch, 0)
+    const items = this.sentOf('finals').findLast(({ from }) => from === self)?.message.items ?? []
+    this.cut(0, self)
+    for (const liar of LIARS) this.inject(liar, self, { type: 'finals', items })
+    const [journal, { bls, link }] = [this.journalOf(self), present(this.keys[self], 'keys')]
+    assert.is(journal.manifest.epoch, 1)
+    this.crash(self)
+    const options = { self, manifest: this.manifest, crypto: FAKE, blsSecretKey: bls, linkSecretKey: link }
+    const signer = new Signer({ ...options, check: () => undefined, journal, isToCompare: false })
+    this.signers[self] = signer
+    signer.step({ type: 'start', now: this.now })
+    for (const other of [...ACCEPTORS, ...LIARS]) if (other !== self) this.join(self, other)
+  }
+
+  show(batch: Batch, signers: readonly number[]): void {
+    for (const signer of signers) this.inject(batch.initiator, signer, { type: 'have', batch, certificate: null })
+  }
+
+  votes({ id }: Batch, honest: readonly number[], liarsName: string[] = []) {
+    const viewOf = (signer: number) =>
+      LIARS.includes(signer) ? view(liarsName) : present(this.journalOf(signer).get(id)?.vote, 'a vote').view
+    return this.forger.votes(
+      id,
+      [...honest, ...LIARS].map((signer) => [signer, viewOf(signer)]),
+    )
+  }
+
+  order(batch: Batch, liarsName: string[]): Order {
+    const votes = this.votes(batch, ACCEPTORS, liarsName)
+    const tally = tallyOf(batch.keys, countedViews(votes), this.journalOf(1).logs)
+    if (!tally || 'behindOn' in tally) throw new Error('the votes do not count together')
+    const order = this.forger.order(batch, 0, slowValue(tally, this.manifest), { type: 'votes', votes })
+    for (const signer of ACCEPTORS) this.inject(batch.initiator, signer, { type: 'order', order })
+    return order
+  }
+
+  isAccepted({ batchId }: Order): boolean {
+    return ACCEPTORS.every((signer) => this.journalOf(signer).get(batchId)?.accepted)
+  }
+}
+
+/** Signer 0 executes B before U. Returns whether the others accept a value that contradicts this. */
+function isContradicted(handshakeMs: number, ordered: 'B' | 'U'): boolean {
+  const story = new Story()
+  const [b, u] = [story.forger.batch(4, ['k']), story.forger.batch(3, ['k'])]
+  story.enter(1)
+  story.show(b, [0, 1])
+  story.inject(4, 0, {
+    type: 'certificate',
+    certificate: { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [0, 1]) },
+  })
+  assert.ok(story.journalOf(0).isExecuted(b.id))
+  story.enter(2)
+  for (const batch of [u, b]) story.show(batch, ACCEPTORS)
+  const order = ordered === 'B' ? story.order(b, [u.id]) : story.order(u, [])
+  assert.equal(order.value.predecessors, ordered === 'B' ? [u.id] : [])
+  story.run(handshakeMs)
+  for (const signer of ACCEPTORS) story.join(0, signer)
+  story.run(3 * DELTA_MS)
+  return story.isAccepted(order)
+}
+
+for (const ordered of ['B', 'U'] as const)
+  for (const deltas of [1, 4])
+    test(`GUARD-7: an objection to a value of ${ordered} is heard after a handshake of ${deltas}Δ`, () => {
+      assert.not.ok(isContradicted(deltas * DELTA_MS, ordered))
+    })
+
+for (const isDown of [false, true])
+  test(`GUARD-7: the wait for links ends ${isDown ? 'although a signer is down' : '2Δ after the last one opens'}`, () => {
+    const story = new Story()
+    for (const signer of ACCEPTORS) story.enter(signer)
+    const batch = story.forger.batch(4, ['k'])
+    story.show(batch, ACCEPTORS)
+    const order = story.order(batch, [])
+    story.run(3 * DELTA_MS)
+    if (!isDown) for (const signer of ACCEPTORS) story.join(0, signer)
+    assert.ok(story.runUntil(() => story.isAccepted(order), (isDown ? 13 : 2) * DELTA_MS))
+  })
+
+test.run()
