@@ -4,7 +4,10 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
+import { ownerOfTurn, turnLengthMs } from '../../../src/lib/core/fair/turns.js'
 import { RUN_BYTES, signReport } from '../../../src/lib/core/model/arrival-report.js'
+import { timestampAt } from '../../../src/lib/core/model/batch-time.js'
+import { encodeReports } from '../../../src/lib/core/model/fair-order.js'
 import { encodedReportsOf, makeBatch, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { FAKE, HOP_MS, SmallCluster, START_MS } from '../small-cluster.js'
 
@@ -45,6 +48,36 @@ test('a transaction at one signer is relayed although a root keeps replaying old
     cluster.run(700)
   }
   assert.ok(journalOf(cluster, holder).hasExecuted(txId))
+})
+
+test('a root that always has an undecided batch with one more transaction loses its turn (REPORT-20)', () => {
+  const cluster = new SmallCluster({ ...FAIR, tolerance: '1/3' })
+  const { manifest } = cluster
+  const liar = ownerOfTurn(manifest, START_MS)
+  const honest = [0, 1, 2, 3].filter((signer) => signer !== liar)
+  cluster.delay = ({ from, to }) => (from === liar || to === liar ? undefined : HOP_MS)
+  cluster.run(turnLengthMs(manifest) - 1000)
+  const timestamp = timestampAt(manifest, START_MS + cluster.now)
+  const transactions = Array.from({ length: 20 }, () => write(cluster))
+  const txIds = cluster.broadcast(transactions, honest)
+  for (const to of honest) cluster.inject(liar, to, { type: 'report-request', epoch: 0, attempt: 1, after: null })
+  const reports = encodeReports(cluster.sentOf('report').map(({ message }) => message.report))
+  const { link } = present(cluster.keys[liar], 'keys')
+  for (let sequence = 0; sequence < 8; sequence++) {
+    const body = {
+      epoch: 0,
+      initiator: liar,
+      sequence,
+      ...timestamp,
+      transactions: transactions.slice(0, sequence + 1),
+    }
+    const batch = makeBatch(FAKE.ed25519, manifest.clusterId, link, { ...body, reports })
+    for (const to of honest) cluster.inject(liar, to, { type: 'have', batch, certificate: null })
+    cluster.run(0.8 * manifest.timing.hopTimeoutMs)
+  }
+  const observer = present(honest[0], 'an honest signer')
+  assert.is(cluster.executed[observer]?.[0]?.batch.initiator, liar)
+  assert.is(txIds.filter((txId) => journalOf(cluster, observer).hasExecuted(txId)).length, txIds.length)
 })
 
 test('Byzantine reporters cannot arrange to be asked for the first transaction every time (REPORT-19)', () => {

@@ -148,15 +148,17 @@ export class FairProposer {
 
   /**
    * Whether an unexecuted batch is this signer's own, or has the transaction already. A Byzantine
-   * root's batch may never be decided, so it counts only for a while (REPORT-21).
+   * root's batch may never be decided, so it counts only for a while (REPORT-21). That root may
+   * also always have a further batch, so the signer whose turn it is waits for only one (REPORT-20).
    */
   #awaitsBatch({ txId, since }: Arrival): boolean {
     const { journal, manifest, self, now } = this.ctx
     const isOverdue = now >= Math.max(since, this.#executedAt) + manifest.timing.recoveryTimeoutMs
+    const hasWaited = this.#turns.isInOwnTurn(this.#executedAt)
     return [...journal.undecided, ...journal.waiting.keys()].some((batchId) => {
       const batch = journal.get(batchId)?.batch
       const mayBeStranded = isOverdue && journal.undecided.has(batchId)
-      return batch?.initiator === self || (!mayBeStranded && batch?.txIds.includes(txId))
+      return batch?.initiator === self || (!mayBeStranded && !hasWaited && batch?.txIds.includes(txId))
     })
   }
 

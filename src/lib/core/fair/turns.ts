@@ -59,6 +59,12 @@ export class Turns {
     return now + turnLengthMs(manifest) - (timeMs % turnLengthMs(manifest))
   }
 
+  /** Whether this signer has the current turn, and that turn had begun at a time on the events' clock. */
+  isInOwnTurn(at: number): boolean {
+    const { manifest, self, timeMs } = this.ctx
+    return this.#rootAt(timeMs) === self && at >= this.nextTurnAt - turnLengthMs(manifest)
+  }
+
   /**
    * Returns when a signer may build a batch for a transaction that waits since `since`, on the
    * events' clock. A large batch shows that the root works through a backlog, and restarts the
