@@ -70,10 +70,10 @@ export class ObservationCache {
   /** The cached batches that have not arrived at this signer. */
   readonly #unknownBatches = new Set<Id>()
   /**
-   * The signed statements whose variable-size content (batch ids and log heights) is already
-   * included in the cache's total size, `#bytes`.
+   * For each signed statement, the cache entry whose size includes its variable-size content (batch
+   * ids and log heights). If that entry has been evicted, the content must be counted again.
    */
-  readonly #counted = new WeakSet<object>()
+  readonly #countedIn = new WeakMap<SignedStatement, BatchObservations>()
   #bytes = 0
 
   /** `now` returns the time of the event being processed. */
@@ -116,8 +116,8 @@ export class ObservationCache {
     if (!observed || !tryAddObservation(observed, statement, held)) return false
     // Several statements may share one multi-signature object. Add the size of that object's batch
     // ids and log heights to the total only once.
-    const bytes = STATEMENT_BYTES + (this.#counted.has(held.part) ? 0 : estimateListBytes(held.part))
-    this.#counted.add(held.part)
+    const bytes = STATEMENT_BYTES + (this.#countedIn.get(held.part) === observed ? 0 : estimateListBytes(held.part))
+    this.#countedIn.set(held.part, observed)
     observed.bytes += bytes
     this.#bytes += bytes
     this.#evictToLimits()

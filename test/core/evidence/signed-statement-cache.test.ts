@@ -1,0 +1,34 @@
+// runs in CI
+/** The statements that a signer keeps to detect contradictions stay within their memory limit. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { bitmapOf } from '../../../src/lib/base/bitmap.js'
+import { present } from '../../../src/lib/base/errors.js'
+import { memoryOf } from '../../../src/lib/core/held-messages.js'
+import { type ArrivalView, emptyView } from '../../../src/lib/core/model/arrival-view.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { Attack } from '../attack.js'
+
+const LIAR = 3
+const BATCH_IDS = ['1', '2', '3', '4'].map((digit) => digit.repeat(64))
+const PADDED = [1, 2].map((height) => ({
+  heights: new Map(Array.from({ length: 60_000 }, (_, i) => [`${100_000 + i}`, height])),
+  pending: [],
+}))
+
+test('a padded vote set still counts after its first vote has evicted its own batch', () => {
+  const { cluster } = new Attack({ n: 4, liars: [LIAR], tolerance: '1/3' })
+  const send = (batchId: string, views: readonly ArrivalView[], firstSigner: number) => {
+    const entries = views.map((view, i) => ({ view, signers: bitmapOf(4, [firstSigner + i]) }))
+    const votes = { entries, signature: new Uint8Array(96) }
+    cluster.inject(LIAR, 0, { type: 'halves', items: [{ type: 'votes', batchId, votes }] })
+  }
+  for (const batchId of BATCH_IDS) send(batchId, [emptyView()], LIAR)
+  for (const batchId of BATCH_IDS) send(batchId, PADDED, 0)
+  const { memory } = present(cluster.signers[0], 'a signer').components.gossip.detector
+  const statements = BATCH_IDS.flatMap((batchId) => [...(memory.get(batchId)?.statements.values() ?? [])])
+  const parts = new Set(statements.flatMap(({ held }) => held.map(({ part }) => part)))
+  assert.ok(memoryOf([...parts]) <= LIMITS.witnessedBytes)
+})
+
+test.run()
