@@ -31,4 +31,21 @@ test('a padded vote set still counts after its first vote has evicted its own ba
   assert.ok(memoryOf([...parts]) <= LIMITS.witnessedBytes)
 })
 
+test('the entries of a vote set count even if they have no signers', () => {
+  const n = 16
+  const { cluster } = new Attack({ n, liars: [LIAR], tolerance: '1/3' })
+  const { memory } = present(cluster.signers[0], 'a signer').components.gossip.detector
+  const [alone = 0, padded = 0] = [1, n].map((length) => {
+    const batchId = `${length}`.padStart(64, '0')
+    const entries = Array.from({ length }, (_, i) => ({
+      view: emptyView(),
+      signers: bitmapOf(n, i === 0 ? [LIAR] : []),
+    }))
+    const votes = { entries, signature: new Uint8Array(96) }
+    cluster.inject(LIAR, 0, { type: 'halves', items: [{ type: 'votes', batchId, votes }] })
+    return memory.get(batchId)?.bytes
+  })
+  assert.ok(padded - alone >= (n - 1) * memoryOf(bitmapOf(n, [])))
+})
+
 test.run()

@@ -202,12 +202,17 @@ export function* observationsSignedBy(
   }
 }
 
-/** Estimates the memory used by the lists of batch ids and key heights in a signed statement. */
+/**
+ * Estimates the memory used by the lists of batch ids and key heights in a signed statement, and by
+ * its further entries, which stay in memory even if they are not stored as statements.
+ */
 function estimateListBytes(part: SignedStatement): number {
   const promises = part.type === 'promises' ? part.promises.statements : []
   const views =
     part.type === 'votes' ? part.votes.entries.map(({ view }) => view) : promises.flatMap((one) => one.restated ?? [])
+  const entries = part.type === 'votes' ? views.length : promises.length
   return (
+    STATEMENT_BYTES * Math.max(0, entries - 1) +
     views.reduce((sum, { pending, heights }) => sum + ID_BYTES * pending.length + HEIGHT_BYTES * heights.size, 0) +
     promises.reduce((sum, { blockers }) => sum + ID_BYTES * blockers.length, 0)
   )
