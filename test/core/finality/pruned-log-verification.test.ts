@@ -6,7 +6,7 @@ import { digestsOf, signOrder } from '../../../src/lib/core/model/certificate.js
 import { FAKE, SmallCluster } from '../small-cluster.js'
 
 const DELTA_MS = 50
-const DOWN = 3
+const DOWN = [2, 3] as const
 const RESTARTED = 4
 const LIAR = 5
 
@@ -21,10 +21,11 @@ test('RESTART-10: one signer’s NOTICE does not stop a signer that restarted wi
   assert.ok(cluster.runUntil(() => cluster.orderAt(0).includes(id)))
   const { certificate, value } = present(signers[0]?.journal.get(id)?.committed, 'a decision')
   if (certificate.type !== 'fast') throw new Error('there are no votes')
-  cluster.crash(DOWN)
+  cluster.crash(DOWN[0])
   cluster.delay = ({ to, message }) => (to === LIAR && message.type.endsWith('s-request') ? undefined : 10)
   cluster.restart(RESTARTED)
   assert.ok(cluster.runUntil(() => cluster.orderAt(RESTARTED).includes(id), 2000))
+  cluster.crash(DOWN[1])
 
   // Only now does it compare logs, and pretends to lack its batch.
   cluster.crash(LIAR)
@@ -37,10 +38,10 @@ test('RESTART-10: one signer’s NOTICE does not stop a signer that restarted wi
   const order = signOrder(FAKE, manifest, link, { batchId: id, ballot: 0, value, proof })
   const round = { type: 'order', ...digestsOf(manifest, order) } as const
   cluster.inject(LIAR, RESTARTED, { type: 'notice', batchId: id, ballot: 0, heights: new Map(), round })
-  cluster.run(20 * DELTA_MS)
+  cluster.run(manifest.timing.recoveryTimeoutMs + 20 * DELTA_MS)
   assert.is(cluster.recordsOf(RESTARTED, 'forget')[0]?.stands, 1)
 
-  cluster.restart(DOWN)
+  for (const signer of DOWN) cluster.restart(signer)
   assert.ok(cluster.runUntil(() => signers[RESTARTED]?.isVerifyingLog === false))
   assert.ok(cluster.runUntil(() => signers[RESTARTED]?.journal.isExecuted(id) === true))
 })

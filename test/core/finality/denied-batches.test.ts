@@ -1,0 +1,95 @@
+// runs in CI
+/** A restarted signer must not roll back batches that the others have pruned, and cannot supply again. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import { digestsOf, signOrder } from '../../../src/lib/core/model/certificate.js'
+import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
+import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import { countedViews } from '../../../src/lib/core/model/vote-set.js'
+import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
+import { Attack } from '../attack.js'
+import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
+
+const DELTA_MS = 50
+const [LATE, RESTARTED, LIAR] = [3, 4, 5]
+
+for (const lateMs of [0, 10 * DELTA_MS, 20_000])
+  test(`RESTART-9: a denied batch is not rolled back if one link opens after ${lateMs} ms`, () => {
+    const snapshotEvery = (signer: number) => (signer === RESTARTED ? 0 : 1)
+    const cluster = new SmallCluster({ n: 6, fanout: 5, deltaMs: DELTA_MS, snapshotEvery })
+    const { manifest, signers } = cluster
+    cluster.settle(cluster.propose(0, ['a']).id)
+    const { id } = cluster.propose(LIAR, ['k'])
+    assert.ok(cluster.runUntil(() => signers.every((one, i) => i === RESTARTED || one?.journal.pruned === 2)))
+    const { certificate, value } = present(signers[RESTARTED]?.journal.get(id)?.committed, 'a decision')
+    if (certificate.type !== 'fast') throw new Error('there are no votes')
+    const proof = { type: 'votes', votes: certificate.votes } as const
+    const { link } = present(cluster.keys[LIAR], 'keys')
+    const order = signOrder(FAKE, manifest, link, { batchId: id, ballot: 0, value, proof })
+    const round = { type: 'order', ...digestsOf(manifest, order) } as const
+
+    cluster.delay = ({ from, message }) =>
+      from === LIAR && !['certified', 'page'].includes(message.type) ? undefined : HOP_MS
+    cluster.crash(RESTARTED)
+    cluster.cut(LATE, RESTARTED)
+    cluster.restart(RESTARTED)
+    cluster.cut(LATE, RESTARTED)
+    const heads = present(signers[0], 'a signer').journal.logs.headsAt(new Map([['a', 1]]))
+    cluster.inject(LIAR, RESTARTED, { type: 'logs', whole: null })
+    cluster.inject(LIAR, RESTARTED, { type: 'heads', heads })
+    cluster.inject(LIAR, RESTARTED, { type: 'notice', batchId: id, ballot: 0, heights: new Map(), round })
+    cluster.run(lateMs)
+    cluster.join(LATE, RESTARTED)
+    cluster.run(10_000)
+
+    cluster.propose(0, ['k'])
+    cluster.run(10_000)
+    const counts = signers.slice(0, LIAR).map((signer) => signer?.journal.logs.count)
+    assert.equal([signers[RESTARTED]?.hasLostRecords, counts], [false, [3, 3, 3, 3, 3]])
+  })
+
+test('RESTART-10: a key whose log differs is rolled back only to the settled prefix', () => {
+  const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })
+  const { cluster, honest } = story
+  const others = [1, 2, 3]
+  const counts = () => honest.map((signer) => cluster.signers[signer]?.journal.logs.count)
+  const execute = (key: string) => {
+    const { id } = cluster.propose(1, [key])
+    assert.ok(cluster.runUntil(() => honest.every((signer) => cluster.orderAt(signer).includes(id))))
+    return present(cluster.signers[1]?.journal.get(id)?.batch, 'the batch')
+  }
+  const first = execute('k')
+  for (let i = 1; i < THRESHOLDS.settledBatches; i++) execute('x')
+  assert.ok(cluster.runUntil(() => cluster.recordsOf(0, 'confirm').length > 0))
+  for (const signer of others) cluster.signers[signer]?.journal.prune(1)
+
+  // Signer 0 alone executes A. While it is down, the others execute B first.
+  const [b, a] = [story.batch(4), story.batch(4)].sort((x, y) => (x.id < y.id ? -1 : 1))
+  assert.ok(a && b)
+  story.arrive(a, [0, 1, 2])
+  story.arrive(b, others)
+  story.arrive(a, [3])
+  story.isHeld = ({ from }) => from === 0
+  story.give({ type: 'fast', epoch: 0, batchId: a.id, votes: story.votes(a, [0, 1, 2, 4], [first]) }, [0])
+  cluster.crash(0)
+  story.isHeld = () => false
+  const certify = (batch: Batch, earlier: Batch[]) => {
+    const votes = story.votes(batch, [...others, 4], earlier)
+    const tally = tallyOf(batch.keys, countedViews(votes), present(cluster.signers[1], 'a signer').journal.logs)
+    assert.ok(tally && !('behindOn' in tally))
+    const order = story.forged(batch, slowValue(tally, cluster.manifest), { type: 'votes', votes })
+    story.order(order, others, 3 * DELTA_MS)
+    return story.certified(order)
+  }
+  for (const certificate of [certify(a, [first, b]), certify(b, [first])]) story.give(certificate, others)
+  cluster.run(10 * DELTA_MS)
+
+  story.delayOf = () => DELTA_MS - 1
+  cluster.restart(0)
+  cluster.run(10_000)
+  assert.equal(counts(), Array(4).fill(THRESHOLDS.settledBatches + 2))
+  assert.is(cluster.recordsOf(0, 'forget').length, 1)
+})
+
+test.run()
