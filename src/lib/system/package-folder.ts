@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 const NAME = 'musig-paxos'
 
 /** Whether musig is running from its sources, as with `npm run dev`, rather than from a build. */
-export const isFromSources = import.meta.url.endsWith('.ts')
+export const isFromSources = fileURLToPath(import.meta.url).endsWith('.ts')
 
 /**
  * The package's root folder and its version from package.json. If musig is bundled into another
