@@ -35,8 +35,11 @@ export class StateWitness {
     const requested = cursor === null ? undefined : await this.#at(readCursor(cursor), isAbandoned)
     if (requested) return requested
     const isCurrent = await this.awaitCommitted(null, API_LIMITS.exportCatchUpMs)
+    const machine = this.#machine
     const { executed: batches, machineDigest } = await this.digests.read(true)
-    return { at: isCurrent ? 'current' : 'stale', machine: this.#machine, digest: machineDigest || null, batches }
+    // After an upgrade, the digest may be that of either state machine.
+    if (machine !== this.#machine) return this.respondTo(url, isAbandoned)
+    return { at: isCurrent ? 'current' : 'stale', machine, digest: machineDigest || null, batches }
   }
 
   close(): void {
