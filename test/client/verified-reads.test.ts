@@ -7,6 +7,7 @@ import type { MusigError } from '../../src/lib/base/errors.js'
 import { SeenHeights } from '../../src/lib/client/seen-heights.js'
 import type { ValuesResponse } from '../../src/lib/contract/proofs.js'
 import { documentsDraft } from '../../src/lib/machines/json-document-store.js'
+import { putDocument } from '../node/cluster-fixture.js'
 import { asError, type Lies, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
 import { until } from '../until.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
@@ -111,6 +112,33 @@ test('a forged value, and a valid proof of another key, expose the signer', asyn
     await failureOf(cluster.connect().client.query('doc:a', { from: 0 })),
     /^CHECK_FAILED .*proof is invalid/,
   )
+})
+
+test('a signer that responds to a write as release 0.1.0 did cannot fail the next read', async () => {
+  cluster.liar.lies.respond = async (url, forward) => {
+    const response = await forward()
+    if (url.pathname.startsWith('/api/transactions/')) return asError(response, 504, 'TIMED_OUT')
+    if (url.pathname !== '/api/transactions') return response
+    return { status: 200, headers: {}, body: response.body.split('\n').find((part) => part.includes('"proof"')) ?? '' }
+  }
+  const { client } = cluster.connect()
+  await client.submit(putDocument(cluster.files.manifest, 'untracked', 'new'), { to: 0 })
+  assert.equal(await client.query('doc:untracked'), { id: 'untracked', version: 1, document: 'new' })
+})
+
+test('no error of one signer keeps a client from the manifest', async () => {
+  cluster.liar.lies.respond = async (_, forward) => asError(await forward(), 500, 'INTERNAL')
+  assert.is((await cluster.connect().client.manifest()).manifestId, cluster.files.manifest.manifestId)
+})
+
+test('no malformed field of one signer keeps a client from a proof file', async () => {
+  const { txId } = await cluster.put('proved', {})
+  const unprintable = { toString: 0 }
+  for (const fields of [{ txId: '\ud800' }, { txId: unprintable }, { proof: null, unproved: unprintable }]) {
+    cluster.liar.lies.respond = async (_, forward) =>
+      withDocument(await forward(), (found: object) => ({ ...found, ...fields }))
+    assert.is((await cluster.connect().client.proveTransaction(cluster.files.manifest, txId)).type, 'receipt')
+  }
 })
 
 test('no error of one signer, and no silence, keeps a reader from the value', async () => {

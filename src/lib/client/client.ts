@@ -19,9 +19,9 @@ import { ProofFileFetcher } from './fetch-proof-file.js'
 import { InspectionClient } from './inspection-client.js'
 import { NodeConnections, type NodeRef } from './node-connections.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
-import { ReadFailover, type StateRead } from './read-failover.js'
+import { ReadFailover, type StateRead, within } from './read-failover.js'
 import { ResultVerifier } from './result-verifier.js'
-import { clientClosedError, ignoreFailure } from './retry-policy.js'
+import { clientClosedError, shouldTryAnotherNode } from './retry-policy.js'
 import { SignerSelector } from './signer-selection.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
 import {
@@ -227,7 +227,8 @@ export class Client extends InspectionClient {
   async #submitter({ timeoutMs = DEFAULT_TIMEOUT_MS }: SubmitOptions) {
     const verifier = this.#verifier
     // A node may know a later manifest than the trusted one, but must not be able to hold this up.
-    const reported = verifier && (await this.manifest({ timeoutMs: timeoutMs / 5 }).catch(ignoreFailure))
+    const asked = verifier && this.manifest({ timeoutMs: timeoutMs / 5 }).catch(() => undefined)
+    const reported = asked && (await within(asked, timeoutMs / 2))
     const known = verifier?.manifest ?? (await this.manifest({ timeoutMs }))
     const manifest = reported?.clusterId === known.clusterId && reported.epoch > known.epoch ? reported : known
     return { manifest, timeoutMs, finder: new DepsFinder(this.#nodes, verifier) }
@@ -371,14 +372,21 @@ export class Client extends InspectionClient {
    */
   manifest({ from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions = {}): Promise<Manifest> {
     const verifier = from === undefined ? this.#verifier : undefined
-    const fetch = async () =>
-      (await this.#nodes.request({
-        method: 'GET',
-        path: '/api/manifest',
-        timeoutMs,
-        order: this.#nodes.order(from),
-        accept: (json, endpoint) => verifier?.checkManifest(endpoint, json, timeoutMs) ?? readManifest(json),
-      })) as Manifest
+    const fetch = async (order = this.#nodes.order(from)): Promise<Manifest> => {
+      try {
+        return (await this.#nodes.request({
+          method: 'GET',
+          path: '/api/manifest',
+          timeoutMs,
+          order,
+          accept: (json, endpoint) => verifier?.checkManifest(endpoint, json, timeoutMs) ?? readManifest(json),
+        })) as Manifest
+      } catch (error) {
+        // Any error of one signer may be a lie (CLIENT-11).
+        if (!verifier || order.length <= 1 || shouldTryAnotherNode(error as Error)) throw error
+        return fetch(order.slice(1))
+      }
+    }
     if (from !== undefined) return fetch()
     this.#manifest ??= fetch()
     this.#manifest.catch(() => {

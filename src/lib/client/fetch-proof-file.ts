@@ -21,6 +21,7 @@ import { platform } from './platform/node.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { isBefore } from './seen-heights.js'
 import { ADDRESSES_ADVICE } from './signer-finder.js'
+import { isId } from './verify-results.js'
 
 /** A proof file with its verdict. */
 type Verified = { file: ProofFile; verdict: ProofVerdict & { valid: true } }
@@ -45,7 +46,8 @@ export class ProofFileFetcher {
         throw new Unproved(`${endpoint.name} has not executed transaction ${id}, so there is nothing to prove yet`)
       requireProof(endpoint, result)
       const { txId, index, position, receipt, batches } = result
-      const { transactions } = await this.#get<BatchResponse>(`/api/batches/${encodeURIComponent(txId)}`, [endpoint])
+      if (!isId(txId)) throw this.nodes.culprits.report(endpoint, 'a malformed result')
+      const { transactions } = await this.#get<BatchResponse>(`/api/batches/${txId}`, [endpoint])
       const { file, verdict } = await this.#verify(endpoint, result.proof, () => {
         const { signature: _signature, ...transaction } = Object(transactions[index ?? -1]?.transaction)
         const text = Object.keys(position).length === 0 ? null : canonicalJson(receipt as Json)
@@ -152,5 +154,6 @@ export class ProofFileFetcher {
 /** Returns the response if it has a proof, and throws `Unproved` with the node's reason if not. */
 function requireProof<R extends { proof?: unknown; unproved?: string }>({ name }: Endpoint, response: R): R {
   if (response.proof) return response
-  throw new Unproved(`${name} has no proof: ${shorten(String(response.unproved ?? 'it gives no reason'), 200)}`)
+  const reason = typeof response.unproved === 'string' ? response.unproved : 'it gives no reason'
+  throw new Unproved(`${name} has no proof: ${shorten(reason, 200)}`)
 }

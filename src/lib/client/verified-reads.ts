@@ -81,11 +81,21 @@ export class VerifiedReads {
   async read(query: VerifiedQuery): Promise<ReadResponse> {
     const deadline = performance.now() + query.timeoutMs
     const read = { ...query, leftMs: () => Math.max(1, Math.round(deadline - performance.now())) }
-    if (!read.fresh) await coverUntracked(this.nodes, read.timeoutMs / 2)
+    read.fresh ||= !(await this.#coverUntracked(read.timeoutMs / 2))
     const pinned = read.from === undefined ? undefined : this.nodes.endpointOf(read.from)
     const response = await (pinned ? this.#readPinned(read, pinned) : this.#readAnywhere(read).catch(doubtAbsence))
     if (response.value === undefined) throw nothingAt(read.path)
     return response
+  }
+
+  /** One signer can make this fail, so the caller then uses a read barrier instead (CLIENT-13). */
+  async #coverUntracked(limitMs: number): Promise<boolean | undefined> {
+    if (this.nodes.session.untracked.size === 0) return true
+    const isCovered = coverUntracked(this.nodes, limitMs).then(
+      () => true,
+      () => false,
+    )
+    return within(isCovered, limitMs)
   }
 
   /**
