@@ -133,6 +133,8 @@ export class Learner implements Steppable {
     const { manifest, crypto, journal, rules } = this.#ctx
     const next = new Learner({ manifest, crypto, journal, rules, confirm: this.#confirm, sources: this.#sources })
     next.#confirmations.takeOver(this.#confirmations)
+    next.#resyncAttempts = this.#resyncAttempts
+    next.#hasDeliveredSinceResync = this.#hasDeliveredSinceResync
     return next
   }
 
@@ -202,6 +204,8 @@ export class Learner implements Steppable {
         this.#confirmations.beforeRebuild(derived.values())
         this.#ctx.journal = this.#ctx.journal.copyPrunedHistory()
         derived.clear()
+        this.#resyncAttempts++
+        this.#hasDeliveredSinceResync = false
       }
       for (const executed of this.#ctx.journal.apply(record)) derived.set(executed.batch.id, executed)
       if (record.type !== 'confirm') continue
@@ -209,6 +213,7 @@ export class Learner implements Steppable {
       derived.delete(record.batchId)
       if (!executed) continue
       this.#confirmations.markDelivered(executed)
+      this.#hasDeliveredSinceResync = true
       delivered.push(executed)
     }
     if (this.#confirm > 0) return delivered
@@ -268,6 +273,17 @@ export class Learner implements Steppable {
     this.#confirmations.deliverConfirmed()
     this.#logSync.start()
     this.#fetchForReconfiguration()
+    this.#resumeRebuild()
+  }
+
+  /**
+   * A rebuild from an earlier epoch outlasts this instance. Without a single source, a Byzantine
+   * signer could always be the first to supply the replaced certificate again (PEER-10).
+   */
+  #resumeRebuild(): void {
+    if (this.#confirm === 0 || this.#resyncAttempts === 0 || this.#hasDeliveredSinceResync) return
+    this.#resyncSource = (this.#resyncAttempts - 1) % (this.#sources?.() ?? this.#ctx.manifest).n
+    this.#watchResyncSource(this.#ctx.now + this.#turnMs(this.#confirmations.discarded))
   }
 
   /**
@@ -478,8 +494,7 @@ export class Learner implements Steppable {
     this.#resyncSource = [...signers].sort((a, b) => turnOf(a) - turnOf(b) || a - b)[0]
     if (this.#resyncSource !== undefined) this.#resyncTurns.set(this.#resyncSource, ++this.#resyncAttempts)
     const { logs, pruned } = this.#ctx.journal
-    // Turns grow, because an honest source may need longer than the first one.
-    const turnMs = this.#resyncAttempts * (TURN_MS + (logs.count - pruned) * TURN_MS_PER_BATCH)
+    const turnMs = this.#turnMs(logs.count - pruned)
     this.#hasDeliveredSinceResync = false
     this.#confirmations.beforeRebuild()
     // Replace the journal before the record is written. Applying the record to the old journal
@@ -498,6 +513,11 @@ export class Learner implements Steppable {
     this.#ctx.connected.clear()
     if (this.#resyncSource !== undefined) this.#follow(this.#resyncSource)
     this.#watchResyncSource(this.#ctx.now + turnMs)
+  }
+
+  /** Turns grow, because an honest source may need longer than the first one. */
+  #turnMs(discarded: number): number {
+    return this.#resyncAttempts * (TURN_MS + discarded * TURN_MS_PER_BATCH)
   }
 
   /** Returns to following all signers if the source supplies no batch in time, or its turn ends. */

@@ -85,6 +85,11 @@ export class Confirmations {
     return this.#waiting.length
   }
 
+  /** The number of delivered batches that a rebuild has yet to order again. */
+  get discarded(): number {
+    return this.#delivered.size
+  }
+
   isDelivered(batchId: Id): boolean {
     return this.#ctx.journal.isExecuted(batchId) && !this.#waiting.some(({ batch }) => batch.id === batchId)
   }
