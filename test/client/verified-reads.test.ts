@@ -8,7 +8,7 @@ import { SeenHeights } from '../../src/lib/client/seen-heights.js'
 import type { ValuesResponse } from '../../src/lib/contract/proofs.js'
 import { documentsDraft } from '../../src/lib/machines/json-document-store.js'
 import { putDocument } from '../node/cluster-fixture.js'
-import { asError, type Lies, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
+import { asError, type Lies, type LyingProxy, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
 import { until } from '../until.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
@@ -294,6 +294,33 @@ test('a linearizable read ends although no two signers ever report the same valu
   cluster.reset()
   await turn.catch(() => {})
 })
+
+for (const others of [0, 20])
+  test(`a range includes a proved value whose sender withheld its token, after ${others} further proofs`, async () => {
+    const [id, path] = [`range${others}`, `docs:range${others}`]
+    const ids = Array.from({ length: others }, (_, i) => `other${i}`)
+    await Promise.all([id, ...ids].map((one) => cluster.put(one, 'old')))
+    const earlier = await fetch(`${cluster.files.addresses[1]}/api/query?path=${path}&fresh`)
+    const old = { status: 200, headers: Object.fromEntries(earlier.headers), body: await earlier.text() }
+    await cluster.put(id, 'new')
+    await cluster.writer.read(`doc:${id}`, { from: 0, fresh: true })
+    // Signer 1 lags until a token or a read barrier makes it wait.
+    const lagging = cluster.proxies[1] as LyingProxy
+    lagging.lies.respond = async ({ pathname, searchParams }, forward) =>
+      pathname === '/api/query' && !searchParams.has('fresh') && !searchParams.has('after') ? old : forward()
+    cluster.liar.lies = changing(({ headers: { 'musig-reached': _, ...headers }, ...response }, { pathname }) =>
+      pathname === '/api/query' ? old : { ...response, headers },
+    )
+    const { client } = cluster.connect()
+    for (const one of [id, ...ids]) {
+      const read = () => client.read(`doc:${one}`, { from: 0 })
+      await until('a proof arrives', async () => (await read()).verifiedBy === 'proof')
+    }
+    assert.match(JSON.stringify(await client.query(path)), '"new"')
+    // A few keys are confirmed without a read barrier, which would need more signers.
+    const confirmed = lagging.requests.filter((request) => request.includes('/api/values'))
+    assert.is(confirmed.length > 0, others === 0)
+  })
 
 test('signers without proofs give matching replies, and too few of them give an error with the way out', async () => {
   const old = changing((response, { pathname }) => ({

@@ -3,6 +3,7 @@
  * A path of one key is proved by one node. Other paths, linearizable reads, and reads that this
  * node does not serve well go to several signers.
  */
+import { dropOldest } from '../base/collections.js'
 import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import type { KeyValue } from '../contract/proofs.js'
@@ -38,6 +39,8 @@ const PROOF_PATIENCE_MS = 500
 const ONLY_QUERIES_MS = 10_000
 /** How long a pinned read waits for the signers to confirm a limit or what paths mean, in milliseconds. */
 const SIGNERS_PATIENCE_MS = 1_000
+/** The most proved values that are confirmed one by one. Beyond that, a read barrier covers them all. */
+const MAX_UNCONFIRMED = 16
 
 /** A query, with the options of `Client.read`. */
 export interface VerifiedQuery extends StateQuery {
@@ -70,6 +73,11 @@ export class VerifiedReads {
   #confirmed: (Meaning & { clusterId: string }) | undefined
   #onlyQueriesUntil = 0
   #responsive: ReadonlySet<Endpoint> = new Set()
+  /**
+   * The latest reads, by key, in which one node proved a new value. That node may have withheld its
+   * session token, so the session need not include them (CLIENT-13).
+   */
+  readonly #unconfirmed = new Map<string, KeyRead>()
 
   constructor(
     private readonly nodes: NodeConnections,
@@ -83,7 +91,11 @@ export class VerifiedReads {
     const read = { ...query, leftMs: () => Math.max(1, Math.round(deadline - performance.now())) }
     read.fresh ||= !(await this.#coverUntracked(read.timeoutMs / 2))
     const pinned = read.from === undefined ? undefined : this.nodes.endpointOf(read.from)
+    const needsMajority = !pinned && (read.verifyAge || !this.#keyReadOf(read))
+    const unconfirmed = needsMajority ? [...this.#unconfirmed.values()] : []
+    read.fresh ||= !(await this.#confirm(unconfirmed, read))
     const response = await (pinned ? this.#readPinned(read, pinned) : this.#readAnywhere(read).catch(doubtAbsence))
+    for (const one of unconfirmed) if (this.#unconfirmed.get(one.key) === one) this.#unconfirmed.delete(one.key)
     if (response.value === undefined) throw nothingAt(read.path)
     return response
   }
@@ -96,6 +108,19 @@ export class VerifiedReads {
       () => false,
     )
     return within(isCovered, limitMs)
+  }
+
+  /**
+   * Reads proved keys again from a majority, whose honest member adds them to the session. Returns
+   * false if a read barrier must do that instead, which needs more signers.
+   */
+  async #confirm(proved: readonly KeyRead[], { leftMs }: Read): Promise<boolean> {
+    if (proved.length > MAX_UNCONFIRMED) return false
+    const reads = proved.map((one) => {
+      const floor = this.verifier.heights.floorOf(one.key)
+      return this.#readKey({ ...one, floor, fresh: false, leftMs: () => leftMs() / 2 }).catch(ignoreFailure)
+    })
+    return (await Promise.all(reads)).every((agreed) => agreed !== undefined)
   }
 
   /**
@@ -176,16 +201,18 @@ export class VerifiedReads {
   }
 
   /** Returns the answer that follows from one node's reply alone, or undefined if none does. */
-  #answerFrom(
-    { stored, isProved, ageMs, executed }: KeyReply,
-    { path, key, floor }: KeyRead,
-  ): ReadResponse | undefined {
+  #answerFrom({ stored, isProved, ageMs, executed }: KeyReply, read: KeyRead): ReadResponse | undefined {
+    const { path, key, floor } = read
     const { epoch, queries } = this.#meaning
     if (!isProved || isBelow(stored, floor) || stored.epoch < epoch || keyOfPath(queries, path) !== key)
       return undefined
     // No proof covers the time, so one node must not decide whether a document has expired.
     if (dependsOnTime(queries, path, stored.text)) return undefined
     this.verifier.heights.record(key, stored)
+    if (stored.height > (floor?.exact?.height ?? 0)) {
+      this.#unconfirmed.delete(key)
+      dropOldest(this.#unconfirmed.set(key, { ...read }), MAX_UNCONFIRMED + 1)
+    }
     const value = answerOf(queries, path, stored.text)
     return { path, value, ageMs, executed, verified: true, verifiedBy: 'proof', at: positionOf(stored) }
   }
