@@ -21,31 +21,32 @@ const LIARS = [3, 4]
 
 class Story extends SmallCluster {
   readonly forger: Liars
-  readonly #withheldFrom = new Set(ACCEPTORS)
 
-  constructor() {
+  constructor(late = ACCEPTORS) {
     super({ n: 5, fanout: 4, deltaMs: DELTA_MS, entersEpochs: true })
     this.run(3 * DELTA_MS)
     this.delay = ({ from, to, message }) => {
-      if (LIARS.includes(from) && this.#withheldFrom.has(to) && message.type === 'finals') return undefined
+      if (LIARS.includes(from) && late.includes(to) && message.type === 'finals') return undefined
       const isIgnored = LIARS.includes(to) && this.journalOf(to).manifest.epoch === 1
       return isIgnored && batchOf(message) ? undefined : 1
     }
     this.submit(0, change(this, { type: 'renew', time: 1 }, this.manifest, 2).transaction)
-    assert.ok(this.runUntil(() => [0, ...LIARS].every((signer) => this.journalOf(signer).manifest.epoch === 1)))
+    assert.ok(
+      this.runUntil(() => [0, ...LIARS].every((one) => late.includes(one) || this.journalOf(one).manifest.epoch === 1)),
+    )
     this.run(8 * DELTA_MS)
-    this.forger = new Liars(FAKE, { manifest: this.journalOf(0).manifest, keys: this.keys })
+    this.forger = new Liars(FAKE, { manifest: this.journalOf(4).manifest, keys: this.keys })
   }
 
   journalOf(signer: number) {
     return present(this.signers[signer], 'a running signer').journal
   }
 
-  /** The signer enters the epoch as a replica does. Its link to signer 0 is the last to open. */
-  enter(self: number): void {
+  /** The signer enters the epoch as a replica does. Its link to `slow` is the last to open. */
+  enter(self: number, slow = 0): void {
     assert.is(this.journalOf(self).manifest.epoch, 0)
     const items = this.sentOf('finals').findLast(({ from }) => from === self)?.message.items ?? []
-    this.cut(0, self)
+    this.cut(slow, self)
     for (const liar of LIARS) this.inject(liar, self, { type: 'finals', items })
     const [journal, { bls, link }] = [this.journalOf(self), present(this.keys[self], 'keys')]
     assert.is(journal.manifest.epoch, 1)
@@ -54,7 +55,7 @@ class Story extends SmallCluster {
     const signer = new Signer({ ...options, check: () => undefined, journal, isToCompare: false })
     this.signers[self] = signer
     signer.step({ type: 'start', now: this.now })
-    for (const other of [...ACCEPTORS, ...LIARS]) if (other !== self) this.join(self, other)
+    for (const other of this.signers.keys()) if (other !== self && other !== slow) this.join(self, other)
   }
 
   show(batch: Batch, signers: readonly number[]): void {
@@ -121,6 +122,34 @@ for (const isDown of [false, true])
     story.run(3 * DELTA_MS)
     if (!isDown) for (const signer of ACCEPTORS) story.join(0, signer)
     assert.ok(story.runUntil(() => story.isAccepted(order), (isDown ? 13 : 2) * DELTA_MS))
+  })
+
+// Signer 1 enters first, so its first link to signer 0 is an old one. Only signer 2 is warned.
+for (const deltas of [0, 3])
+  test(`GUARD-5: a signer that lacks B heeds a warning while another link needs ${deltas}Δ more`, () => {
+    const story = new Story([0, ...ACCEPTORS])
+    for (const signer of ACCEPTORS) {
+      story.enter(signer)
+      story.join(0, signer)
+    }
+    story.enter(0, 1)
+    story.run(3 * DELTA_MS)
+    const usual = story.delay
+    story.delay = (sent) => (sent.from === 0 || sent.to === 0 ? usual(sent) && 0.9 * DELTA_MS : usual(sent))
+    const [b, u] = [story.forger.batch(4, ['k']), story.forger.batch(3, ['k'])]
+    story.show(b, [0, 1])
+    story.inject(4, 0, {
+      type: 'certificate',
+      certificate: { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [0, 1]) },
+    })
+    assert.ok(story.journalOf(0).isExecuted(b.id))
+    story.show(u, ACCEPTORS)
+    const order = story.order(u, [])
+    assert.equal(order.value.predecessors, [])
+    story.run(deltas * DELTA_MS)
+    story.join(0, 1)
+    story.run(3 * DELTA_MS)
+    assert.not.ok(story.isAccepted(order))
   })
 
 test.run()

@@ -143,7 +143,11 @@ export class GuardMessages implements NoticeUpcalls {
     if (!this.ctx.rules.noticeAnswered) return
     this.sendCertificate(from, known)
     const { finals, isComplete } = this.#conflictingFinals(known, notice.heights)
-    for (const certificate of finals) this.ctx.send(from, this.#messageWith(certificate))
+    for (const certificate of finals) {
+      if (this.guard.needsBatchOf(from, certificate))
+        this.certificates.onFetch(from, { type: 'fetch', ids: [certificate.batchId] })
+      this.ctx.send(from, this.#messageWith(certificate))
+    }
     // The sender may only have forwarded this NOTICE, and its own may have higher heights.
     if (!isComplete) answered.delete(notice.ballot)
   }
