@@ -18,6 +18,8 @@ const MAX_REPEATED = 16_384
 export class MissedBallots {
   /** For each signer, the batches whose certificates are sent again after its next SYNC. */
   readonly #toRepeat = new Map<number, Set<Id>>()
+  /** For each signer, the time by which it has responded to the INQUIRE on its latest link. */
+  readonly #answeredAt = new Map<number, number>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -26,12 +28,18 @@ export class MissedBallots {
 
   /** Asks whether the others have decided a batch again while there was no link (GUARD-38). */
   onConnected(signer: number): void {
-    const { journal, isInSignerSet, isVerifyingLog, rules } = this.ctx
+    const { journal, isInSignerSet, isVerifyingLog, rules, now, manifest } = this.ctx
     this.#toRepeat.delete(signer)
+    this.#answeredAt.set(signer, now + 2 * manifest.deltaMs)
     if (!isInSignerSet || !rules.replacementsTaken) return
     // Log verification compares the certificates of executed batches by itself.
     const unsettled = isVerifyingLog ? [] : journal.logs.from(Math.max(journal.settled, journal.epochStartPosition))
     inquireAboutCommitted(this.ctx, signer, [...unsettled, ...journal.waiting.keys()])
+  }
+
+  /** Until then, a signer that reports holding a batch may hold it with a replacement (RESTART-18). */
+  hasAnswered(signer: number): boolean {
+    return this.ctx.now > (this.#answeredAt.get(signer) ?? Number.NEGATIVE_INFINITY)
   }
 
   /**

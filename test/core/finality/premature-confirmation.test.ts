@@ -1,0 +1,63 @@
+// runs in CI
+/** Messages that happen to arrive first must not spare a signer the comparison after a restart. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
+import { Attack } from '../attack.js'
+import { HOP_MS, SmallCluster } from '../small-cluster.js'
+
+const DELTA_MS = 50
+
+for (const runsMs of [0, 1.5 * HOP_MS])
+  test(`RESTART-18: a signer that crashes ${runsMs} ms after it reconnects still gets a replacement`, () => {
+    const cluster = new SmallCluster({ n: 5, deltaMs: DELTA_MS })
+    const others = [1, 2, 3, 4]
+    const path = (signer: number) => cluster.signers[signer]?.journal.get(id)?.committed?.certificate.type
+    for (let i = 1; i < THRESHOLDS.settledBatches; i++) assert.ok(cluster.settle(cluster.propose(1, ['x']).id))
+    cluster.delay = ({ message }) => (message.type === 'certificate' ? undefined : HOP_MS)
+    const { id } = cluster.propose(0, ['k'])
+    assert.ok(cluster.runUntil(() => path(0) === 'fast'))
+    for (const other of others) cluster.cut(0, other)
+    cluster.delay = () => HOP_MS
+    assert.ok(cluster.runUntil(() => others.every((other) => path(other) === 'slow')))
+
+    for (const other of others) cluster.join(0, other)
+    cluster.run(runsMs)
+    cluster.crash(0)
+    cluster.run(DELTA_MS)
+    cluster.restart(0)
+    assert.ok(cluster.runUntil(() => cluster.signers[0]?.isVerifyingLog === false))
+    assert.is(path(0), 'slow')
+    assert.ok(cluster.runUntil(() => cluster.recordsOf(0, 'confirm').length > 0))
+  })
+
+for (const isProbed of [false, true])
+  test(`RESTART-6: the response to a probe from before the restart confirms no log: ${isProbed}`, () => {
+    const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })
+    const { cluster } = story
+    const others = [1, 2, 3]
+    const [a, b] = [story.batch(4), story.batch(4)]
+    story.arrive(a, [0, 1, 2])
+    story.arrive(b, others)
+    story.arrive(a, [3])
+    story.isHeld = ({ from }) => from === 0
+    story.give(story.fast(a, [0, 1, 2, 4]), [0])
+    assert.equal(cluster.orderAt(0), [a.id])
+    cluster.crash(0)
+    story.isHeld = () => false
+
+    // The others accept that B precedes A, and signer 4 withholds the certificate.
+    const order = story.orderOfVotes(a, story.votes(a, [...others, 4], [b]))
+    story.order(order, others, 3 * DELTA_MS)
+    assert.equal([order.value.predecessors, story.certified(order)?.type], [[b.id], 'slow'])
+
+    // The digest of many keys takes longer than the other responses.
+    story.isHeld = ({ message }) => message.type === 'logs'
+    cluster.crash(4)
+    cluster.restart(0)
+    if (isProbed) for (const other of others) cluster.inject(other, 0, { type: 'heads', heads: new Map() })
+    assert.ok(cluster.runUntil(() => cluster.signers[0]?.isVerifyingLog === false))
+    assert.is(cluster.recordsOf(0, 'forget')[0]?.stands, 0)
+  })
+
+test.run()
