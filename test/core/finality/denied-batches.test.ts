@@ -49,6 +49,39 @@ for (const lateMs of [0, 10 * DELTA_MS, 20_000])
     assert.equal([signers[RESTARTED]?.hasLostRecords, counts], [false, [3, 3, 3, 3, 3]])
   })
 
+test('RESTART-9: a batch that more than n − q signers deny keeps the margin of one fault', () => {
+  const liars = [3, 4, 5]
+  const story = new Attack({ n: 6, liars, deltaMs: DELTA_MS })
+  const { cluster } = story
+  const [a, b] = [story.batch(5), story.batch(5)]
+  story.arrive(a, [0, 1])
+  story.arrive(b, [1, 2])
+  story.arrive(a, [2])
+  story.isHeld = ({ from }) => from === 0
+  story.give(story.fast(a, [0, 1, ...liars]), [0])
+  assert.equal(cluster.orderAt(0), [a.id])
+  cluster.crash(0)
+  story.isHeld = ({ message }) => ['timeout', 'prepare'].includes(message.type)
+  story.order(story.orderOfVotes(a, story.votes(a, [1, 2, ...liars], [b])), [1, 2], 3 * DELTA_MS)
+
+  // The liars confirm whatever the restarted signer has.
+  let answered = cluster.sent.length
+  cluster.restart(0)
+  cluster.runUntil(() => {
+    const { journal, components, isVerifyingLog } = present(cluster.signers[0], 'a signer')
+    for (; answered < cluster.sent.length; answered++) {
+      const { from, to, message } = present(cluster.sent[answered], 'a message')
+      if (from !== 0 || !liars.includes(to)) continue
+      if (message.type === 'logs-request') cluster.inject(to, 0, { type: 'logs', whole: null })
+      if (message.type === 'heads-request')
+        cluster.inject(to, 0, { type: 'heads', heads: journal.logs.headsAt(message.heights) })
+      if (message.type === 'certified-request') cluster.inject(to, 0, components.attestations.buildResponse(message))
+    }
+    return !isVerifyingLog
+  }, 15_000)
+  assert.is(cluster.recordsOf(0, 'forget').length, 1)
+})
+
 test('RESTART-10: a key whose log differs is rolled back only to the settled prefix', () => {
   const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })
   const { cluster, honest } = story
