@@ -191,6 +191,13 @@ test('transactions that are submitted together have the same ids as when submitt
   isCode(() => decodeTransactions(CLUSTER, encoded, encoded.length - 1), 'BAD_ENCODING')
 })
 
+test('a submitted transaction does not keep the rest of its request in memory', () => {
+  const encoded = toCbor(transactionsCodec, [PLAIN, { ...PLAIN, payload: new Uint8Array(200_000) }])
+  const [small] = decodeTransactions(CLUSTER, encoded, encoded.length)
+  assert.ok(small)
+  for (const field of [small.payload, small.nonce]) assert.is(field.buffer.byteLength, field.length)
+})
+
 test('a client’s key and signature are both valid, or both null', () => {
   const signed = signTransaction(nodeEd25519, CLUSTER, SECRET, PLAIN)
   const fault = (transaction: Transaction, cluster = CLUSTER) =>
