@@ -112,6 +112,9 @@ export function hasRoom({ queueBytes, total }: LinkOptions, queuedBytes: number,
   return queuedBytes + length <= queueBytes && total.bytes + length <= total.cap
 }
 
+/** The memory that a WebSocket message takes, beyond its bytes, while it waits in a socket. */
+const MESSAGE_OVERHEAD_BYTES = 640
+
 /** A node without this capability would close the link on a large frame. */
 const LARGE_MESSAGES: Capability = 'large-messages'
 
@@ -267,12 +270,14 @@ export class WebSocketLink implements SignerLink {
     const frames = this.#frames
     this.#frames = []
     if (this.#closed) return
-    const { metrics, outgoing } = this.#options
+    const { metrics, outgoing, total } = this.#options
     metrics.framesOut += frames.length
     for (const message of pack(frames, outgoing)) {
       metrics.messagesOut++
       metrics.bytesOut += message.length
-      this.#webSocket.send(message, { binary: true }, () => this.#onBytesSent(message.length))
+      this.#queuedBytes += MESSAGE_OVERHEAD_BYTES
+      total.bytes += MESSAGE_OVERHEAD_BYTES
+      this.#webSocket.send(message, { binary: true }, () => this.#onBytesSent(message.length + MESSAGE_OVERHEAD_BYTES))
     }
   }
 
