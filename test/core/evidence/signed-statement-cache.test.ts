@@ -48,4 +48,17 @@ test('the entries of a vote set count even if they have no signers', () => {
   assert.ok(padded - alone >= (n - 1) * memoryOf(bitmapOf(n, [])))
 })
 
+test('gossip that waits to be sent keeps only a few large votes that the cache may have evicted', () => {
+  const { cluster } = new Attack({ n: 4, liars: [LIAR], tolerance: '1/3' })
+  const heights = new Map(Array.from({ length: 450 }, (_, i) => [`${i}`.padStart(LIMITS.keyBytes, '0'), 1]))
+  const entries = [{ heights, pending: [] }, emptyView()].map((view, i) => ({ view, signers: bitmapOf(4, [1 + i]) }))
+  const votes = { entries, signature: new Uint8Array(96) }
+  for (let i = 0; i < 60; i++)
+    cluster.inject(LIAR, 0, { type: 'halves', items: [{ type: 'votes', batchId: `${i}`.padStart(64, '0'), votes }] })
+  cluster.run(30_000)
+  const gossiped = cluster.sentOf('heard').flatMap(({ message }) => message.items.map(({ batchId }) => batchId))
+  const { size } = new Set(gossiped)
+  assert.ok(size > 0 && size < 40, `${size} batches`)
+})
+
 test.run()
