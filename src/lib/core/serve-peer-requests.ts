@@ -40,10 +40,11 @@ export class PeerService {
         return this.#respondToSync(from, message)
       case 'fetch':
         // Send only committed batches to a peer (a non-voting node). An undecided batch would have
-        // to be sent a second time, once its certificate exists.
+        // to be sent a second time, once its certificate exists. Only the batches that fit into the
+        // response are read from disk.
         return this.certificates.onFetch(from, {
           ...message,
-          ids: message.ids.filter((batchId) => journal.get(batchId)?.committed),
+          ids: message.ids.filter((batchId) => journal.batches.certificateOf(batchId)),
         })
       case 'heads-request':
         return this.ctx.send(from, { type: 'heads', heads: journal.logs.headsAt(message.heights) })

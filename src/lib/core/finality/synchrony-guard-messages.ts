@@ -32,6 +32,8 @@ const MAX_CERTIFICATES_PER_SIGNER = LIMITS.undecidedPerInitiator
 /** The maximum number of conflicting batches scanned when responding to one notice. */
 const MAX_SCANNED_CONFLICTS = 64 * 1024
 
+type ListedBatch = Pick<KnownBatch['batch'], 'id' | 'keys'>
+
 export class GuardMessages implements NoticeUpcalls {
   /**
    * The batches about which this signer will broadcast an INQUIRE message after the current event.
@@ -302,19 +304,24 @@ export class GuardMessages implements NoticeUpcalls {
     const finals: { batchId: Id; valueDigest: Id }[] = []
     // Handle each batch only once, even if the message lists it repeatedly.
     const ranks = new Map(items.map((item) => [item.batchId, item.rank]))
-    const noticed = [...ranks.keys()].flatMap((batchId) => journal.get(batchId) ?? [])
-    for (const known of noticed) {
+    const listed: ListedBatch[] = []
+    const undecided: KnownBatch[] = []
+    // Old batches are read from disk, one at a time, because together they could fill the memory.
+    for (const [batchId, rank] of ranks) {
+      const known = journal.get(batchId)
+      if (!known) continue
+      listed.push({ id: batchId, keys: known.batch.keys })
+      if (journal.undecided.has(batchId)) undecided.push(known)
       const held = known.committed ?? known.lock
-      if (held && rankOf(held.certificate) + 1 > (ranks.get(known.batch.id) ?? 0))
-        this.ctx.send(from, this.#messageWith(held.certificate))
+      if (held && rankOf(held.certificate) + 1 > rank) this.ctx.send(from, this.#messageWith(held.certificate))
       finals.push(...this.#finalsOf(known))
     }
-    for (const notice of this.#noticesAgainst(noticed, ranks)) this.#resendNotice(from, notice)
+    for (const notice of this.#noticesAgainst(listed, ranks)) this.#resendNotice(from, notice)
     if (finals.length > 0) this.ctx.send(from, { type: 'finals', items: finals })
     if (!this.ctx.isGuarded || !this.ctx.rules.inquiryWarned) return
     // Once is enough, because a connected signer gets a NOTICE for every later decision.
     const warned = getOrAdd(this.#warned, from, () => new WeakSet())
-    const unwarned = noticed.filter((known) => !warned.has(known))
+    const unwarned = undecided.filter((known) => !warned.has(known))
     for (const known of unwarned) warned.add(known)
     // Send the batches too, because the inquirer has no time to fetch them. Each gets a response of
     // its own, so that large batches cannot crowd out the one that matters.
@@ -329,8 +336,8 @@ export class GuardMessages implements NoticeUpcalls {
    * any more.
    */
   #batchesVoiding(known: KnownBatch): Id[] {
-    const { vote, batch } = known
-    if (!vote || !this.ctx.journal.undecided.has(batch.id)) return []
+    const { vote } = known
+    if (!vote) return []
     return this.#conflictingFinals(known, vote.view.heights)
       .finals.filter(({ type, batchId }) => type === 'slow' && !vote.view.pending.includes(batchId))
       .map(({ batchId }) => batchId)
@@ -342,22 +349,22 @@ export class GuardMessages implements NoticeUpcalls {
    * conflicting batches. All batches are looked up in one pass, because an INQUIRE may list a
    * thousand batches with a thousand keys each.
    */
-  #noticesAgainst(noticed: readonly KnownBatch[], ranks: ReadonlyMap<Id, number>): MessageOf<'notice'>[] {
+  #noticesAgainst(listed: readonly ListedBatch[], ranks: ReadonlyMap<Id, number>): MessageOf<'notice'>[] {
     const { journal } = this.ctx
     /** For each key, how many of the batches listed in the INQUIRE use that key. */
     const counts = new Map<string, number>()
-    for (const { batch } of noticed) for (const key of batch.keys) counts.set(key, (counts.get(key) ?? 0) + 1)
-    const reconfigurations = noticed.filter(({ batch }) => isReconfiguration(batch.keys))
+    for (const { keys } of listed) for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1)
+    const reconfigurations = listed.filter(({ keys }) => isReconfiguration(keys))
     const pending =
-      noticed.length > 0 ? journal.pendingOn(reconfigurations[0]?.batch.keys ?? [...counts.keys()]) : new Set<Id>()
-    return [...new Set([...noticed.map(({ batch }) => batch.id), ...pending])].flatMap((batchId) => {
+      listed.length > 0 ? journal.pendingOn(reconfigurations[0]?.keys ?? [...counts.keys()]) : new Set<Id>()
+    return [...new Set([...listed.map(({ id }) => id), ...pending])].flatMap((batchId) => {
       const notice = this.guard.noticeOf(batchId)
       const rank = ranks.get(batchId)
       if (!notice || rank === undefined || notice.ballot + 1 > rank) return notice ?? []
       const keys = journal.get(batchId)?.batch.keys ?? []
       const conflicts =
         reconfigurations.length > 0 || isReconfiguration(keys) || keys.some((key) => (counts.get(key) ?? 0) > 1)
-      return noticed.length > 1 && pending.has(batchId) && conflicts ? notice : []
+      return listed.length > 1 && pending.has(batchId) && conflicts ? notice : []
     })
   }
 

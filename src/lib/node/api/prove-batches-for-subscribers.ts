@@ -1,6 +1,5 @@
 /** Builds the message that ends each batch of a subscription with proofs (api.md, *Proofs*). */
 import type { Id } from '../../base/bytes.js'
-import { getOrAdd } from '../../base/collections.js'
 import type { KeyFilter } from '../../contract/key-filter.js'
 import type { EndOfBatch } from '../../contract/proofs.js'
 import type { KnownBatch } from '../../core/journal/batch-state.js'
@@ -48,7 +47,9 @@ export class BatchProofs {
     if (!known) return undefined
     if (filter) return filter(known.batch.keys) ? this.#build(known, filter) : undefined
     if (received) return this.#build(known, undefined, received)
-    return getOrAdd(this.#pending, batchId, () => this.#build(known).finally(() => this.#pending.delete(batchId)))
+    const end = this.#pending.get(batchId) ?? this.#build(known).finally(() => this.#pending.delete(batchId))
+    this.#pending.set(batchId, end)
+    return end
   }
 
   async #build(known: KnownBatch, filter?: KeyFilter, received?: ReadonlySet<Id>): Promise<EndOfBatch> {
@@ -65,6 +66,12 @@ export class BatchProofs {
       batch: { batchId, epoch, initiator, sequence, receipts: all.length },
       repeated: filter ? [] : repeated,
     }
+    return this.#addProof(fields, indexes)
+  }
+
+  /** Waits without the batch, because each subscriber has many proofs under way. */
+  async #addProof(fields: Pick<EndOfBatch, 'batch' | 'repeated'>, indexes: readonly number[]): Promise<EndOfBatch> {
+    const { batchId } = fields.batch
     const certificate = await this.certifier.certify([{ type: 'receipts', batchId }])
     if (typeof certificate === 'string') return { ...fields, proof: null, unproved: certificate }
     const receipts = indexes.map((index): FactAddress => ({ type: 'receipt', batchId, index }))
