@@ -3,13 +3,14 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
+import type { BatchContent } from '../../../src/lib/core/batching/batch-proposer.js'
 import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
 import { ownerOfTurn, turnLengthMs } from '../../../src/lib/core/fair/turns.js'
 import { RUN_BYTES, signReport } from '../../../src/lib/core/model/arrival-report.js'
 import { timestampAt } from '../../../src/lib/core/model/batch-time.js'
 import { encodeReports } from '../../../src/lib/core/model/fair-order.js'
 import { encodedReportsOf, makeBatch, transactionId } from '../../../src/lib/core/model/transaction.js'
-import { FAKE, HOP_MS, SmallCluster, START_MS } from '../small-cluster.js'
+import { FAKE, HOP_MS, type Sent, SmallCluster, START_MS } from '../small-cluster.js'
 
 const FAIR = { n: 4, timeBoundMs: 10_000, order: 'fair' } as const
 const DAY_MS = 86_400_000
@@ -78,6 +79,49 @@ test('a root that always has an undecided batch with one more transaction loses 
   const observer = present(honest[0], 'an honest signer')
   assert.is(cluster.executed[observer]?.[0]?.batch.initiator, liar)
   assert.is(txIds.filter((txId) => journalOf(cluster, observer).hasExecuted(txId)).length, txIds.length)
+})
+
+test('a root whose batches add only expired transactions loses its turn (REPORT-20)', () => {
+  const cluster = new SmallCluster({ ...FAIR, tolerance: '1/3' })
+  const liar = ownerOfTurn(cluster.manifest, START_MS)
+  const honest = [0, 1, 2, 3].filter((signer) => signer !== liar)
+  const { journal, components } = present(cluster.signers[liar], 'a signer')
+  const planned: BatchContent[] = []
+  present(components.fairProposer, 'fair order').poll = () => {
+    for (const content of planned.splice(0)) components.proposer.propose(content)
+  }
+  cluster.run(turnLengthMs(cluster.manifest) - 1000)
+  const timeMs = START_MS + cluster.now
+  const expired = Array.from({ length: 20 }, () => write(cluster, -DAY_MS))
+  for (const to of honest) {
+    cluster.inject(liar, to, { type: 'relay', transactions: expired })
+    cluster.inject(liar, to, { type: 'report-request', epoch: 0, attempt: 1, after: null })
+  }
+  const reports = encodeReports(cluster.sentOf('report').map(({ message }) => message.report))
+  const [txId = ''] = cluster.broadcast([write(cluster)], honest)
+  // The second batch of each pair is decided at once, and waits for the first one's certificate.
+  const withheld: Sent[] = []
+  let pair = 0
+  cluster.delay = (sent) => {
+    const { from, message } = sent
+    if (from !== liar || message.type === 'propose') return HOP_MS
+    if (message.type !== 'certificate') return undefined
+    if (journal.get(message.certificate.batchId)?.batch.sequence !== 2 * pair) return HOP_MS
+    withheld.push(sent)
+    return undefined
+  }
+  for (; pair < 12; pair++) {
+    const earlier = withheld.splice(0)
+    const content = { transactions: expired.slice(0, pair + 1), timeMs, reports }
+    planned.push(content, content)
+    cluster.broadcast([], [liar])
+    cluster.run(6 * HOP_MS)
+    for (const { to, message } of earlier) cluster.inject(liar, to, message)
+    cluster.run(12 * HOP_MS)
+  }
+  const observer = present(honest[0], 'an honest signer')
+  assert.is(cluster.executed[observer]?.[0]?.batch.initiator, liar)
+  assert.ok(journalOf(cluster, observer).hasExecuted(txId))
 })
 
 test('Byzantine reporters cannot arrange to be asked for the first transaction every time (REPORT-19)', () => {

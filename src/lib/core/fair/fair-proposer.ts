@@ -154,7 +154,7 @@ export class FairProposer {
   #awaitsBatch({ txId, since }: Arrival): boolean {
     const { journal, manifest, self, now } = this.ctx
     const isOverdue = now >= Math.max(since, this.#executedAt) + manifest.timing.recoveryTimeoutMs
-    const hasWaited = this.#turns.isInOwnTurn(this.#executedAt)
+    const hasWaited = this.#turns.hasExecutedInOwnTurn
     return [...journal.undecided, ...journal.waiting.keys()].some((batchId) => {
       const batch = journal.get(batchId)?.batch
       const mayBeStranded = isOverdue && journal.undecided.has(batchId)

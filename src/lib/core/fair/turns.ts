@@ -36,7 +36,8 @@ export class Turns {
    * execution. `root` is its root signer, or the next signer if others had to finish the batch.
    */
   latest: (TiedBatch & { root: number; timeMs: number }) | undefined
-  /** When a large batch was last executed, and when `latest.root` last changed. */
+  /** When any batch and a large batch were last executed, and when `latest.root` last changed. */
+  #batchAt = Number.NEGATIVE_INFINITY
   #largeBatchAt = Number.NEGATIVE_INFINITY
   #rootChangedAt = Number.NEGATIVE_INFINITY
 
@@ -49,6 +50,7 @@ export class Turns {
     const next = { id: batch.id, priority: priorityOf(this.ctx.manifest, batch), root, timeMs: timestampMsOf(batch) }
     if (!latest || (next.timeMs - latest.timeMs || compareInTie(next, latest)) > 0) this.latest = next
     if (this.latest?.root !== latest?.root) this.#rootChangedAt = this.ctx.now
+    this.#batchAt = this.ctx.now
     const applied = skipped.size === 0 ? batch.transactions : batch.transactions.filter((_, i) => !skipped.has(i))
     if (isQuarterFull(applied, this.ctx.batchSize)) this.#largeBatchAt = this.ctx.now
   }
@@ -59,10 +61,10 @@ export class Turns {
     return now + turnLengthMs(manifest) - (timeMs % turnLengthMs(manifest))
   }
 
-  /** Whether this signer has the current turn, and that turn had begun at a time on the events' clock. */
-  isInOwnTurn(at: number): boolean {
+  /** Whether this signer has the current turn and has executed a batch in it, even one without effect. */
+  get hasExecutedInOwnTurn(): boolean {
     const { manifest, self, timeMs } = this.ctx
-    return this.#rootAt(timeMs) === self && at >= this.nextTurnAt - turnLengthMs(manifest)
+    return this.#rootAt(timeMs) === self && this.#batchAt >= this.nextTurnAt - turnLengthMs(manifest)
   }
 
   /**
