@@ -405,7 +405,7 @@ test('if more signers than can be Byzantine contradict it, a learner rebuilds it
   // The learner accepts certificates only from the signer that guides the resynchronization.
   alone.tell(1, a)
   assert.is(alone.learner.journal.logs.executed.length, 0)
-  alone.tell(0, a, b)
+  alone.tell(0, { type: 'page', from: 0, ids: idsOf(A, B), executed: 2, pruned: 0 }, a, b)
   // Reports about the discarded log no longer count.
   alone.tell(0, headsOf({ k: [A, B] }))
   assert.equal(alone.executed, [])
@@ -465,6 +465,28 @@ test('a signer whose certificate was contradicted is not the source of every reb
   })
   assert.equal(sources, [[liar], [0]])
 })
+
+for (const isLoaded of [false, true])
+  test(`a rebuild keeps its source until it has read its log, ${isLoaded ? 'with' : 'without'} new batches`, () => {
+    const peer = new Alone({ confirm: 2 })
+    const replaced = chained(B, A)
+    for (let rebuilds = 0; rebuilds < 2 * manifest.n && !peer.executed.includes(B.id); rebuilds++) {
+      peer.tell(3, ...replaced)
+      peer.forgetSent()
+      peer.all([0, 1], headsOf({ k: [A, B] }))
+      const source = peer.sent('sync')[0]?.to ?? -1
+      peer.tell(source, { type: 'page', from: 0, ids: idsOf(A, B), executed: 2, pruned: 0 })
+      if (isLoaded) {
+        const independent = batchOn(`new ${rebuilds}`)
+        peer.tell(source, ...chained(independent))
+        peer.all([0, 1], headsOf({ [`new ${rebuilds}`]: [independent] }))
+      }
+      peer.tell(3, ...replaced)
+      peer.tell(source, a, b)
+      if (peer.learner.journal.logs.executed.at(-1) === B.id) peer.all([0, 1], headsOf({ k: [A, B] }))
+    }
+    assert.equal(peer.executed.slice(-2), idsOf(A, B))
+  })
 
 test('a source that supplies one batch before each timeout loses its turn, and the next turn is longer', () => {
   const peer = new Alone({ confirm: 2 })

@@ -365,8 +365,9 @@ export class Learner implements Steppable {
   #onHeads(from: number, message: MessageOf<'heads'>): void {
     if (this.#confirm === 0) return
     this.#confirmations.onHeads(from, message)
-    if (this.#resyncSource !== undefined && this.#hasDeliveredSinceResync && this.#confirmations.waiting === 0)
-      this.#trustAllAgain()
+    // New batches on other keys can be confirmed before the source has supplied the contested one.
+    if (this.#resyncSource === undefined || !this.#logSync.hasScannedLogs(1)) return
+    if (this.#hasDeliveredSinceResync && this.#confirmations.waiting === 0) this.#trustAllAgain()
   }
 
   /**
