@@ -11,6 +11,7 @@ import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { Executor } from '../../../src/lib/execution/executor.js'
+import { declareWholeState, type Table } from '../../../src/lib/machines/table.js'
 import { BlockCache } from '../../../src/lib/protocols/state-sync/blocks.js'
 import { Download } from '../../../src/lib/protocols/state-sync/download.js'
 import { SNAPSHOT_REFUSAL } from '../../../src/lib/protocols/state-sync/snapshot-refusal.js'
@@ -249,6 +250,27 @@ test('a slow order digest is computed in slices, and the response describes the 
   serving.pass(400)
   assert.is(serving.take('state')[0]?.message.executed, 5)
 })
+
+for (const [when, delayMs] of [
+  ['while', 0],
+  ['after', 1000],
+] as const)
+  test(`a request for a statement is answered if it arrives ${when} a snapshot is written`, () => {
+    const serving = new Serving()
+    serving.execute(3)
+    function* captureSnapshot() {
+      serving.now += 10
+      yield
+      return serving.machine.snapshot()
+    }
+    declareWholeState(serving.machine, { captureSnapshot } as unknown as Table<object>)
+    serving.snapshots.onRequest(BOB, { type: 'lasting-snapshot-request' })
+    for (const waitMs of [delayMs, 1000]) {
+      serving.snapshots.onRequest(ALICE, { type: 'lasting-state-request', from: 0 })
+      serving.pass(waitMs)
+      assert.is(serving.take('state').length, 1)
+    }
+  })
 
 test('the chunks of a snapshot match the offer, also if a chunk ends inside an entry or spans both sections', () => {
   const serving = new Serving()
