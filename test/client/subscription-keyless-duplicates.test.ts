@@ -31,10 +31,10 @@ const indexesOf = (facts: readonly (Fact | FactAddress)[]) =>
 const certifier = { certify: async () => ({ prove: (facts: FactAddress[]) => ({ tree: indexesOf(facts) }) }) }
 
 /** Subscribes at these of four signers, which have executed the batches in these orders. */
-async function subscribe(after: string, servers: readonly number[], half: Batch[], otherHalf: Batch[]) {
+async function subscribe(after: string, servers: readonly number[], half: Batch[], otherHalf: Batch[], proves = true) {
   const orders = [half, half, otherHalf, otherHalf]
   const nodes = await Promise.all(
-    orders.map((order) => honestNode(order, { certifier: certifier as unknown as Certifier })),
+    orders.map((order) => honestNode(order, proves ? { certifier: certifier as unknown as Certifier } : {})),
   )
   const culprits: string[] = []
   const verification = {
@@ -111,6 +111,16 @@ test('a cursor inside a batch that also repeats an older transaction continues p
   await until('the reconfiguration has arrived', () => received.at(-1)?.txId === last.txIds[0], 15_000)
   assert.equal(culprits, [])
   assert.ok(received.every(({ verified }) => verified))
+})
+
+test('a key that looks like the id of another batch does not make the two conflict', async () => {
+  const one = newBatch(0)
+  const other = newBatch(1, 1, [`\0${one.id}`])
+  const { nodes, culprits, received } = await subscribe('start', [0], [], [one, other], false)
+  nodes[1]?.execute(one, other)
+  nodes[0]?.execute(other, one)
+  await until('an outcome', () => received.length === 2 || culprits.length > 0, 15_000)
+  assert.equal(culprits, [])
 })
 
 test.run()

@@ -131,6 +131,22 @@ test('no error of one signer keeps a client from the manifest', async () => {
   assert.is((await cluster.connect().client.manifest()).manifestId, cluster.files.manifest.manifestId)
 })
 
+test('nor does an error that uses up the time for the manifest', async () => {
+  const { client } = cluster.connect()
+  const now = performance.now
+  cluster.liar.lies.respond = async (_, forward) => {
+    const response = asError(await forward(), 503, 'BUSY')
+    // The deadline passes while the client parses the response.
+    performance.now = () => now.call(performance) + 1500
+    return response
+  }
+  try {
+    assert.is((await client.manifest({ timeoutMs: 500 })).manifestId, cluster.files.manifest.manifestId)
+  } finally {
+    performance.now = now
+  }
+})
+
 test('no malformed field of one signer keeps a client from a proof file', async () => {
   const { txId } = await cluster.put('proved', {})
   const unprintable = { toString: 0 }

@@ -373,6 +373,7 @@ export class Client extends InspectionClient {
   manifest({ from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions = {}): Promise<Manifest> {
     const verifier = from === undefined ? this.#verifier : undefined
     const fetch = async (order = this.#nodes.order(from)): Promise<Manifest> => {
+      const deadline = performance.now() + timeoutMs
       try {
         return (await this.#nodes.request({
           method: 'GET',
@@ -382,9 +383,10 @@ export class Client extends InspectionClient {
           accept: (json, endpoint) => verifier?.checkManifest(endpoint, json, timeoutMs) ?? readManifest(json),
         })) as Manifest
       } catch (error) {
-        // Any error of one signer may be a lie (CLIENT-11).
-        if (!verifier || order.length <= 1 || shouldTryAnotherNode(error as Error)) throw error
-        return fetch(order.slice(1))
+        // Any error of one signer may be a lie, or come too late to ask another (CLIENT-11).
+        const hasAskedAll = shouldTryAnotherNode(error as Error) && performance.now() < deadline
+        if (!verifier || hasAskedAll) throw error
+        return Promise.any(order.slice(1).map((other) => fetch([other]))).catch(() => Promise.reject(error))
       }
     }
     if (from !== undefined) return fetch()

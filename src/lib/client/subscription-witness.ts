@@ -156,7 +156,8 @@ export class Witness {
     if (result && this.isRepeat(result)) this.#lag = Math.max(0, this.#lag - 1)
     else if (result && !this.#held.has(result.txId)) {
       const keys = keysOf(result)
-      const [isKeyless, queues] = [keys.length === 0, [...keys, `\0${result.batchId}`]]
+      // No valid key has half of a surrogate pair, so none can name the queue of a batch.
+      const [isKeyless, queues] = [keys.length === 0, [...keys, `\ud800${result.batchId}`]]
       this.#held.set(result.txId, { number, characters: message.length, reply: replyOf(result), isKeyless, queues })
       for (const name of queues) getOrAdd(this.#queues, name, () => new Set()).add(result.txId)
       this.#characters += message.length
