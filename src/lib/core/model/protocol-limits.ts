@@ -156,8 +156,8 @@ export const LIMITS = {
   /** Maximum number of blocks into which a part is split when a download resumes. */
   blocksPerPart: 128,
   /**
-   * Maximum total size in bytes of the batches that a peer (a non-voting node) buffers while it
-   * waits for earlier batches that they depend on.
+   * Maximum estimated memory, in bytes, of the batches and certificates that a peer (a non-voting
+   * node) buffers while it waits for earlier batches that they depend on.
    */
   heldBytes: 64 * 1024 * 1024,
   /**

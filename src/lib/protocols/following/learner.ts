@@ -9,6 +9,7 @@ import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { unreachable } from '../../base/errors.js'
 import type { Effect, Event, ExecutedBatch, Steppable } from '../../core/events-and-effects.js'
+import { memoryOf } from '../../core/held-messages.js'
 import type { RestorableSummary } from '../../core/journal/execution-history-entries.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { decodeSnapshot } from '../../core/journal/snapshot.js'
@@ -74,7 +75,7 @@ export class Learner implements Steppable {
    * Batches with a verified certificate that refers to log entries which the peer does not have
    * yet, each with the key whose log is behind.
    */
-  readonly #held = new Map<Id, CertifiedBatch & { behindOn: RequiredHeight }>()
+  readonly #held = new Map<Id, CertifiedBatch & { behindOn: RequiredHeight; bytes: number }>()
   /** Ids of the held batches, indexed by the key whose log they wait for. */
   readonly #heldOn = new Map<string, Set<Id>>()
   #heldBytes = 0
@@ -396,12 +397,15 @@ export class Learner implements Steppable {
   }
 
   #hold(certified: CertifiedBatch & { behindOn: RequiredHeight }): void {
-    const { from, batch } = certified
+    const { from, batch, certificate } = certified
     this.#release(batch.id)
     this.#missingBatches.onBatchArrived(batch.id)
-    if (this.#held.size >= MAX_HELD || this.#heldBytes + batch.bytes.length > LIMITS.heldBytes) return
-    this.#heldBytes += batch.bytes.length
-    this.#held.set(batch.id, certified)
+    // A Byzantine signer can add its own padded vote to the honest votes on any batch.
+    const bytes = memoryOf([batch.bytes, batch.keys, certificate])
+    if (this.#held.size >= MAX_HELD || this.#heldBytes + bytes > LIMITS.heldBytes) return
+    batch.rest()
+    this.#heldBytes += bytes
+    this.#held.set(batch.id, { ...certified, bytes })
     getOrAdd(this.#heldOn, certified.behindOn.key, () => new Set()).add(batch.id)
     this.#logSync.onBatchArrived(batch.id)
     this.#logSync.catchUpFrom(from)
@@ -410,7 +414,7 @@ export class Learner implements Steppable {
   #release(batchId: Id): void {
     const certified = this.#held.get(batchId)
     if (!certified) return
-    this.#heldBytes -= certified.batch.bytes.length
+    this.#heldBytes -= certified.bytes
     this.#held.delete(batchId)
     const ids = this.#heldOn.get(certified.behindOn.key)
     ids?.delete(batchId)
