@@ -31,6 +31,41 @@ for (const runsMs of [0, 1.5 * HOP_MS])
     assert.ok(cluster.runUntil(() => cluster.recordsOf(0, 'confirm').length > 0))
   })
 
+for (const hasSentSync of [false, true])
+  test(`GUARD-39: a signer that crashes after a freeze still gets a replacement, SYNC sent: ${hasSentSync}`, () => {
+    const cluster = new SmallCluster({ n: 5, deltaMs: DELTA_MS })
+    const others = [1, 2, 3, 4]
+    const path = (signer: number) => cluster.signers[signer]?.journal.get(id)?.committed?.certificate.type
+    for (let i = 1; i < THRESHOLDS.settledBatches; i++) assert.ok(cluster.settle(cluster.propose(1, ['x']).id))
+    cluster.delay = ({ message }) => (message.type === 'certificate' ? undefined : HOP_MS)
+    const { id } = cluster.propose(0, ['k'])
+    assert.ok(cluster.runUntil(() => path(0) === 'fast'))
+    const frozen = cluster.signers[0]
+    cluster.signers[0] = undefined
+    cluster.delay = () => HOP_MS
+    assert.ok(cluster.runUntil(() => others.every((other) => path(other) === 'slow')))
+
+    // The links have dropped the replacement, and the reports of the others arrive first.
+    cluster.signers[0] = frozen
+    cluster.delay = ({ from }) => (from === 0 ? undefined : HOP_MS)
+    assert.ok(cluster.runUntil(() => cluster.recordsOf(0, 'confirm').length > 0))
+    cluster.delay = () => HOP_MS
+    const sync = cluster.sentOf('sync').findLast(({ from }) => from === 0)
+    assert.ok(sync)
+    if (hasSentSync) for (const other of [...others, ...others]) cluster.inject(0, other, sync.message)
+    cluster.crash(0)
+    cluster.run(10 * DELTA_MS)
+    cluster.restart(0)
+    assert.ok(cluster.runUntil(() => cluster.signers[0]?.isVerifyingLog === false))
+    assert.is(path(0), 'slow')
+
+    cluster.run(60_000)
+    cluster.forget()
+    cluster.crash(0)
+    cluster.restart(0)
+    assert.equal(cluster.sentOf('certificate'), [], 'the repetitions end')
+  })
+
 for (const isProbed of [false, true])
   test(`RESTART-6: the response to a probe from before the restart confirms no log: ${isProbed}`, () => {
     const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })

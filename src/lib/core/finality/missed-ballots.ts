@@ -16,8 +16,8 @@ import type { SynchronyGuard } from './synchrony-guard.js'
 const MAX_REPEATED = 16_384
 
 export class MissedBallots {
-  /** For each signer, the batches whose certificates are sent again after its next SYNC. */
-  readonly #toRepeat = new Map<number, Set<Id>>()
+  /** For each signer, the batches whose certificates it may lack, with the time of their repetition. */
+  readonly #toRepeat = new Map<number, Map<Id, number | undefined>>()
   /** For each signer, the time by which it has responded to the INQUIRE on its latest link. */
   readonly #answeredAt = new Map<number, number>()
 
@@ -29,7 +29,8 @@ export class MissedBallots {
   /** Asks whether the others have decided a batch again while there was no link (GUARD-38). */
   onConnected(signer: number): void {
     const { journal, isInSignerSet, isVerifyingLog, rules, now, manifest } = this.ctx
-    this.#toRepeat.delete(signer)
+    // A signer that crashed after a freeze may have marked these batches as settled, and will not ask.
+    for (const batchId of this.#toRepeat.get(signer)?.keys() ?? []) this.#repeat(signer, batchId)
     this.#answeredAt.set(signer, now + 2 * manifest.deltaMs)
     if (!isInSignerSet || !rules.replacementsTaken) return
     // Log verification compares the certificates of executed batches by itself.
@@ -56,16 +57,23 @@ export class MissedBallots {
     for (const signer of connected) {
       if (!isForAll && !this.guard.mayHoldLowerCertificate(signer, batch.id, certificate.ballot)) continue
       this.ctx.send(signer, message)
-      dropOldest(getOrAdd(this.#toRepeat, signer, () => new Set()).add(batch.id), MAX_REPEATED)
+      dropOldest(getOrAdd(this.#toRepeat, signer, () => new Map()).set(batch.id, undefined), MAX_REPEATED)
     }
   }
 
   /** The signer is running again. While it was frozen, the full queue of its link lost messages. */
   onSync(from: number): void {
-    for (const batchId of this.#toRepeat.get(from) ?? []) {
-      const certificate = this.ctx.journal.batches.certificateOf(batchId)
-      if (certificate) this.ctx.send(from, { type: 'certificate', certificate })
+    const { now, manifest } = this.ctx
+    const batches = this.#toRepeat.get(from)
+    for (const [batchId, repeatedAt] of batches ?? []) {
+      if (repeatedAt === undefined) this.#repeat(from, batchId)
+      else if (now > repeatedAt + 2 * manifest.deltaMs) batches?.delete(batchId)
     }
-    this.#toRepeat.delete(from)
+  }
+
+  #repeat(signer: number, batchId: Id): void {
+    const certificate = this.ctx.journal.batches.certificateOf(batchId)
+    if (certificate) this.ctx.send(signer, { type: 'certificate', certificate })
+    this.#toRepeat.get(signer)?.set(batchId, this.ctx.now)
   }
 }
