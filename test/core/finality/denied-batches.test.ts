@@ -82,8 +82,9 @@ test('RESTART-9: a batch that more than n − q signers deny keeps the margin of
   assert.is(cluster.recordsOf(0, 'forget').length, 1)
 })
 
-test('RESTART-10: a key whose log differs is rolled back only to the settled prefix', () => {
-  const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })
+/** Signer 0 restarts with another order on a key, whose first batch the others have pruned. */
+function diverge(earlierBatches: number) {
+  const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS, entersEpochs: true })
   const { cluster, honest } = story
   const others = [1, 2, 3]
   const counts = () => honest.map((signer) => cluster.signers[signer]?.journal.logs.count)
@@ -92,9 +93,12 @@ test('RESTART-10: a key whose log differs is rolled back only to the settled pre
     assert.ok(cluster.runUntil(() => honest.every((signer) => cluster.orderAt(signer).includes(id))))
     return present(cluster.signers[1]?.journal.get(id)?.batch, 'the batch')
   }
+  const { delay } = cluster
+  cluster.delay = () => HOP_MS
   const first = execute('k')
-  for (let i = 1; i < THRESHOLDS.settledBatches; i++) execute('x')
-  assert.ok(cluster.runUntil(() => cluster.recordsOf(0, 'confirm').length > 0))
+  for (let i = 1; i < earlierBatches; i++) execute('x')
+  cluster.run(10_000)
+  cluster.delay = delay
   for (const signer of others) cluster.signers[signer]?.journal.prune(1)
 
   // Signer 0 alone executes A. While it is down, the others execute B first.
@@ -113,6 +117,8 @@ test('RESTART-10: a key whose log differs is rolled back only to the settled pre
     assert.ok(tally && !('behindOn' in tally))
     const order = story.forged(batch, slowValue(tally, cluster.manifest), { type: 'votes', votes })
     story.order(order, others, 3 * DELTA_MS)
+    // Signer 4 would otherwise conclude from its signature that it has lost records.
+    cluster.records[4]?.push({ type: 'batch', batch }, ...cluster.recordsOf(1, 'accept').slice(-1))
     return story.certified(order)
   }
   for (const certificate of [certify(a, [first, b]), certify(b, [first])]) story.give(certificate, others)
@@ -121,8 +127,37 @@ test('RESTART-10: a key whose log differs is rolled back only to the settled pre
   story.delayOf = () => DELTA_MS - 1
   cluster.restart(0)
   cluster.run(10_000)
+  return { cluster, counts }
+}
+
+test('RESTART-10: a key whose log differs is rolled back only to the settled prefix', () => {
+  const { cluster, counts } = diverge(THRESHOLDS.settledBatches)
   assert.equal(counts(), Array(4).fill(THRESHOLDS.settledBatches + 2))
   assert.is(cluster.recordsOf(0, 'forget').length, 1)
+})
+
+test('a signer that has rolled back pruned batches returns with a new store, once another signer is back', () => {
+  const { cluster, counts } = diverge(10)
+  const write = (signer: number) => {
+    const txId = cluster.submit(signer, cluster.transaction(['k']))
+    return cluster.runUntil(() => cluster.signers[1]?.journal.hasExecuted(txId) === true, 20_000)
+  }
+  assert.equal(counts(), [9, 12, 12, 12])
+  assert.is(cluster.signers[0]?.journal.logs.heightOf('k'), 0)
+
+  cluster.crash(0)
+  cluster.beginFrom(0, 1)
+  cluster.records[0]?.push({ type: 'loss' })
+  cluster.restart(0)
+  assert.not.ok(write(1), 'a new store alone is no way out')
+
+  cluster.delay = () => HOP_MS
+  cluster.crash(4)
+  cluster.restart(4)
+  assert.ok(cluster.runUntil(() => cluster.signers[0]?.stateRecoveryProgress === undefined))
+  cluster.run(10_000)
+  cluster.crash(4)
+  assert.ok(write(0))
 })
 
 test.run()
