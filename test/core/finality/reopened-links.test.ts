@@ -22,18 +22,23 @@ const LIARS = [3, 4]
 class Story extends SmallCluster {
   readonly forger: Liars
 
-  constructor(late = ACCEPTORS) {
+  /** The `late` signers stay in the first epoch. With null, all do, and nothing is executed. */
+  constructor(late: number[] | null = ACCEPTORS) {
     super({ n: 5, fanout: 4, deltaMs: DELTA_MS, entersEpochs: true })
     this.run(3 * DELTA_MS)
     this.delay = ({ from, to, message }) => {
-      if (LIARS.includes(from) && late.includes(to) && message.type === 'finals') return undefined
-      const isIgnored = LIARS.includes(to) && this.journalOf(to).manifest.epoch === 1
+      if (LIARS.includes(from) && late?.includes(to) && message.type === 'finals') return undefined
+      const isIgnored = LIARS.includes(to) && (!late || this.journalOf(to).manifest.epoch === 1)
       return isIgnored && batchOf(message) ? undefined : 1
     }
-    this.submit(0, change(this, { type: 'renew', time: 1 }, this.manifest, 2).transaction)
-    assert.ok(
-      this.runUntil(() => [0, ...LIARS].every((one) => late.includes(one) || this.journalOf(one).manifest.epoch === 1)),
-    )
+    if (late) {
+      this.submit(0, change(this, { type: 'renew', time: 1 }, this.manifest, 2).transaction)
+      assert.ok(
+        this.runUntil(() =>
+          [0, ...LIARS].every((one) => late.includes(one) || this.journalOf(one).manifest.epoch === 1),
+        ),
+      )
+    }
     this.run(8 * DELTA_MS)
     this.forger = new Liars(FAKE, { manifest: this.journalOf(4).manifest, keys: this.keys })
   }
@@ -48,11 +53,16 @@ class Story extends SmallCluster {
     const items = this.sentOf('finals').findLast(({ from }) => from === self)?.message.items ?? []
     this.cut(slow, self)
     for (const liar of LIARS) this.inject(liar, self, { type: 'finals', items })
+    assert.is(this.journalOf(self).manifest.epoch, 1)
+    this.start(self, slow, false)
+  }
+
+  start(self: number, slow: number, isToCompare = true): void {
     const [journal, { bls, link }] = [this.journalOf(self), present(this.keys[self], 'keys')]
-    assert.is(journal.manifest.epoch, 1)
+    this.cut(slow, self)
     this.crash(self)
     const options = { self, manifest: this.manifest, crypto: FAKE, blsSecretKey: bls, linkSecretKey: link }
-    const signer = new Signer({ ...options, check: () => undefined, journal, isToCompare: false })
+    const signer = new Signer({ ...options, check: () => undefined, journal, isToCompare })
     this.signers[self] = signer
     signer.step({ type: 'start', now: this.now })
     for (const other of this.signers.keys()) if (other !== self && other !== slow) this.join(self, other)
@@ -124,6 +134,26 @@ for (const isDown of [false, true])
     assert.ok(story.runUntil(() => story.isAccepted(order), (isDown ? 13 : 2) * DELTA_MS))
   })
 
+/** Signer 0 executes B, which signer 2 lacks. Returns whether the others accept U without B. */
+function isWarningMissed(story: Story, deltas: number): boolean {
+  const usual = story.delay
+  story.delay = (sent) => (sent.from === 0 || sent.to === 0 ? usual(sent) && 0.9 * DELTA_MS : usual(sent))
+  const [b, u] = [story.forger.batch(4, ['k']), story.forger.batch(3, ['k'])]
+  story.show(b, [0, 1])
+  story.inject(4, 0, {
+    type: 'certificate',
+    certificate: { type: 'fast', epoch: b.epoch, batchId: b.id, votes: story.votes(b, [0, 1]) },
+  })
+  assert.ok(story.journalOf(0).isExecuted(b.id))
+  story.show(u, ACCEPTORS)
+  const order = story.order(u, [])
+  assert.equal(order.value.predecessors, [])
+  story.run(deltas * DELTA_MS)
+  story.join(0, 1)
+  story.run(3 * DELTA_MS)
+  return story.isAccepted(order)
+}
+
 // Signer 1 enters first, so its first link to signer 0 is an old one. Only signer 2 is warned.
 for (const deltas of [0, 3])
   test(`GUARD-5: a signer that lacks B heeds a warning while another link needs ${deltas}Δ more`, () => {
@@ -134,22 +164,22 @@ for (const deltas of [0, 3])
     }
     story.enter(0, 1)
     story.run(3 * DELTA_MS)
-    const usual = story.delay
-    story.delay = (sent) => (sent.from === 0 || sent.to === 0 ? usual(sent) && 0.9 * DELTA_MS : usual(sent))
-    const [b, u] = [story.forger.batch(4, ['k']), story.forger.batch(3, ['k'])]
-    story.show(b, [0, 1])
-    story.inject(4, 0, {
-      type: 'certificate',
-      certificate: { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [0, 1]) },
-    })
-    assert.ok(story.journalOf(0).isExecuted(b.id))
-    story.show(u, ACCEPTORS)
-    const order = story.order(u, [])
-    assert.equal(order.value.predecessors, [])
-    story.run(deltas * DELTA_MS)
-    story.join(0, 1)
-    story.run(3 * DELTA_MS)
-    assert.not.ok(story.isAccepted(order))
+    assert.not.ok(isWarningMissed(story, deltas))
   })
+
+// A signer verifies its log with three others, so it may be correct again before its last link opens.
+for (const [started, hasHistory] of [
+  [0, false],
+  [0, true],
+  [1, true],
+] as const)
+  for (const deltas of [0, 3])
+    test(`GUARD-7: a warning is heeded while signer ${started} ${hasHistory ? 're' : ''}starts and a link needs ${deltas}Δ more`, () => {
+      const story = new Story(hasHistory ? [] : null)
+      story.start(started, 1 - started)
+      story.run(8 * DELTA_MS)
+      assert.not.ok(story.signers[started]?.isVerifyingLog)
+      assert.not.ok(isWarningMissed(story, deltas))
+    })
 
 test.run()
