@@ -318,6 +318,7 @@ for (const others of [0, 20])
     await Promise.all([id, ...ids].map((one) => cluster.put(one, 'old')))
     const earlier = await fetch(`${cluster.files.addresses[1]}/api/query?path=${path}&fresh`)
     const old = { status: 200, headers: Object.fromEntries(earlier.headers), body: await earlier.text() }
+    old.body = JSON.stringify({ ...JSON.parse(old.body), ageMs: 60_000 })
     await cluster.put(id, 'new')
     await cluster.writer.read(`doc:${id}`, { from: 0, fresh: true })
     // Signer 1 lags until a token or a read barrier makes it wait.

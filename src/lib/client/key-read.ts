@@ -43,12 +43,14 @@ export async function readKeyFromSigners(
 ): Promise<AgreedKey> {
   /** The first reply of each signer already includes everything that the read must include. */
   const firstReplies = new Map<Endpoint, KeyReply>()
+  const latest = new Map<Endpoint, KeyValue>()
   const proved: KeyValue[] = []
   const readFrom = async (endpoint: Endpoint, leftMs: number): Promise<Omit<AgreedKey, 'ages' | 'executed'>> => {
     const first = firstReplies.get(endpoint)
     const prove = first !== undefined && firstReplies.size >= needed
     const reply = await requestKey(nodes, verifier, endpoint, { key, fresh, prove, timeoutMs: leftMs })
     if (!first) firstReplies.set(endpoint, reply)
+    latest.set(endpoint, reply.stored)
     if (reply.isProved) proved.push(reply.stored)
     // The signer's meaning of the path holds only in its own epoch.
     const isUsable = (one: KeyValue) => one.epoch === reply.stored.epoch && !isBefore(one, (first ?? reply).stored)
@@ -65,6 +67,9 @@ export async function readKeyFromSigners(
   for (const [endpoint, { stored }] of firstReplies)
     if (stored.epoch === epoch && stored.height === height && stored.text !== text)
       nodes.culprits.report(endpoint, `${needed} signers have another value of “${excerpt(key)}” at height ${height}`)
+  // If a proof stood in for the honest signer's reply, that signer's token lacks the value (CLIENT-13).
+  if ([...latest].some(([endpoint, stored]) => ages.has(endpoint) && isBefore(stored, agreed.stored)))
+    nodes.session.recordUncovered()
   const [agreeing] = ages.keys()
   return { ...agreed, ages, executed: agreeing && firstReplies.get(agreeing)?.executed }
 }

@@ -34,10 +34,12 @@ export class Session {
   readonly #claims = new Map<Endpoint, Claim>()
   /** The batches whose execution was proved to the client. Any node may be told about them. */
   #proved: ExecutedWatermark | undefined
+  /** When the client last saw something that no token may cover, and the nodes that have caught up since. */
+  #uncovered: { at: number; caughtUp: Set<Endpoint> } | undefined
 
   /** Whether the client has seen nothing that a read must include. */
   get isEmpty(): boolean {
-    return this.#claims.size === 0 && !this.#proved
+    return this.#claims.size === 0 && !this.#proved && !this.#uncovered
   }
 
   /** Records the watermark in a node's response. Ignores a malformed watermark. */
@@ -57,6 +59,11 @@ export class Session {
     if (!this.#proved?.has(batch)) this.#proved = (this.#proved ?? new ExecutedWatermark(batch.epoch)).with(batch)
   }
 
+  /** Records that the client has seen something of which no honest node may have sent a token. */
+  recordUncovered(): void {
+    this.#uncovered = { at: performance.now(), caughtUp: new Set() }
+  }
+
   /** Records the executed transactions in a response that came without a watermark. */
   recordUntracked({ results }: PackedResults): void {
     const rows = Array.isArray(results) ? results.filter((result) => Array.isArray(result)) : []
@@ -71,11 +78,15 @@ export class Session {
    */
   async read(endpoint: Endpoint, send: (parameters: string) => Promise<unknown>): Promise<unknown> {
     let uncovered = this.#uncoveredAt(endpoint, [...this.#claims.values()])
-    if (uncovered.length > 0) {
+    const seen = this.#uncovered?.caughtUp.has(endpoint) ? undefined : this.#uncovered
+    if (uncovered.length > 0 || seen) {
       const sentAt = performance.now()
       const response = send(this.#tokenParameter(endpoint))
       const currentAt = sentAt - (await response.then(ageOf, ageOfError))
-      if (uncovered.every(({ at }) => at < currentAt)) return response
+      const isNewer = ({ at }: { at: number }) => at < currentAt
+      if (seen && !isNewer(seen)) return send('&fresh')
+      seen?.caughtUp.add(endpoint)
+      if (uncovered.every(isNewer)) return response
       // The response has brought a newer watermark, which the value itself may not reflect yet.
       uncovered = this.#uncoveredAt(endpoint, uncovered)
     }

@@ -91,11 +91,8 @@ export class VerifiedReads {
     const read = { ...query, leftMs: () => Math.max(1, Math.round(deadline - performance.now())) }
     read.fresh ||= !(await this.#coverUntracked(read.timeoutMs / 2))
     const pinned = read.from === undefined ? undefined : this.nodes.endpointOf(read.from)
-    const needsMajority = !pinned && (read.verifyAge || !this.#keyReadOf(read))
-    const unconfirmed = needsMajority ? [...this.#unconfirmed.values()] : []
-    read.fresh ||= !(await this.#confirm(unconfirmed, read))
+    if (!pinned && read.verifyAge) await this.#confirm(read)
     const response = await (pinned ? this.#readPinned(read, pinned) : this.#readAnywhere(read).catch(doubtAbsence))
-    for (const one of unconfirmed) if (this.#unconfirmed.get(one.key) === one) this.#unconfirmed.delete(one.key)
     if (response.value === undefined) throw nothingAt(read.path)
     return response
   }
@@ -111,16 +108,19 @@ export class VerifiedReads {
   }
 
   /**
-   * Reads proved keys again from a majority, whose honest member adds them to the session. Returns
-   * false if a read barrier must do that instead, which needs more signers.
+   * Reads proved keys again from a majority, whose honest member adds them to the session. Failing
+   * that, the session demands a read barrier, which needs more signers.
    */
-  async #confirm(proved: readonly KeyRead[], { leftMs }: Read): Promise<boolean> {
-    if (proved.length > MAX_UNCONFIRMED) return false
-    const reads = proved.map((one) => {
+  async #confirm({ fresh, leftMs }: Read): Promise<void> {
+    if (fresh) return
+    const proved = [...this.#unconfirmed.values()]
+    const readAgain = (one: KeyRead) => {
       const floor = this.verifier.heights.floorOf(one.key)
       return this.#readKey({ ...one, floor, fresh: false, leftMs: () => leftMs() / 2 }).catch(ignoreFailure)
-    })
-    return (await Promise.all(reads)).every((agreed) => agreed !== undefined)
+    }
+    if (proved.length > MAX_UNCONFIRMED || (await Promise.all(proved.map(readAgain))).includes(undefined))
+      this.nodes.session.recordUncovered()
+    for (const one of proved) if (this.#unconfirmed.get(one.key) === one) this.#unconfirmed.delete(one.key)
   }
 
   /**
@@ -209,7 +209,7 @@ export class VerifiedReads {
     // No proof covers the time, so one node must not decide whether a document has expired.
     if (dependsOnTime(queries, path, stored.text)) return undefined
     this.verifier.heights.record(key, stored)
-    if (stored.height > (floor?.exact?.height ?? 0)) {
+    if (isBefore(floor?.exact ?? { epoch: 0, height: 0 }, stored)) {
       this.#unconfirmed.delete(key)
       dropOldest(this.#unconfirmed.set(key, { ...read }), MAX_UNCONFIRMED + 1)
     }
@@ -242,7 +242,9 @@ export class VerifiedReads {
     return agreed
   }
 
-  async #readMatching({ path, fresh, leftMs }: Read): Promise<ReadResponse> {
+  async #readMatching(read: Read): Promise<ReadResponse> {
+    const { path, fresh, leftMs } = read
+    await this.#confirm(read)
     const { signers, needed } = await this.#quorum()
     const firstReplies = new Map<Endpoint, Pick<ReadResponse, 'ageMs' | 'executed'>>()
     const readFrom = async (endpoint: Endpoint, timeoutMs: number) => {

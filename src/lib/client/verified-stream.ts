@@ -407,6 +407,7 @@ export class VerifiedStream {
   /** Makes later reads of this client include a transaction. */
   #recordSeen({ position, verified, resultVerified }: ReceivedTransaction, proved: ProvedBatch | undefined): void {
     if (proved) this.options.nodes.session.recordProved(proved)
+    else if (verified || resultVerified) this.options.nodes.session.recordUncovered()
     if (verified || resultVerified) this.options.verifier.heights.recordPosition(position, proved?.epoch)
   }
 

@@ -1,0 +1,99 @@
+// runs in CI
+/** A signer that withholds its session token cannot hide what a client has seen from later reads (CLIENT-13). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { Client } from '../../src/lib/client/client.js'
+import { type LyingProxy, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
+import { until } from '../until.js'
+import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
+
+let cluster: ProxiedCluster
+
+test.before(async () => {
+  cluster = await startProxiedCluster('withheld-tokens', { machine: 'documents/6' })
+})
+test.after.each(() => cluster.reset())
+test.after(() => cluster.stop())
+
+const readOf = ({ searchParams }: URL) => searchParams.get('path') ?? searchParams.get('key') ?? ''
+
+/**
+ * Writes 'old' to a document. Signer 1 then keeps that value until a token or a read barrier makes it
+ * wait, signer 0 repeats its range, and signer 2 is too slow for reads.
+ */
+async function lagBehind(id: string, others: readonly string[] = []): Promise<void> {
+  await Promise.all([id, ...others].map((one) => cluster.put(one, 'old')))
+  const old = new Map<string, ProxiedResponse>()
+  for (const path of [`query?path=docs:${id}`, ...[id, ...others].map((one) => `values?key=doc:${one}`)]) {
+    const url = new URL(`${cluster.files.addresses[1]}/api/${path}&fresh`)
+    const found = await fetch(url)
+    const response = { status: 200, headers: Object.fromEntries(found.headers), body: await found.text() }
+    old.set(
+      readOf(url),
+      withDocument(response, (document: object) => ({ ...document, ageMs: 60_000 })),
+    )
+  }
+  const [liar, lagging, slow] = cluster.proxies as [LyingProxy, LyingProxy, LyingProxy]
+  lagging.lies.subscribe = () => 503
+  lagging.lies.respond = async (url, forward) => {
+    const stale = old.get(readOf(url))
+    const token = stale?.headers['musig-reached']
+    // A barrier on another key does not wait for the document.
+    const runsBarrier = url.searchParams.has('fresh') && readOf(url).endsWith(`:${id}`)
+    return stale && !runsBarrier && (url.searchParams.get('after') ?? token) === token ? stale : forward()
+  }
+  liar.lies.respond = async (url, forward) => {
+    const { headers, ...response } = (url.pathname === '/api/query' && old.get(readOf(url))) || (await forward())
+    const { 'musig-reached': _, ...rest } = headers
+    return withDocument({ ...response, headers: rest }, (document: object) => ({ ...document, ageMs: 0 }))
+  }
+  slow.lies.respond = async (url, forward) => {
+    if (old.has(readOf(url))) await new Promise((resolve) => setTimeout(resolve, 2_000).unref())
+    return forward()
+  }
+}
+
+async function prove(client: Client, id: string): Promise<void> {
+  await cluster.writer.read(`doc:${id}`, { from: 0, fresh: true })
+  await until('a proof arrives', async () => (await client.read(`doc:${id}`, { from: 0 })).verifiedBy === 'proof')
+}
+
+const assertNew = async (client: Client, id: string) =>
+  assert.match(JSON.stringify(await client.query(`docs:${id}`)), '"new"')
+
+test('a range includes a value for which a proof took the place of a lagging signer’s reply', async () => {
+  await lagBehind('a')
+  await cluster.put('a', 'new')
+  const { client } = cluster.connect()
+  await prove(client, 'a')
+  await assertNew(client, 'a')
+})
+
+test('a read barrier on another key does not stand for many proved values', async () => {
+  const others = Array.from({ length: 17 }, (_, i) => `other${i}`)
+  await lagBehind('b', others)
+  await cluster.put('b', 'new')
+  const { client } = cluster.connect()
+  for (const id of ['b', ...others]) await prove(client, id)
+  await client.read('doc:other0', { verifyAge: true })
+  await assertNew(client, 'b')
+})
+
+for (const proves of [true, false])
+  test(`a range includes a transaction that a subscription has delivered ${proves ? 'with' : 'without'} a proof`, async () => {
+    const id = `c-${proves}`
+    await lagBehind(id)
+    cluster.liar.lies.stream = (message) => {
+      const fields = JSON.parse(message)
+      return [fields.proof && !proves ? JSON.stringify({ ...fields, proof: null }) : message]
+    }
+    const { client } = cluster.connect()
+    const received: boolean[] = []
+    await client.subscribe(({ verified }) => received.push(verified))
+    await cluster.put(id, 'new')
+    await until('the transaction has arrived', () => received.length > 0)
+    assert.equal(received, [true])
+    await assertNew(client, id)
+  })
+
+test.run()
