@@ -50,4 +50,25 @@ test('a waiting batch keeps no decoded transactions', async () => {
   assert.is(alone.executed.length, 1 + count)
 })
 
+test('a waiting certificate is not read again until the log reaches its height', () => {
+  const alone = new Alone()
+  const [history, waiting] = [Array.from({ length: 5 }, () => batchOn('k')), batchOn('k')]
+  const heights = new Map([['k', history.length]])
+  let reads = 0
+  const view = {
+    get heights() {
+      reads++
+      return heights
+    },
+    pending: [],
+  }
+  alone.tell(3, fast(waiting, [view, view, view, view]))
+  const messages = chained(...history)
+  reads = 0
+  alone.tell(0, ...messages.slice(0, -1))
+  assert.is(reads, 0)
+  alone.tell(0, ...messages.slice(-1))
+  assert.equal(alone.executed, idsOf(...history, waiting))
+})
+
 test.run()

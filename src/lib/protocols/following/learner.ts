@@ -396,12 +396,12 @@ export class Learner implements Steppable {
     this.#onOrdered(executed)
   }
 
-  #hold(certified: CertifiedBatch & { behindOn: RequiredHeight }): void {
+  #hold(certified: CertifiedBatch & { behindOn: RequiredHeight; bytes?: number }): void {
     const { from, batch, certificate } = certified
     this.#release(batch.id)
     this.#missingBatches.onBatchArrived(batch.id)
     // A Byzantine signer can add its own padded vote to the honest votes on any batch.
-    const bytes = memoryOf([batch.bytes, batch.keys, certificate])
+    const bytes = certified.bytes ?? memoryOf([batch.bytes, batch.keys, certificate])
     if (this.#held.size >= MAX_HELD || this.#heldBytes + bytes > LIMITS.heldBytes) return
     batch.rest()
     this.#heldBytes += bytes
@@ -441,7 +441,10 @@ export class Learner implements Steppable {
       this.#grown.delete(key)
       for (const batchId of [...(this.#heldOn.get(key) ?? [])]) {
         const certified = this.#held.get(batchId)
-        if (certified) this.#commit(certified)
+        if (!certified) continue
+        // Reading every padded certificate again after each batch would stall the catch-up.
+        if (this.journal.logs.heightOf(key) < certified.behindOn.height) this.#hold(certified)
+        else this.#commit(certified)
       }
     }
   }
