@@ -163,7 +163,7 @@ test('an empty page ends the traversal of a log, whatever its sender claims', ()
   assert.is(alone.sent('sync').length, 1)
   // Later requests start where the traversal ended, so one page covers the later batches.
   alone.forgetSent()
-  alone.tell(0, page(7, [], 7))
+  alone.tell(0, ...log(7).haves, page(7, [], 7))
   alone.pass(timing.syncIntervalMs + 1)
   assert.equal(
     alone.sent('sync').map(({ message }) => message.from),

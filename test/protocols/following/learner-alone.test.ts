@@ -488,6 +488,17 @@ for (const isLoaded of [false, true])
     assert.equal(peer.executed.slice(-2), idsOf(A, B))
   })
 
+for (const isLate of [false, true])
+  test(`a rebuild reads the log of its source ${isLate ? 'after' : 'without'} a response to an earlier SYNC`, () => {
+    const peer = new Alone({ confirm: 2 })
+    peer.tell(3, ...chained(B, A))
+    peer.all([0, 1], headsOf({ k: [A, B] }))
+    if (isLate) peer.tell(0, { type: 'page', from: 2, ids: [], executed: 2, pruned: 0 })
+    peer.tell(0, { type: 'page', from: 0, ids: idsOf(A, B), executed: 2, pruned: 0 })
+    peer.pass(timing.catchUpWaitMs + 10)
+    assert.equal(peer.sent('fetch', 0)[0]?.message.ids, idsOf(A, B))
+  })
+
 test('a source that supplies one batch before each timeout loses its turn, and the next turn is longer', () => {
   const peer = new Alone({ confirm: 2 })
   const haves = chained(...Array.from({ length: Math.ceil(300_000 / timing.recoveryTimeoutMs) }, () => batchOn('k')))
