@@ -197,6 +197,16 @@ function newParser(machineBytes: number): SnapshotParser {
   return parser
 }
 
+test('a batch count that later batches could make too large to encode is rejected before the download', () => {
+  const start = (executed: number) => {
+    const statement = { executed, orderDigest: ID, machineDigest: ID, pastDigest: ID, signature: new Uint8Array() }
+    const offer = { type: 'snapshot', ...statement, pastBytes: 200, machineBytes: 0 } as const
+    new SnapshotParser(offer, new SnapshotHistory(ID, newFile)).start()
+  }
+  start(2 ** 52)
+  assert.throws(() => start(Number.MAX_SAFE_INTEGER), /more than \d+ batches/)
+})
+
 test('only the state of a whole-state machine is limited to 1 GiB', () => {
   const bend: BesideOptions['bend'] = (_, message) =>
     message.type === 'part'

@@ -13,6 +13,8 @@ import { sizeOf } from './offered-sizes.js'
 import { endsEpoch, type SnapshotHistory } from './snapshot-history.js'
 
 const ERROR_PATH = 'snapshot'
+/** A trial adds batches to the claimed count, and its requests must still encode the sum. */
+const MAX_BATCHES = 2 ** 52
 
 /** Returns why a keyed state cannot have this entry, or undefined if it can. */
 export type EntryValidator = (key: string, value: string) => string | undefined
@@ -45,6 +47,7 @@ export class SnapshotParser {
 
   /** Checks what needs no part. Throws `BAD_ENCODING`. */
   start(): void {
+    if (this.offer.executed > MAX_BATCHES) rejectValue(ERROR_PATH, `more than ${MAX_BATCHES} batches`)
     if (this.offer.pastBytes === 0) this.#readHistory(new Uint8Array())
   }
 
