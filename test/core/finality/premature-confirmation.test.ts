@@ -2,6 +2,7 @@
 /** Messages that happen to arrive first must not spare a signer the comparison after a restart. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { END_EPOCH } from '../../../src/lib/core/membership/renewal-after-loss.js'
 import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import { Attack } from '../attack.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
@@ -64,6 +65,41 @@ for (const hasSentSync of [false, true])
     cluster.crash(0)
     cluster.restart(0)
     assert.equal(cluster.sentOf('certificate'), [], 'the repetitions end')
+  })
+
+for (const event of ['restart', 'change the epoch'])
+  test(`RESTART-18: a signer that crashes after a freeze gets a replacement if the others ${event}`, () => {
+    const cluster = new SmallCluster({ n: 5, deltaMs: DELTA_MS, entersEpochs: true })
+    const others = [1, 2, 3, 4]
+    const path = (signer: number) => cluster.signers[signer]?.journal.get(id)?.committed?.certificate.type
+    const isVerified = (signer: number) => () => cluster.signers[signer]?.isVerifyingLog === false
+    for (let i = 1; i < THRESHOLDS.settledBatches; i++) assert.ok(cluster.settle(cluster.propose(1, ['x']).id))
+    cluster.delay = ({ message }) => (message.type === 'certificate' ? undefined : HOP_MS)
+    const { id } = cluster.propose(0, ['k'])
+    assert.ok(cluster.runUntil(() => path(0) === 'fast'))
+    const frozen = cluster.signers[0]
+    cluster.signers[0] = undefined
+    cluster.delay = () => HOP_MS
+    assert.ok(cluster.runUntil(() => others.every((other) => path(other) === 'slow')))
+    cluster.forget()
+    cluster.run(others.length * cluster.manifest.timing.syncIntervalMs)
+
+    cluster.signers[0] = frozen
+    for (const { from, to, message } of cluster.sentOf('sync')) if (to === 0) cluster.inject(from, 0, message)
+    cluster.crash(0)
+    if (event === 'restart')
+      for (const other of others) {
+        cluster.crash(other)
+        cluster.restart(other)
+        assert.ok(cluster.runUntil(isVerified(other)))
+      }
+    else {
+      for (const other of others) cluster.inject(0, other, { type: 'renewal-request', epoch: 0, time: END_EPOCH })
+      assert.ok(cluster.runUntil(() => others.every((other) => cluster.signers[other]?.journal.manifest.epoch === 1)))
+    }
+    cluster.restart(0)
+    assert.ok(cluster.runUntil(isVerified(0)))
+    assert.is(path(0), 'slow')
   })
 
 for (const isProbed of [false, true])

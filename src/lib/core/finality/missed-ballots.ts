@@ -18,8 +18,6 @@ const MAX_REPEATED = 16_384
 export class MissedBallots {
   /** For each signer, the batches whose certificates it may lack, with the time of their repetition. */
   readonly #toRepeat = new Map<number, Map<Id, number | undefined>>()
-  /** For each signer, the time by which it has responded to the INQUIRE on its latest link. */
-  readonly #answeredAt = new Map<number, number>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -28,19 +26,13 @@ export class MissedBallots {
 
   /** Asks whether the others have decided a batch again while there was no link (GUARD-38). */
   onConnected(signer: number): void {
-    const { journal, isInSignerSet, isVerifyingLog, rules, now, manifest } = this.ctx
+    const { journal, isInSignerSet, isVerifyingLog, rules } = this.ctx
     // A signer that crashed after a freeze may have marked these batches as settled, and will not ask.
     for (const batchId of this.#toRepeat.get(signer)?.keys() ?? []) this.#repeat(signer, batchId)
-    this.#answeredAt.set(signer, now + 2 * manifest.deltaMs)
     if (!isInSignerSet || !rules.replacementsTaken) return
     // Log verification compares the certificates of executed batches by itself.
     const unsettled = isVerifyingLog ? [] : journal.logs.from(Math.max(journal.settled, journal.epochStartPosition))
     inquireAboutCommitted(this.ctx, signer, [...unsettled, ...journal.waiting.keys()])
-  }
-
-  /** Until then, a signer that reports holding a batch may hold it with a replacement (RESTART-18). */
-  hasAnswered(signer: number): boolean {
-    return this.ctx.now > (this.#answeredAt.get(signer) ?? Number.NEGATIVE_INFINITY)
   }
 
   /**
