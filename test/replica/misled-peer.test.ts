@@ -25,12 +25,12 @@ function withoutPredecessors(s: Scenario, batchId: string): Message {
   }
 }
 
-for (const [where, retentionSeconds] of [
-  ['within an epoch', undefined],
-  ['from an earlier epoch', 3600],
+for (const [where, retention] of [
+  ['within an epoch', {}],
+  ['from an earlier epoch', { retentionSeconds: 3600 }],
 ] as const)
   test(`a peer rebuilds its logs ${where} from one signer at a time`, () =>
-    scenario({ peers: 1, spareSigners: 0, deltaMs: 200, retentionSeconds }, async (s) => {
+    scenario({ peers: 1, spareSigners: 0, deltaMs: 200, ...retention }, async (s) => {
       await s.commit(0, ['other'])
       await s.expectCaughtUp()
       await s.stop(PEER)
