@@ -1,0 +1,62 @@
+// runs in CI
+/**
+ * Signer 0 alone has executed B, and restarts while some of its links are slow to open. Three of
+ * nine signers are Byzantine, so that four are faulty until it has verified its log.
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import { Attack } from '../attack.js'
+
+const DELTA_MS = 50
+const LIARS = [6, 7, 8]
+const VOTERS = [0, 1, 2, 3]
+const ACCEPTORS = [1, 2, 4, 5]
+
+function restartWithout(slow: readonly number[]) {
+  const attack = new Attack({ n: 9, liars: LIARS, deltaMs: DELTA_MS })
+  const { cluster } = attack
+  cluster.run(20 * DELTA_MS)
+  const usual = cluster.delay
+  cluster.delay = (sent) => (/^(logs|heads|certified)/.test(sent.message.type) ? 1 : usual(sent))
+  // The others read a false log, and so do not fetch B.
+  for (const signer of attack.honest.slice(1)) {
+    cluster.inject(6, signer, { type: 'sync', executed: 1, digest: '11'.repeat(32), from: 0 })
+    cluster.inject(6, signer, { type: 'page', from: 0, ids: ['22'.repeat(32)], executed: 1, pruned: 0 })
+  }
+  const b = attack.batch(6)
+  attack.arrive(b, VOTERS)
+  attack.give(attack.fast(b, [...VOTERS, ...LIARS]), [0])
+  assert.equal(cluster.orderAt(0), [b.id])
+  cluster.crash(0)
+  const running = [...cluster.signers]
+  for (const signer of slow) {
+    cluster.cut(0, signer)
+    cluster.signers[signer] = undefined
+  }
+  cluster.restart(0)
+  for (const signer of slow) cluster.signers[signer] = running[signer]
+  const isVerified = () => !present(cluster.signers[0], 'signer 0').isVerifyingLog
+  return { attack, cluster, isVerified }
+}
+
+for (const slow of [[], [1, 2]])
+  test(`RESTART-8: a verified signer stops a value without B while ${slow.length} links are slow to open`, () => {
+    const { attack, cluster, isVerified } = restartWithout(slow)
+    if (!cluster.runUntil(isVerified, 12 * DELTA_MS)) for (const signer of slow) cluster.join(0, signer)
+    assert.ok(cluster.runUntil(isVerified, 8 * DELTA_MS))
+    attack.delayOf = () => 0.9 * DELTA_MS
+    const u = attack.batch(7)
+    attack.arrive(u, ACCEPTORS)
+    const order = attack.orderOfVotes(u, attack.votes(u, [...ACCEPTORS, ...LIARS]))
+    assert.equal(order.value.predecessors, [])
+    attack.order(order, ACCEPTORS, 3 * DELTA_MS)
+    assert.not.ok(attack.certified(order))
+  })
+
+test('RESTART-8: the wait for a link ends although its signer is down', () => {
+  const { cluster, isVerified } = restartWithout([1])
+  assert.ok(cluster.runUntil(isVerified, 20 * DELTA_MS))
+})
+
+test.run()
