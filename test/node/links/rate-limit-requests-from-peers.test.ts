@@ -162,6 +162,22 @@ test('a long queue of old requests does not keep another peer waiting', async ()
   assert.ok(served.indexOf('new') <= 1, served.join())
 })
 
+test('a new link is not read before its turn, which comes after those of older links', async () => {
+  const [older, fresh] = [new TestPeer(), new TestPeer()]
+  ask(older, ['x'])
+  theTurns().sent(older, RATES.burstBytes)
+  theTurns().add(fresh)
+  await settle()
+  assert.ok(fresh.isPaused)
+  let servedFirst: string[] | undefined
+  fresh.resume = () => {
+    servedFirst = [...older.done]
+  }
+  now += 1000
+  await until('the first turn', () => servedFirst !== undefined)
+  assert.equal(servedFirst, ['x'])
+})
+
 test('the requests of a disconnected peer are dropped', async () => {
   const peer = new TestPeer()
   ask(peer, ['x'])

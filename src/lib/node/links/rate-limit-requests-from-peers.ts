@@ -91,6 +91,15 @@ export class PeerScheduler {
     this.#refilledAt = now()
   }
 
+  /**
+   * Puts a new link behind all others, and pauses it until its first turn. Otherwise a peer could
+   * keep reconnecting, and so come first and run up any debt in the shared bucket (LINK-24).
+   */
+  add(peer: ScheduledPeer): void {
+    this.#addUsage(peer, Math.max(0, ...[...this.#usage.keys()].map((other) => this.#usedBy(other))))
+    this.#wait(peer)
+  }
+
   /** Charges for bytes received from a peer, and pauses its socket until its next turn. */
   received(peer: ScheduledPeer, bytes: number): void {
     this.#charge(peer, bytes * BYTE_IN_COST)

@@ -1,0 +1,59 @@
+/** A node that keeps opening peer links cannot use up the budget of the other peers (LINK-24). */
+import { once } from 'node:events'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { WebSocket } from 'ws'
+import { LINK_HEADERS } from '../../../src/lib/contract/capabilities.js'
+import { nodeEd25519 as ed25519 } from '../../../src/lib/crypto/ed25519.js'
+import { DiallerHandshake, peerIdentity } from '../../../src/lib/node/links/handshake.js'
+import { createTransport } from '../../../src/lib/node/links/transport.js'
+import { until } from '../../until.js'
+import { listen, stopAll, testCluster } from './mesh.js'
+
+const { manifest, linkSecretKeys } = testCluster(3)
+
+async function connect(port: number): Promise<WebSocket> {
+  const linkSecretKey = new Uint8Array(32).fill(7)
+  const self = peerIdentity(ed25519.publicKey(linkSecretKey))
+  const dialler = new DiallerHandshake({ self, manifest, ed25519, linkSecretKey }, 2)
+  const webSocket = new WebSocket(`ws://127.0.0.1:${port}/peer`, { headers: LINK_HEADERS })
+  await once(webSocket, 'open')
+  webSocket.send(dialler.hello())
+  const [answer] = await once(webSocket, 'message')
+  webSocket.send(dialler.proof(new Uint8Array(answer)))
+  await once(webSocket, 'message')
+  return webSocket.on('error', () => {})
+}
+
+test('a new link is not read while no peer gets a turn', async () => {
+  const { server, port } = await listen()
+  const transport = createTransport({
+    self: 2,
+    manifest,
+    crypto: { ed25519 },
+    linkSecretKey: linkSecretKeys[2] ?? new Uint8Array(),
+    addresses: [undefined, undefined, undefined],
+    server,
+    timing: { handshakeMs: 60_000 },
+  })
+  let isBacklogged = true
+  let served = 0
+  const ignored = () => {}
+  const serve = () => {
+    served++
+    return [].values()
+  }
+  const peers = { isBacklogged: () => isBacklogged, serve }
+  await transport.start({ message: ignored, connected: ignored, disconnected: ignored, peers })
+  try {
+    for (let i = 0; i < 5; i++) (await connect(port)).send(Uint8Array.of(0, 0, 0, 1, 7))
+    assert.is(served, 0)
+    isBacklogged = false
+    await until('the frame on the latest link', () => served > 0)
+  } finally {
+    await transport.stop()
+    await stopAll()
+  }
+})
+
+test.run()
