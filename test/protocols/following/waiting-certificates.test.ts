@@ -71,4 +71,14 @@ test('a waiting certificate is not read again until the log reaches its height',
   assert.equal(alone.executed, idsOf(...history, waiting))
 })
 
+test('a waiting batch is not stored again after each batch on its key', () => {
+  const alone = new Alone()
+  const waiting = batchOn('k')
+  let stored = 0
+  waiting.rest = () => void stored++
+  alone.tell(3, fast(waiting, [EMPTY, EMPTY, EMPTY, { heights: new Map([['k', 1000]]), pending: [] }]))
+  alone.tell(0, ...chained(batchOn('k'), batchOn('k')))
+  assert.is(stored, 1)
+})
+
 test.run()

@@ -397,7 +397,7 @@ export class Learner implements Steppable {
   }
 
   #hold(certified: CertifiedBatch & { behindOn: RequiredHeight; bytes?: number }): void {
-    const { from, batch, certificate } = certified
+    const { batch, certificate } = certified
     this.#release(batch.id)
     this.#missingBatches.onBatchArrived(batch.id)
     // A Byzantine signer can add its own padded vote to the honest votes on any batch.
@@ -407,6 +407,10 @@ export class Learner implements Steppable {
     this.#heldBytes += bytes
     this.#held.set(batch.id, { ...certified, bytes })
     getOrAdd(this.#heldOn, certified.behindOn.key, () => new Set()).add(batch.id)
+    this.#awaitHistory(certified)
+  }
+
+  #awaitHistory({ from, batch }: CertifiedBatch): void {
     this.#logSync.onBatchArrived(batch.id)
     this.#logSync.catchUpFrom(from)
   }
@@ -439,11 +443,13 @@ export class Learner implements Steppable {
   #commitHeld(): void {
     for (const key of this.#grown) {
       this.#grown.delete(key)
+      // A log that grows during this loop is visited again.
+      const height = this.journal.logs.heightOf(key)
       for (const batchId of [...(this.#heldOn.get(key) ?? [])]) {
         const certified = this.#held.get(batchId)
         if (!certified) continue
-        // Reading every padded certificate again after each batch would stall the catch-up.
-        if (this.journal.logs.heightOf(key) < certified.behindOn.height) this.#hold(certified)
+        // Reading or storing every certificate again after each batch would stall the catch-up.
+        if (height < certified.behindOn.height) this.#awaitHistory(certified)
         else this.#commit(certified)
       }
     }
