@@ -41,7 +41,7 @@ async function subscribe(after: string, servers: readonly number[], half: Batch[
     isPinned: servers.length === 1,
     nodes: {
       culprits: { has: () => false, report: (_: unknown, reason: string) => new Error(`${culprits.push(reason)}`) },
-      session: { recordProved() {}, recordUncovered() {} },
+      session: { recordProved() {}, recordUncovered() {}, recordClaim() {} },
     },
     verifier: {
       manifest: { ...nodes[0]?.state.manifest, n: 4 },

@@ -44,7 +44,7 @@ async function subscribe(count: number, arePruned: boolean, isStuck: boolean) {
   const verification = {
     isPinned: false,
     nodes: {
-      session: { recordUncovered() {} },
+      session: { recordUncovered() {}, recordClaim() {} },
       culprits: { has: () => false, report: (_: unknown, reason: string) => new Error(reason) },
       request: async ({ path }: { path: string }) => transactionResponse(archive.state, path.slice(-70, -6)),
     },

@@ -3,7 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Client } from '../../src/lib/client/client.js'
-import { type LyingProxy, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
+import { asError, type LyingProxy, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
 import { until } from '../until.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
@@ -93,7 +93,30 @@ for (const proves of [true, false])
     await cluster.put(id, 'new')
     await until('the transaction has arrived', () => received.length > 0)
     assert.equal(received, [true])
+    assert.match(JSON.stringify(await client.query(`docs:${id}`, { from: 1 })), '"new"')
     await assertNew(client, id)
   })
+
+test('a key and a named node need no read barrier after something was seen without a token', async () => {
+  for (const proxy of cluster.proxies) {
+    proxy.lies.stream = (message) => {
+      const fields = JSON.parse(message)
+      return [fields.proof ? JSON.stringify({ ...fields, proof: null }) : message]
+    }
+    // Without a quorum, a batch in flight holds up every barrier.
+    proxy.lies.respond = async ({ searchParams }, forward) => {
+      const response = await forward()
+      if (searchParams.has('fresh')) return asError(response, 504, 'TIMED_OUT')
+      return withDocument(response, (document: object) => ({ ...document, ageMs: 60_000 }))
+    }
+  }
+  const { client } = cluster.connect()
+  let received = 0
+  await client.subscribe(() => received++)
+  await cluster.put('d', 'new')
+  await until('the transaction has arrived', () => received > 0)
+  assert.match(JSON.stringify(await client.query('doc:d')), '"new"')
+  for (const path of ['doc:d', 'docs:d']) assert.match(JSON.stringify(await client.query(path, { from: 1 })), '"new"')
+})
 
 test.run()

@@ -39,7 +39,7 @@ export class Session {
 
   /** Whether the client has seen nothing that a read must include. */
   get isEmpty(): boolean {
-    return this.#claims.size === 0 && !this.#proved && !this.#uncovered
+    return this.#claims.size === 0 && !this.#proved
   }
 
   /** Records the watermark in a node's response. Ignores a malformed watermark. */
@@ -74,11 +74,12 @@ export class Session {
 
   /**
    * Reads from one node so that the response includes everything seen before the call. `send`
-   * appends URL parameters to the query and sends it.
+   * appends URL parameters to the query and sends it. Only a response that `isMatched` with others
+   * must include what no token covers, because a barrier can fail while the cluster has no quorum.
    */
-  async read(endpoint: Endpoint, send: (parameters: string) => Promise<unknown>): Promise<unknown> {
+  async read(endpoint: Endpoint, send: (parameters: string) => Promise<unknown>, isMatched = false): Promise<unknown> {
     let uncovered = this.#uncoveredAt(endpoint, [...this.#claims.values()])
-    const seen = this.#uncovered?.caughtUp.has(endpoint) ? undefined : this.#uncovered
+    const seen = isMatched && !this.#uncovered?.caughtUp.has(endpoint) ? this.#uncovered : undefined
     if (uncovered.length > 0 || seen) {
       const sentAt = performance.now()
       const response = send(this.#tokenParameter(endpoint))

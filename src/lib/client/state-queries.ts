@@ -129,6 +129,7 @@ export async function requestQuery(
       path: `${queryOf(path)}${fresh ? `&fresh&timeoutMs=${Math.ceil(timeoutMs)}` : ''}`,
       needs: fresh ? 'query-fresh' : nodes.session.isEmpty ? undefined : 'query-after',
       inSession: !fresh,
+      isMatched: true,
       timeoutMs,
       order: [endpoint],
     })) as ReadResponse

@@ -215,6 +215,7 @@ export class VerifiedStream {
     }
     this.#lacksKeyless ||= this.#lacksRepeated(batch)
     const fresh = results.filter((result) => !progress.isRepeat(result))
+    if (!proved && fresh.length > 0) this.options.nodes.session.recordClaim(this.options.server, claim?.reached)
     let isTrusted = false
     for (const result of fresh) {
       const checked = isSelfEvident ? { ...result, verified: true } : await this.#confirm(result, proved !== undefined)

@@ -52,7 +52,7 @@ export class Client {
   readonly #uncommitted = new Map<() => boolean, string>()
   readonly #nodes = {
     culprits: new Culprits(() => {}),
-    session: { recordProved: () => {}, recordUncovered: () => {} },
+    session: { recordProved: () => {}, recordUncovered: () => {}, recordClaim: () => {} },
     request: async ({ path, order: [{ replica, response }] }: { path: string; order: [Responder] }) =>
       path.startsWith('/api/values')
         ? response

@@ -86,7 +86,7 @@ export class Subscriber {
       culprits: new Culprits(({ node, message }) => {
         if (!cluster.signers[Number(node)]?.identity.isByzantine) cluster.fail(new Error(`falsely blamed: ${message}`))
       }),
-      session: { recordProved: () => {}, recordUncovered: () => {} },
+      session: { recordProved: () => {}, recordUncovered: () => {}, recordClaim: () => {} },
       order: () =>
         endpoints.filter(({ node }) => cluster.members.some((host) => host === cluster.signers[Number(node)])),
       request: ({ path, order: [{ url }] }: { path: string; order: [Endpoint] }) => this.#api.get(new URL(path, url)),
