@@ -18,8 +18,8 @@ export const BUGS: readonly Bug[] = [
   [
     'an accept waits Δ instead of 2Δ',
     'core/finality/synchrony-guard.ts',
-    'sightedAt + 2 * this.ctx.manifest.deltaMs',
-    'sightedAt + this.ctx.manifest.deltaMs',
+    'const roundTripMs = 2 * this.ctx.manifest.deltaMs',
+    'const roundTripMs = this.ctx.manifest.deltaMs',
   ],
   [
     'executed sets are compared by size',
