@@ -6,6 +6,7 @@ import {
   HEAD_BYTES,
   type LatestHeads,
   type LogStore,
+  NO_HEAD,
 } from '../../core/ordering/storage-for-dependency-key-logs.js'
 import type { RowGroup } from './catalog.js'
 import { KeyChains } from './key-chains.js'
@@ -136,6 +137,7 @@ export class CompactKeyLogs implements LogStore {
 
   headOf(key: string, height: number): Uint8Array {
     const number = this.#numberOf(key)
+    if (height > this.#entries.topHeightOf(number)) return NO_HEAD
     this.#randomAccessCost += RANDOM_ACCESS_COST * Math.max(0, height - this.#heads.heightOf(number))
     if (this.#randomAccessCost > this.unhashed) this.hash(() => false)
     const below = () => this.#heads.below(number, height, (at) => this.#entries.at(number, at))
