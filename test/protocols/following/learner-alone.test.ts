@@ -499,6 +499,18 @@ for (const isLate of [false, true])
     assert.equal(peer.sent('fetch', 0)[0]?.message.ids, idsOf(A, B))
   })
 
+test('the source of a rebuild cannot alone make the peer report that it is left behind', () => {
+  const peer = new Alone({ confirm: 2 })
+  const pruned = { type: 'page' as const, from: 0, ids: idsOf(A, B), executed: 2, pruned: 2 }
+  peer.tell(3, ...chained(B, A))
+  peer.all([0, 1], headsOf({ k: [A, B] }))
+  peer.tell(0, pruned)
+  assert.is(peer.learner.beyondReach, undefined)
+  peer.pass(timing.recoveryTimeoutMs)
+  peer.all(EVERYONE, pruned)
+  assert.is(peer.learner.beyondReach, A.id)
+})
+
 test('a source that supplies one batch before each timeout loses its turn, and the next turn is longer', () => {
   const peer = new Alone({ confirm: 2 })
   const haves = chained(...Array.from({ length: Math.ceil(300_000 / timing.recoveryTimeoutMs) }, () => batchOn('k')))

@@ -176,7 +176,8 @@ export class Learner implements Steppable {
    * A batch that the peer needs but that the signers have pruned, if any. See `Signer.beyondReach`.
    */
   get beyondReach(): Id | undefined {
-    return this.#logSync.unobtainableBatch
+    // During a rebuild, only its source is asked, which may be Byzantine.
+    return this.#resyncSource === undefined ? this.#logSync.unobtainableBatch : undefined
   }
 
   get wakeAt(): number | undefined {
