@@ -7,6 +7,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import type { Order } from '../../../src/lib/core/model/certificate.js'
+import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews } from '../../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
@@ -23,8 +24,8 @@ class Story extends SmallCluster {
   readonly forger: Liars
 
   /** The `late` signers stay in the first epoch. With null, all do, and nothing is executed. */
-  constructor(late: number[] | null = ACCEPTORS) {
-    super({ n: 5, fanout: 4, deltaMs: DELTA_MS, entersEpochs: true })
+  constructor(late: number[] | null = ACCEPTORS, timing = {}) {
+    super({ n: 5, fanout: 4, deltaMs: DELTA_MS, timing, entersEpochs: true })
     this.run(3 * DELTA_MS)
     this.delay = ({ from, to, message }) => {
       if (LIARS.includes(from) && late?.includes(to) && message.type === 'finals') return undefined
@@ -88,6 +89,17 @@ class Story extends SmallCluster {
     const order = this.forger.order(batch, 0, slowValue(tally, this.manifest), { type: 'votes', votes })
     for (const signer of ACCEPTORS) this.inject(batch.initiator, signer, { type: 'order', order })
     return order
+  }
+
+  /** Has the acceptors execute the value of this order. */
+  decide(order: Order): void {
+    assert.ok(this.runUntil(() => this.isAccepted(order), 3 * DELTA_MS))
+    const { batchId, value } = order
+    const digest = valueDigest(this.manifest.clusterId, value)
+    const { signers, signature } = this.forger.accepts(batchId, 0, digest, [...ACCEPTORS, ...LIARS])
+    const certificate = { type: 'slow', epoch: 1, batchId, ballot: 0, value, signers, signature } as const
+    for (const signer of ACCEPTORS) this.inject(4, signer, { type: 'certificate', certificate })
+    assert.ok(this.runUntil(() => ACCEPTORS.every((one) => this.journalOf(one).isExecuted(batchId)), 3 * DELTA_MS))
   }
 
   isAccepted({ batchId }: Order): boolean {
@@ -181,5 +193,59 @@ for (const [started, hasHistory] of [
       assert.not.ok(story.signers[started]?.isVerifyingLog)
       assert.not.ok(isWarningMissed(story, deltas))
     })
+
+// Signer 1 alone has voted on B, so only its response to INQUIRE shows that U makes the certificate void.
+for (const deltas of [0, 6])
+  test(`GUARD-18: a late signer executes no void certificate while its link to the voter needs ${deltas}Δ`, () => {
+    const story = new Story([0])
+    const [b, u] = [story.forger.batch(4, ['k']), story.forger.batch(3, ['k'])]
+    story.show(b, [1])
+    story.show(u, ACCEPTORS)
+    story.decide(story.order(u, []))
+    story.delay = ({ from, to }) => (LIARS.includes(from) || LIARS.includes(to) ? undefined : 0.9 * DELTA_MS)
+    story.enter(0, 1)
+    story.show(b, [0])
+    const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [0, 1]) } as const
+    story.inject(4, 0, { type: 'certificate', certificate })
+    story.run(deltas * DELTA_MS)
+    story.join(0, 1)
+    story.run(6 * DELTA_MS)
+    assert.equal(story.orderAt(0).slice(1), [u.id])
+  })
+
+test('GUARD-18: a signer that cannot catch up waits only 16Δ for the link to a voter', () => {
+  const story = new Story([0])
+  const b = story.forger.batch(4, ['k'])
+  story.delay = () => undefined
+  story.enter(0, 1)
+  story.show(b, [0, 1])
+  const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [0, 1]) } as const
+  story.inject(4, 0, { type: 'certificate', certificate })
+  assert.ok(story.runUntil(() => story.journalOf(0).isExecuted(b.id), 17 * DELTA_MS))
+})
+
+// The ratio of the timeout to Δ is that of `--delta 500`. The Byzantine signers hide a slow certificate.
+for (const deltas of [4, 15])
+  test(`GUARD-34: a signer whose link needs ${deltas}Δ to open does not stand in for a report`, () => {
+    const story = new Story([0], { recoveryTimeoutMs: 10 * DELTA_MS })
+    story.delay = ({ from, to }) => (LIARS.includes(from) || LIARS.includes(to) ? undefined : 1)
+    const [b, u] = [story.forger.batch(4, ['k']), story.forger.batch(3, ['k'])]
+    for (const batch of [b, u]) story.show(batch, ACCEPTORS)
+    const order = story.order(b, [u.id])
+    assert.ok(story.runUntil(() => story.isAccepted(order), 3 * DELTA_MS))
+    story.enter(0, 1)
+    story.show(b, [0])
+    story.run(10)
+    const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, ACCEPTORS) } as const
+    story.inject(4, 0, { type: 'certificate', certificate })
+    const { value } = present(story.journalOf(0).get(b.id)?.lock, 'a lock')
+    assert.not.equal(value.predecessors, order.value.predecessors)
+    const items = [{ batchId: b.id, valueDigest: valueDigest(story.manifest.clusterId, value) }]
+    for (const liar of LIARS) story.inject(liar, 0, { type: 'finals', items })
+    story.run(deltas * DELTA_MS)
+    story.join(0, 1)
+    story.run(4 * DELTA_MS)
+    assert.not.ok(story.journalOf(0).isDecided(b.id))
+  })
 
 test.run()

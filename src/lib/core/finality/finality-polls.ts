@@ -9,6 +9,9 @@ import { valueDigest } from '../model/signed-statement-digests.js'
 import type { Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
+/** How long a link may take to open, in Δ: a dial-back request, TCP, TLS and the handshake. */
+export const LINK_OPENING_DELTAS = 16
+
 interface Poll {
   digest: Id
   /** The signers that have had no connection since the poll began. */
@@ -41,13 +44,15 @@ export class FinalityPolls {
     const maxAbsent = absent.size > manifest.crashBound ? 1 : absent.size
     const poll: Poll = { digest, absent, maxAbsent, reporters: new Set(), pruned: journal.pruned, isOver: false }
     this.#polls.set(batch.id, poll)
+    // A signer whose link is still opening is not faulty.
+    const absenceMs = Math.max(manifest.timing.recoveryTimeoutMs, LINK_OPENING_DELTAS * manifest.deltaMs)
     // An earlier SYNC may be from a timely signer that was just about to catch up.
     if (this.#lagging.size > 0)
-      timers.set(`poll lagging ${batch.id}`, now + manifest.timing.recoveryTimeoutMs / 2, () => {
+      timers.set(`poll lagging ${batch.id}`, now + absenceMs / 2, () => {
         poll.leftBehind = new Set()
         for (const signer of this.#lagging) upcalls.logSync.compareWith(signer)
       })
-    timers.set(`poll ${batch.id}`, now + manifest.timing.recoveryTimeoutMs + 2 * manifest.deltaMs, () => {
+    timers.set(`poll ${batch.id}`, now + absenceMs + 2 * manifest.deltaMs, () => {
       poll.isOver = true
       upcalls.certificates.recheckFinality(batch.id)
       this.#polls.delete(batch.id)

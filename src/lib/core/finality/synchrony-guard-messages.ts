@@ -146,7 +146,7 @@ export class GuardMessages implements NoticeUpcalls {
     this.sendCertificate(from, known)
     const { finals, isComplete } = this.#conflictingFinals(known, notice.heights)
     for (const certificate of finals) {
-      if (this.guard.needsBatchOf(from, certificate))
+      if (this.guard.beginWarning(from, certificate))
         this.certificates.onFetch(from, { type: 'fetch', ids: [certificate.batchId] })
       this.ctx.send(from, this.#messageWith(certificate))
     }
