@@ -147,6 +147,18 @@ for (const sender of ['an observer', 'the step'])
     assert.equal(sent(), ['1:1', '1:2'])
   })
 
+test('a batch counts as pushed unless it responds to a request of a peer', async () => {
+  const { steppable, transport, receive } = await setUp()
+  const pushed: unknown[] = []
+  transport.send = (...[, , isPushed]: unknown[]) => void pushed.push(isPushed)
+  const have = (): Effect => ({ type: 'send', to: 9, message: { type: 'have', batch: BATCH, certificate: null } })
+  steppable.script.push([have()])
+  transport.handlers?.peers?.serve(9, encodeMessage(codec, fetch(1))).next()
+  receive(have(), send(1, 9))
+  await until('all are sent', () => pushed.length === 3)
+  assert.equal(pushed, [false, true, false])
+})
+
 test('outputs after a record wait until it is durable, earlier outputs leave at once, and the order is kept', async () => {
   const { store, executed, sent, receive } = await setUp()
   receive(send(1), promise(1), send(2), execute(7), promise(2), send(3, 0))

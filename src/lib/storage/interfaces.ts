@@ -63,8 +63,8 @@ export interface Transport {
   start(handlers: TransportHandlers): Promise<void>
   /**
    * Queues a frame. The frame is dropped if there is no connection or the queue is full; the
-   * protocol retransmits important messages.
+   * protocol retransmits important messages. `isPushed` marks a batch that no peer has requested.
    */
-  send(to: number, frame: Uint8Array): void
+  send(to: number, frame: Uint8Array, isPushed?: boolean): void
   stop(): Promise<void>
 }

@@ -178,6 +178,14 @@ test('a new link is not read before its turn, which comes after those of older l
   assert.equal(servedFirst, ['x'])
 })
 
+test('a waiting peer is paused again if its closing WebSocket has resumed the socket', () => {
+  const peer = new TestPeer()
+  theTurns().received(peer, RATES.burstBytes)
+  peer.resume()
+  theTurns().received(peer, 10)
+  assert.ok(peer.isPaused)
+})
+
 test('the requests of a disconnected peer are dropped', async () => {
   const peer = new TestPeer()
   ask(peer, ['x'])

@@ -1,4 +1,4 @@
-/** A node that keeps opening peer links cannot use up the budget of the other peers (LINK-24). */
+/** A node that keeps opening peer links, or subscribes, cannot use up the budget of the other peers (LINK-24). */
 import { once } from 'node:events'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -6,11 +6,13 @@ import { WebSocket } from 'ws'
 import { LINK_HEADERS } from '../../../src/lib/contract/capabilities.js'
 import { nodeEd25519 as ed25519 } from '../../../src/lib/crypto/ed25519.js'
 import { DiallerHandshake, peerIdentity } from '../../../src/lib/node/links/handshake.js'
+import { PeerScheduler } from '../../../src/lib/node/links/rate-limit-requests-from-peers.js'
 import { createTransport } from '../../../src/lib/node/links/transport.js'
 import { until } from '../../until.js'
-import { listen, stopAll, testCluster } from './mesh.js'
+import { listen, startNode, stopAll, testCluster } from './mesh.js'
 
-const { manifest, linkSecretKeys } = testCluster(3)
+const cluster = testCluster(3)
+const { manifest, linkSecretKeys } = cluster
 
 async function connect(port: number): Promise<WebSocket> {
   const linkSecretKey = new Uint8Array(32).fill(7)
@@ -52,6 +54,23 @@ test('a new link is not read while no peer gets a turn', async () => {
     await until('the frame on the latest link', () => served > 0)
   } finally {
     await transport.stop()
+    await stopAll()
+  }
+})
+
+test('responses use up the budget of the peers, but pushed batches do not', async () => {
+  const { server, port } = await listen()
+  const { transport } = await startNode(cluster, 2, { server, addresses: [undefined, undefined, undefined] })
+  const { sent } = PeerScheduler.prototype
+  const charged: number[] = []
+  PeerScheduler.prototype.sent = (_, bytes) => void charged.push(bytes)
+  try {
+    await connect(port)
+    transport.send(manifest.n, new Uint8Array(100), true)
+    transport.send(manifest.n, new Uint8Array(10))
+    assert.equal(charged, [14])
+  } finally {
+    PeerScheduler.prototype.sent = sent
     await stopAll()
   }
 })

@@ -3,7 +3,7 @@
  * peers together get a fixed share of this process.
  *
  * A peer's socket is read in chunks, and stays paused until the requests in the last chunk are
- * served. Traffic in both directions is charged, in bytes, to one token bucket. The peer with the
+ * served. Requests and responses are charged, in bytes, to one token bucket. The peer with the
  * lowest recent usage is served next. A large response takes many turns, so that the limits apply
  * between its parts.
  */
@@ -131,10 +131,9 @@ export class PeerScheduler {
 
   #wait(peer: ScheduledPeer): Waiting {
     const waiting = this.#waiting.get(peer) ?? { work: [] }
-    if (!this.#waiting.has(peer)) {
-      peer.pause()
-      this.#waiting.set(peer, waiting)
-    }
+    // Pause even a waiting peer: the WebSocket resumes its socket after a close frame or an invalid one.
+    peer.pause()
+    this.#waiting.set(peer, waiting)
     this.#scheduleTurn()
     return waiting
   }
