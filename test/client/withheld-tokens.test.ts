@@ -79,6 +79,22 @@ test('a read barrier on another key does not stand for many proved values', asyn
   await assertNew(client, 'b')
 })
 
+test('a key that is read with verifyAge includes a transaction that was seen on another key', async () => {
+  await lagBehind('e', ['f'])
+  const body = await (await fetch(`${cluster.files.addresses[1]}/api/values?key=doc:e`)).text()
+  const { respond } = cluster.liar.lies
+  cluster.liar.lies.respond = async (url, forward) => {
+    const response = await (respond ? respond(url, forward) : forward())
+    return readOf(url) === 'doc:e' ? { ...response, body } : response
+  }
+  const changes = ['e', 'f'].map((id) => ({ op: 'put', id, document: 'new' }))
+  const { client: writer } = cluster.connect({ addresses: cluster.files.addresses })
+  await writer.submitJson({ op: 'all', changes }, { deps: 'auto', secretKey: new Uint8Array(32).fill(1) })
+  const { client } = cluster.connect()
+  await prove(client, 'f')
+  assert.match(JSON.stringify(await client.read('doc:e', { verifyAge: true })), '"new"')
+})
+
 for (const proves of [true, false])
   test(`a range includes a transaction that a subscription has delivered ${proves ? 'with' : 'without'} a proof`, async () => {
     const id = `c-${proves}`

@@ -338,7 +338,7 @@ export class Client extends InspectionClient {
 
   /**
    * Reads the value at a path of the state machine. The value reflects every transaction that this
-   * client has already seen, whichever node responds.
+   * client has already seen, whichever honest node responds.
    *
    * A client that verifies returns only a value that one signer has proved, or that more than half
    * of the signers have returned. With `from`, only that node is asked for the value, which is

@@ -30,6 +30,8 @@ export interface SignersRead {
   path: string
   key: string
   fresh: boolean
+  /** Whether the value must include transactions that were seen only on other keys. */
+  verifyAge?: boolean
   signers: readonly Endpoint[]
   needed: number
   timeoutMs: number
@@ -39,7 +41,7 @@ export interface SignersRead {
 export async function readKeyFromSigners(
   nodes: NodeConnections,
   verifier: ResultVerifier,
-  { path, key, fresh, signers, needed, timeoutMs }: SignersRead,
+  { path, key, fresh, verifyAge = false, signers, needed, timeoutMs }: SignersRead,
 ): Promise<AgreedKey> {
   /** The first reply of each signer already includes everything that the read must include. */
   const firstReplies = new Map<Endpoint, KeyReply>()
@@ -48,7 +50,8 @@ export async function readKeyFromSigners(
   const readFrom = async (endpoint: Endpoint, leftMs: number): Promise<Omit<AgreedKey, 'ages' | 'executed'>> => {
     const first = firstReplies.get(endpoint)
     const prove = first !== undefined && firstReplies.size >= needed
-    const reply = await requestKey(nodes, verifier, endpoint, { key, fresh, prove, timeoutMs: leftMs })
+    const request = { key, fresh, prove, isMatched: verifyAge, timeoutMs: leftMs }
+    const reply = await requestKey(nodes, verifier, endpoint, request)
     if (!first) firstReplies.set(endpoint, reply)
     latest.set(endpoint, reply.stored)
     if (reply.isProved) proved.push(reply.stored)

@@ -30,6 +30,8 @@ export interface KeyRequest {
   key: string
   fresh: boolean
   prove: boolean
+  /** Whether the value must also include what no token covers (CLIENT-13). */
+  isMatched?: boolean
   timeoutMs: number
 }
 
@@ -46,7 +48,7 @@ export async function requestKey(
   nodes: NodeConnections,
   verifier: ResultVerifier,
   endpoint: Endpoint,
-  { key, fresh, prove, timeoutMs }: KeyRequest,
+  { key, fresh, prove, isMatched = false, timeoutMs }: KeyRequest,
 ): Promise<KeyReply> {
   const parameters = `${prove ? '&prove' : ''}${fresh ? '&fresh' : ''}&timeoutMs=${Math.ceil(timeoutMs)}`
   const response = (await nodes.request({
@@ -54,6 +56,7 @@ export async function requestKey(
     path: `/api/values?key=${encodeURIComponent(key)}${parameters}`,
     needs: 'result-proofs',
     inSession: !fresh,
+    isMatched,
     timeoutMs,
     order: [endpoint],
   })) as Record<string, unknown>

@@ -232,9 +232,9 @@ export class VerifiedReads {
     }
   }
 
-  async #askSigners({ path, key, fresh, leftMs }: KeyRead): Promise<AgreedKey> {
+  async #askSigners({ path, key, fresh, verifyAge, leftMs }: KeyRead): Promise<AgreedKey> {
     const { clusterId } = this.verifier.manifest
-    const read = { path, key, fresh, ...(await this.#quorum()), timeoutMs: leftMs() }
+    const read = { path, key, fresh, verifyAge, ...(await this.#quorum()), timeoutMs: leftMs() }
     const agreed = await readKeyFromSigners(this.nodes, this.verifier, read)
     const { stored, queries } = agreed
     this.#confirmed = queries === 'own' ? undefined : { clusterId, epoch: stored.epoch, queries }
