@@ -1,11 +1,13 @@
 /** A node that keeps opening peer links, or subscribes, cannot use up the budget of the other peers (LINK-24). */
 import { once } from 'node:events'
+import type { Socket } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
 import { LINK_HEADERS } from '../../../src/lib/contract/capabilities.js'
 import { nodeEd25519 as ed25519 } from '../../../src/lib/crypto/ed25519.js'
 import { DiallerHandshake, peerIdentity } from '../../../src/lib/node/links/handshake.js'
+import { Probes } from '../../../src/lib/node/links/probes.js'
 import { PeerScheduler } from '../../../src/lib/node/links/rate-limit-requests-from-peers.js'
 import { createTransport } from '../../../src/lib/node/links/transport.js'
 import { until } from '../../until.js'
@@ -74,5 +76,31 @@ test('responses use up the budget of the peers, but pushed batches do not', asyn
     await stopAll()
   }
 })
+
+for (const cause of ['malformed', 'replaced'])
+  test(`a ${cause} link is not read while it closes`, async () => {
+    const { server, port } = await listen()
+    const sockets: Socket[] = []
+    server.on('connection', (socket: Socket) => sockets.push(socket))
+    const { transport } = await startNode(cluster, 2, { server, addresses: [undefined, undefined, undefined] })
+    const { onPong } = Probes.prototype
+    let pongs = 0
+    Probes.prototype.onPong = () => void pongs++
+    try {
+      const webSocket = await connect(port)
+      webSocket.pause()
+      await until('the first turn', () => !sockets[0]?.isPaused())
+      if (cause === 'malformed') webSocket.send(Uint8Array.of(0))
+      else (await connect(port)).pause()
+      await until('the link is closed', () => transport.listPeers().length === (cause === 'malformed' ? 0 : 1))
+      for (let i = 0; i < 100; i++) webSocket.pong()
+      await until('the socket is closed', () => sockets[0]?.closed === true)
+      await stopAll()
+      assert.is(pongs, 0)
+    } finally {
+      Probes.prototype.onPong = onPong
+      await stopAll()
+    }
+  })
 
 test.run()
