@@ -31,6 +31,26 @@ for (const [name, isBusy] of [
     assert.ok(hasLeft)
   })
 
+for (const [reached, leaves] of [
+  ['0-0.1.2', true],
+  ['0-2', false],
+] as const)
+  test(`an idle subscription ${leaves ? 'leaves a server that withholds an earlier' : 'stays if it lacks no'} batch`, async () => {
+    const batches = [newBatch(0), newBatch(1)]
+    const [server, ...others] = [await honestNode(), await honestNode(batches), await honestNode(batches)] as const
+    const detector = new StallDetector({
+      endpoints: () => [server, ...others].map(({ place }) => place),
+      checkMs: 20,
+      reached: () => reached,
+      isWatchful: true,
+      cutOff: () => {},
+    })
+    let hasLeft = false
+    afterTest(detector.watch(server.place, () => (hasLeft = true)))
+    await until('an outcome', () => hasLeft || others.every(({ health }) => health.requests > 15))
+    assert.is(hasLeft, leaves)
+  })
+
 test('a subscription that returns to a withholding server leaves it again, later each time', async () => {
   const withheld = [newBatch(0)]
   const [server, ...others] = [await honestNode(), await honestNode(withheld), await honestNode(withheld)] as const

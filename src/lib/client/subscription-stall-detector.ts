@@ -92,13 +92,15 @@ export class StallDetector {
       const own = this.options.reached()
       // Every check counts, or a node could send batches only while the same other node is asked.
       const ahead = isWatchful && other && own !== undefined ? overdue.count(parseWatermark(own), other, theirs) : 0
+      const isOverdue = other !== undefined && ahead >= Math.min(2, others.length)
+      // Only an overdue batch reveals a gap, because `differ` compares the highest numbers.
+      const isWitness = theirs !== undefined && (isOverdue || this.#isWitness(theirs))
       if (this.#hasProgressed) {
         this.#witnesses.clear()
         this.#cutOffChecks = 0
-        if (other && ahead >= Math.min(2, others.length))
-          return leave('the node withholds or delays transactions that other nodes have executed')
+        if (isOverdue) return leave('the node withholds or delays transactions that other nodes have executed')
       } else if (!other && health) this.#recordOwnHealth(endpoint, health.status)
-      else if (other && theirs && this.#isWitness(theirs) && checks > this.#checksToWait(endpoint, theirs)) {
+      else if (other && theirs && isWitness && checks > this.#checksToWait(endpoint, theirs)) {
         this.#witnesses.add(other)
         if (this.#witnesses.size >= Math.min(2, others.length)) {
           const wait = Math.max(REPEAT_CHECKS, 2 * this.#checksToWait(endpoint, theirs))
