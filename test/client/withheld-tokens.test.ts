@@ -95,6 +95,21 @@ test('a key that is read with verifyAge includes a transaction that was seen on 
   assert.match(JSON.stringify(await client.read('doc:e', { verifyAge: true })), '"new"')
 })
 
+for (const method of ['proveValues', 'proveTransaction'] as const)
+  test(`later reads include the file from ${method}`, async () => {
+    const [key, { manifest, addresses }] = [`doc:${method}`, cluster.files]
+    await lagBehind(method)
+    const body = await (await fetch(`${addresses[0]}/api/values?key=${key}&prove&fresh`)).text()
+    const { txId } = await cluster.put(method, 'new')
+    const { client } = cluster.connect()
+    if (method === 'proveValues') await client.proveValues(manifest, [key], { from: 0 })
+    else await client.proveTransaction(manifest, txId, { from: 0 })
+    await assertNew(client, method)
+    cluster.liar.lies.respond = async (_, forward) => ({ ...(await forward()), body })
+    for (const ask of [() => client.read(key, { from: 0 }), () => client.proveValues(manifest, [key], { from: 0 })])
+      assert.match(await ask().then(JSON.stringify, String), 'has seen a later one')
+  })
+
 for (const proves of [true, false])
   test(`a range includes a transaction that a subscription has delivered ${proves ? 'with' : 'without'} a proof`, async () => {
     const id = `c-${proves}`

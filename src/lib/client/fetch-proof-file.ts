@@ -18,6 +18,7 @@ import { Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import type { NodeConnections, NodeRequest } from './node-connections.js'
 import { platform } from './platform/node.js'
+import { olderValueError } from './request-key.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { isBefore } from './seen-heights.js'
 import { ADDRESSES_ADVICE } from './signer-finder.js'
@@ -53,7 +54,7 @@ export class ProofFileFetcher {
         const text = Object.keys(position).length === 0 ? null : canonicalJson(receipt as Json)
         return { type: 'receipt', transaction, batch: batches?.[0], index, position, receipt: text }
       })
-      if (verdict.type === 'receipt' && verdict.txId.startsWith(id.toLowerCase())) return file
+      if (verdict.type === 'receipt' && verdict.txId.startsWith(id.toLowerCase())) return this.#recordSeen(file)
       throw this.nodes.culprits.report(endpoint, 'its proof is of another transaction')
     })
   }
@@ -66,14 +67,34 @@ export class ProofFileFetcher {
     if (keys.length === 0 || keys.length > MAX_KEYS_PER_READ || new Set(keys).size < keys.length)
       throw new MusigError('BAD_INPUT', `a proof needs 1 to ${MAX_KEYS_PER_READ} different keys, not ${keys.length}`)
     const order = this.nodes.order(this.options.from)
-    if (this.options.from !== undefined) return (await this.#values(keys, order)).file
+    if (this.options.from !== undefined) {
+      const floors = keys.map((key) => this.verifier?.heights.floorOf(key)?.exact)
+      const { file, values } = await this.#values(keys, order)
+      const older = values.find((value, i) => isBefore(value, floors[i] ?? value))
+      if (older) throw olderValueError(this.nodes.endpointOf(this.options.from), older)
+      return this.#recordSeen(file)
+    }
     // One of these signers is honest, so its values are current. Those of the others may be old.
     await this.verifier?.signers.find()
     const signers = this.verifier?.signers.list() ?? order
     const seen = await this.#valuesOfEnoughSigners(keys, signers)
     const isCurrent = ({ values }: VerifiedValues) =>
       seen.every((other) => other.values.every((value, i) => !isBefore(values[i] as ProvedValue, value)))
-    return (seen.find(isCurrent) ?? (await this.#values(keys, signers, isCurrent))).file
+    return this.#recordSeen((seen.find(isCurrent) ?? (await this.#values(keys, signers, isCurrent))).file)
+  }
+
+  /** Makes later reads include a verified file, whose sender may have withheld its token (CLIENT-13). */
+  #recordSeen(file: ProofFile): ProofFile {
+    if (!this.verifier) return file
+    const [{ heights }, { session }] = [this.verifier, this.nodes]
+    if (file.type === 'receipt') {
+      session.recordProved(file.batch)
+      heights.recordPosition(file.position, file.batch.epoch)
+    } else {
+      session.recordUncovered()
+      for (const value of file.values) heights.record(value.key, value)
+    }
+    return file
   }
 
   #valuesOfEnoughSigners(keys: readonly string[], signers: readonly Endpoint[]): Promise<VerifiedValues[]> {
