@@ -48,7 +48,7 @@ function restartWithout(slow: readonly number[]) {
 }
 
 for (const slow of [[], [1, 2]])
-  test(`RESTART-8: a verified signer stops a value without B while ${slow.length} links are slow to open`, () => {
+  test(`RESTART-6: a verified signer stops a value without B while ${slow.length} links are slow to open`, () => {
     const { attack, cluster, isVerified } = restartWithout(slow)
     if (!cluster.runUntil(isVerified, 12 * DELTA_MS)) for (const signer of slow) cluster.join(0, signer)
     assert.ok(cluster.runUntil(isVerified, 8 * DELTA_MS))
@@ -61,12 +61,12 @@ for (const slow of [[], [1, 2]])
     assert.not.ok(attack.certified(order))
   })
 
-test('RESTART-8: the wait for a link ends although its signer is down', () => {
+test('RESTART-6: the wait for a link ends although its signer is down', () => {
   const { cluster, isVerified } = restartWithout([1])
   assert.ok(cluster.runUntil(isVerified, 20 * DELTA_MS))
 })
 
-// The three holders of B confirm it for each other, so none of them waits for its links to the voters.
+// The three holders of B confirm it for each other. Their links to the voters open only if they wait.
 for (const slow of [[], [3, 4]])
   test(`GUARD-5: a warning is heeded after a rolling restart while ${slow.length} voters have no link`, () => {
     const [holders, acceptors, liars] = [
@@ -85,7 +85,9 @@ for (const slow of [[], [3, 4]])
     attack.give(attack.fast(b, voters), [...holders, ...liars])
     for (const holder of holders) {
       restart(cluster, holder, slow)
-      assert.ok(cluster.runUntil(() => cluster.signers[holder]?.isVerifyingLog === false, DELTA_MS))
+      const isVerified = () => cluster.signers[holder]?.isVerifyingLog === false
+      if (!cluster.runUntil(isVerified, DELTA_MS)) for (const voter of slow) cluster.join(holder, voter)
+      assert.ok(cluster.runUntil(isVerified, 8 * DELTA_MS))
     }
     attack.delayOf = () => 0.9 * DELTA_MS
     const u = attack.batch(9)

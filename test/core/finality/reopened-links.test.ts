@@ -24,19 +24,25 @@ class Story extends SmallCluster {
   readonly forger: Liars
 
   /** The `late` signers stay in the first epoch. With null, all do, and nothing is executed. */
-  constructor(late: number[] | null = ACCEPTORS, timing = {}) {
-    super({ n: 5, fanout: 4, deltaMs: DELTA_MS, timing, entersEpochs: true })
+  constructor(
+    late: number[] | null = ACCEPTORS,
+    timing = {},
+    readonly acceptors = ACCEPTORS,
+    readonly liars = LIARS,
+  ) {
+    const n = 2 * acceptors.length + 1
+    super({ n, fanout: n - 1, deltaMs: DELTA_MS, timing, entersEpochs: true })
     this.run(3 * DELTA_MS)
     this.delay = ({ from, to, message }) => {
-      if (LIARS.includes(from) && late?.includes(to) && message.type === 'finals') return undefined
-      const isIgnored = LIARS.includes(to) && (!late || this.journalOf(to).manifest.epoch === 1)
+      if (this.liars.includes(from) && late?.includes(to) && message.type === 'finals') return undefined
+      const isIgnored = this.liars.includes(to) && (!late || this.journalOf(to).manifest.epoch === 1)
       return isIgnored && batchOf(message) ? undefined : 1
     }
     if (late) {
       this.submit(0, change(this, { type: 'renew', time: 1 }, this.manifest, 2).transaction)
       assert.ok(
         this.runUntil(() =>
-          [0, ...LIARS].every((one) => late.includes(one) || this.journalOf(one).manifest.epoch === 1),
+          [0, ...this.liars].every((one) => late.includes(one) || this.journalOf(one).manifest.epoch === 1),
         ),
       )
     }
@@ -53,20 +59,28 @@ class Story extends SmallCluster {
     assert.is(this.journalOf(self).manifest.epoch, 0)
     const items = this.sentOf('finals').findLast(({ from }) => from === self)?.message.items ?? []
     this.cut(slow, self)
-    for (const liar of LIARS) this.inject(liar, self, { type: 'finals', items })
+    for (const liar of this.liars) this.inject(liar, self, { type: 'finals', items })
     assert.is(this.journalOf(self).manifest.epoch, 1)
-    this.start(self, slow, false)
+    this.start(self, [slow], false)
   }
 
-  start(self: number, slow: number, isToCompare = true): void {
+  start(self: number, slow: readonly number[], isToCompare = true): void {
     const [journal, { bls, link }] = [this.journalOf(self), present(this.keys[self], 'keys')]
-    this.cut(slow, self)
+    for (const other of slow) this.cut(other, self)
     this.crash(self)
     const options = { self, manifest: this.manifest, crypto: FAKE, blsSecretKey: bls, linkSecretKey: link }
     const signer = new Signer({ ...options, check: () => undefined, journal, isToCompare })
     this.signers[self] = signer
     signer.step({ type: 'start', now: this.now })
-    for (const other of this.signers.keys()) if (other !== self && other !== slow) this.join(self, other)
+    for (const other of this.signers.keys()) if (other !== self && !slow.includes(other)) this.join(self, other)
+  }
+
+  /** Returns once the signer has verified its log. Its `slow` links open only if it waits for them. */
+  restartInTurn(self: number, slow: readonly number[]): void {
+    const isVerified = () => this.signers[self]?.isVerifyingLog === false
+    this.start(self, slow)
+    if (!this.runUntil(isVerified, 6 * DELTA_MS)) for (const other of slow) this.join(self, other)
+    assert.ok(this.runUntil(isVerified, 8 * DELTA_MS))
   }
 
   show(batch: Batch, signers: readonly number[]): void {
@@ -75,19 +89,19 @@ class Story extends SmallCluster {
 
   votes({ id }: Batch, honest: readonly number[], liarsName: string[] = []) {
     const viewOf = (signer: number) =>
-      LIARS.includes(signer) ? view(liarsName) : present(this.journalOf(signer).get(id)?.vote, 'a vote').view
+      this.liars.includes(signer) ? view(liarsName) : present(this.journalOf(signer).get(id)?.vote, 'a vote').view
     return this.forger.votes(
       id,
-      [...honest, ...LIARS].map((signer) => [signer, viewOf(signer)]),
+      [...honest, ...this.liars].map((signer) => [signer, viewOf(signer)]),
     )
   }
 
   order(batch: Batch, liarsName: string[]): Order {
-    const votes = this.votes(batch, ACCEPTORS, liarsName)
+    const votes = this.votes(batch, this.acceptors, liarsName)
     const tally = tallyOf(batch.keys, countedViews(votes), this.journalOf(1).logs)
     if (!tally || 'behindOn' in tally) throw new Error('the votes do not count together')
     const order = this.forger.order(batch, 0, slowValue(tally, this.manifest), { type: 'votes', votes })
-    for (const signer of ACCEPTORS) this.inject(batch.initiator, signer, { type: 'order', order })
+    for (const signer of this.acceptors) this.inject(batch.initiator, signer, { type: 'order', order })
     return order
   }
 
@@ -96,14 +110,15 @@ class Story extends SmallCluster {
     assert.ok(this.runUntil(() => this.isAccepted(order), 3 * DELTA_MS))
     const { batchId, value } = order
     const digest = valueDigest(this.manifest.clusterId, value)
-    const { signers, signature } = this.forger.accepts(batchId, 0, digest, [...ACCEPTORS, ...LIARS])
+    const { signers, signature } = this.forger.accepts(batchId, 0, digest, [...this.acceptors, ...this.liars])
     const certificate = { type: 'slow', epoch: 1, batchId, ballot: 0, value, signers, signature } as const
-    for (const signer of ACCEPTORS) this.inject(4, signer, { type: 'certificate', certificate })
-    assert.ok(this.runUntil(() => ACCEPTORS.every((one) => this.journalOf(one).isExecuted(batchId)), 3 * DELTA_MS))
+    for (const signer of this.acceptors)
+      this.inject(present(this.liars.at(-1), 'a liar'), signer, { type: 'certificate', certificate })
+    assert.ok(this.runUntil(() => this.acceptors.every((one) => this.journalOf(one).isExecuted(batchId)), 3 * DELTA_MS))
   }
 
   isAccepted({ batchId }: Order): boolean {
-    return ACCEPTORS.every((signer) => this.journalOf(signer).get(batchId)?.accepted)
+    return this.acceptors.every((signer) => this.journalOf(signer).get(batchId)?.accepted)
   }
 }
 
@@ -179,20 +194,23 @@ for (const deltas of [0, 3])
     assert.not.ok(isWarningMissed(story, deltas))
   })
 
-// A signer verifies its log with three others, so it may be correct again before its last link opens.
-for (const [started, hasHistory] of [
-  [0, false],
-  [0, true],
-  [1, true],
-] as const)
-  for (const deltas of [0, 3])
-    test(`GUARD-7: a warning is heeded while signer ${started} ${hasHistory ? 're' : ''}starts and a link needs ${deltas}Δ more`, () => {
-      const story = new Story(hasHistory ? [] : null)
-      story.start(started, 1 - started)
-      story.run(8 * DELTA_MS)
-      assert.not.ok(story.signers[started]?.isVerifyingLog)
-      assert.not.ok(isWarningMissed(story, deltas))
-    })
+// A signer without a log verifies nothing, so it votes before its last link opens.
+for (const deltas of [0, 3])
+  test(`GUARD-7: a warning is heeded while a signer starts and a link needs ${deltas}Δ more`, () => {
+    const story = new Story(null)
+    story.start(0, [1])
+    story.run(8 * DELTA_MS)
+    assert.not.ok(isWarningMissed(story, deltas))
+  })
+
+test('RESTART-6: a restarted signer is not verified while a link is opening', () => {
+  const story = new Story([])
+  story.start(0, [1])
+  story.run(8 * DELTA_MS)
+  assert.ok(story.signers[0]?.isVerifyingLog)
+  story.join(0, 1)
+  assert.ok(story.runUntil(() => story.signers[0]?.isVerifyingLog === false, DELTA_MS))
+})
 
 // Signer 1 alone has voted on B, so only its response to INQUIRE shows that U makes the certificate void.
 for (const deltas of [0, 6])
@@ -223,6 +241,65 @@ test('GUARD-18: a signer that cannot catch up waits only 16Δ for the link to a 
   story.inject(4, 0, { type: 'certificate', certificate })
   assert.ok(story.runUntil(() => story.journalOf(0).isExecuted(b.id), 17 * DELTA_MS))
 })
+
+/** Signer 0 enters late and opens all links. Returns a fast certificate that an executed batch makes void. */
+function enterAfterDecision() {
+  const story = new Story([0, 5], {}, [1, 2, 3, 4], [6, 7, 8])
+  const [b, u] = [story.forger.batch(8, ['k']), story.forger.batch(7, ['k'])]
+  story.show(b, [1, 2])
+  story.show(u, [...story.acceptors, ...story.liars])
+  const order = story.order(u, [])
+  for (const liar of story.liars) story.inject(7, liar, { type: 'order', order })
+  story.run(3 * DELTA_MS)
+  story.decide(order)
+  const { certificate } = present(story.journalOf(1).get(u.id)?.committed, 'a decision')
+  for (const liar of story.liars) story.inject(1, liar, { type: 'have', batch: u, certificate })
+  story.run(3 * DELTA_MS)
+  const usual = story.delay
+  story.delay = (sent) => (story.liars.includes(sent.from) && [0, 5].includes(sent.to) ? undefined : usual(sent))
+  // They forget to repeat the certificate of U (GUARD-39).
+  for (const signer of story.acceptors) story.restartInTurn(signer, [])
+  for (const signer of [5, 0]) {
+    story.enter(signer, signer)
+    story.inject(6, signer, { type: 'page', from: 1, ids: ['22'.repeat(32)], executed: 2, pruned: 0 })
+  }
+  story.show(b, [0, 5])
+  story.run(3 * DELTA_MS)
+  const fast = { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [0, 1, 2, 5]) } as const
+  return { story, fast, u }
+}
+
+for (const deltas of [0, 6])
+  test(`GUARD-20: no void certificate is executed while the links to restarted voters need ${deltas}Δ`, () => {
+    const { story, fast, u } = enterAfterDecision()
+    for (const voter of [1, 2]) story.restartInTurn(voter, deltas === 0 ? [] : [0])
+    story.inject(8, 0, { type: 'certificate', certificate: fast })
+    story.run(deltas * DELTA_MS)
+    story.run(4 * DELTA_MS)
+    assert.equal(story.orderAt(0).slice(1), [u.id])
+  })
+
+// Each restarts once the previous one has verified its log. The late signers never got a NOTICE.
+for (const areLinksSlow of [false, true])
+  test(`RESTART-6: acceptors that restart in turn over ${areLinksSlow ? 'slow' : 'fast'} links keep the NOTICE`, () => {
+    const story = new Story([0, 5], {}, [1, 2, 3, 4], [6, 7, 8])
+    const [b, u] = [story.forger.batch(8, ['k']), story.forger.batch(7, ['k'])]
+    story.show(u, [4])
+    for (const batch of [b, u]) story.show(batch, story.acceptors)
+    const order = story.order(b, [u.id])
+    assert.equal(order.value.predecessors, [u.id])
+    assert.ok(story.runUntil(() => story.isAccepted(order), 3 * DELTA_MS))
+    for (const signer of story.acceptors) {
+      const slow = story.acceptors.filter((other) => areLinksSlow && other > signer)
+      story.restartInTurn(signer, slow)
+    }
+    for (const signer of [0, 5]) story.enter(signer, signer)
+    story.show(b, [0])
+    const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [0, 1, 2, 3]) } as const
+    story.inject(8, 0, { type: 'certificate', certificate })
+    story.run(6 * DELTA_MS)
+    assert.not.ok(story.journalOf(0).isDecided(b.id))
+  })
 
 // The ratio of the timeout to Δ is that of `--delta 500`. The Byzantine signers hide a slow certificate.
 for (const deltas of [4, 15])
