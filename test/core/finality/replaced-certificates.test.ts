@@ -185,6 +185,13 @@ test('two fast certificates that differ only in their base cause no stall', () =
   story.give({ type: 'fast', epoch: 0, batchId: b.id, votes: story.votes(b, [...honest, 6], [u]) }, [3, 4])
   assert.is(new Set(story.committed(b)).size, 3)
   assert.not.ok(stalls(story, b))
+
+  // Nor do they stop the log from being settled (RESTART-18).
+  for (let i = 2; i < THRESHOLDS.settledBatches; i++) {
+    const { id } = cluster.propose(1, ['x'])
+    assert.ok(cluster.runUntil(() => honest.every((signer) => cluster.signers[signer]?.journal.isExecuted(id))))
+  }
+  assert.ok(cluster.runUntil(() => [0, 3].every((signer) => cluster.recordsOf(signer, 'confirm').length > 0)))
 })
 
 /** Signer 0 is down while U is executed, and while a hidden fast certificate for B is replaced. */

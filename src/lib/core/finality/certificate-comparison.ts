@@ -8,7 +8,6 @@ import { inChunks } from '../../base/collections.js'
 import { rankOf } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
-import { THRESHOLDS } from '../model/thresholds.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { type CertificateAttestations, unverifiedDigest } from '../sync/confirm-certificates-with-other-signers.js'
 
@@ -67,12 +66,4 @@ export function inquireAboutCommitted(ctx: SignerContext, signer: number, ids: I
     return certificate ? [{ batchId, rank: rankOf(certificate) + 1 }] : []
   })
   for (const part of inChunks(items, LIMITS.idsPerPage)) ctx.send(signer, { type: 'inquire', items: part })
-}
-
-/** Records that the first `count` batches need no comparison after a restart (RESTART-18). */
-export function markSettled(ctx: SignerContext, count: number): void {
-  const { journal, isGuarded, isNonVoting } = ctx
-  if (!isGuarded || isNonVoting || count < journal.settled + THRESHOLDS.settledBatches) return
-  const batchId = journal.logs.idAt(count - 1)
-  if (batchId) ctx.persist({ type: 'confirm', batchId })
 }

@@ -16,8 +16,8 @@ import type { SynchronyGuard } from './synchrony-guard.js'
 const MAX_REPEATED = 16_384
 
 export class MissedBallots {
-  /** For each signer, the batches whose certificates it may lack, with the time of their repetition. */
-  readonly #toRepeat = new Map<number, Map<Id, number | undefined>>()
+  /** For each signer, the batches whose certificates are sent again after its next SYNC. */
+  readonly #toRepeat = new Map<number, Set<Id>>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -27,8 +27,7 @@ export class MissedBallots {
   /** Asks whether the others have decided a batch again while there was no link (GUARD-38). */
   onConnected(signer: number): void {
     const { journal, isInSignerSet, isVerifyingLog, rules } = this.ctx
-    // A signer that crashed after a freeze may have marked these batches as settled, and will not ask.
-    for (const batchId of this.#toRepeat.get(signer)?.keys() ?? []) this.#repeat(signer, batchId)
+    this.#toRepeat.delete(signer)
     if (!isInSignerSet || !rules.replacementsTaken) return
     // Log verification compares the certificates of executed batches by itself.
     const unsettled = isVerifyingLog ? [] : journal.logs.from(Math.max(journal.settled, journal.epochStartPosition))
@@ -49,23 +48,16 @@ export class MissedBallots {
     for (const signer of connected) {
       if (!isForAll && !this.guard.mayHoldLowerCertificate(signer, batch.id, certificate.ballot)) continue
       this.ctx.send(signer, message)
-      dropOldest(getOrAdd(this.#toRepeat, signer, () => new Map()).set(batch.id, undefined), MAX_REPEATED)
+      dropOldest(getOrAdd(this.#toRepeat, signer, () => new Set()).add(batch.id), MAX_REPEATED)
     }
   }
 
   /** The signer is running again. While it was frozen, the full queue of its link lost messages. */
   onSync(from: number): void {
-    const { now, manifest } = this.ctx
-    const batches = this.#toRepeat.get(from)
-    for (const [batchId, repeatedAt] of batches ?? []) {
-      if (repeatedAt === undefined) this.#repeat(from, batchId)
-      else if (now > repeatedAt + 2 * manifest.deltaMs) batches?.delete(batchId)
+    for (const batchId of this.#toRepeat.get(from) ?? []) {
+      const certificate = this.ctx.journal.batches.certificateOf(batchId)
+      if (certificate) this.ctx.send(from, { type: 'certificate', certificate })
     }
-  }
-
-  #repeat(signer: number, batchId: Id): void {
-    const certificate = this.ctx.journal.batches.certificateOf(batchId)
-    if (certificate) this.ctx.send(signer, { type: 'certificate', certificate })
-    this.#toRepeat.get(signer)?.set(batchId, this.ctx.now)
+    this.#toRepeat.delete(from)
   }
 }
