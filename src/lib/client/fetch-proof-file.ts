@@ -66,21 +66,27 @@ export class ProofFileFetcher {
   async ofValues(keys: readonly string[]): Promise<ProofFile> {
     if (keys.length === 0 || keys.length > MAX_KEYS_PER_READ || new Set(keys).size < keys.length)
       throw new MusigError('BAD_INPUT', `a proof needs 1 to ${MAX_KEYS_PER_READ} different keys, not ${keys.length}`)
-    const order = this.nodes.order(this.options.from)
-    if (this.options.from !== undefined) {
-      const floors = keys.map((key) => this.verifier?.heights.floorOf(key)?.exact)
-      const { file, values } = await this.#values(keys, order)
-      const older = values.find((value, i) => isBefore(value, floors[i] ?? value))
-      if (older) throw olderValueError(this.nodes.endpointOf(this.options.from), older)
-      return this.#recordSeen(file)
-    }
-    // One of these signers is honest, so its values are current. Those of the others may be old.
+    const { from } = this.options
+    if (from === undefined) return this.#recordSeen((await this.#currentValues(keys)).file)
+    const floors = keys.map((key) => this.verifier?.heights.floorOf(key))
+    const { file, values } = await this.#values(keys, this.nodes.order(from))
+    const older = values.find((value, i) => isBefore(value, floors[i]?.exact ?? value))
+    if (older) throw olderValueError(this.nodes.endpointOf(from), older)
+    if (!values.some((value, i) => isBefore(value, floors[i] ?? value))) return this.#recordSeen(file)
+    // No proof shows that the node ran the barrier, so a majority must make the shared limit exact.
+    for (const value of (await this.#currentValues(keys)).values) this.verifier?.heights.recordLatest(value.key, value)
+    this.nodes.session.recordUncovered()
+    return this.ofValues(keys)
+  }
+
+  /** Asks so many signers that one is honest, and has current values. Those of the others may be old. */
+  async #currentValues(keys: readonly string[]): Promise<VerifiedValues> {
     await this.verifier?.signers.find()
-    const signers = this.verifier?.signers.list() ?? order
+    const signers = this.verifier?.signers.list() ?? this.nodes.order()
     const seen = await this.#valuesOfEnoughSigners(keys, signers)
     const isCurrent = ({ values }: VerifiedValues) =>
       seen.every((other) => other.values.every((value, i) => !isBefore(values[i] as ProvedValue, value)))
-    return this.#recordSeen((seen.find(isCurrent) ?? (await this.#values(keys, signers, isCurrent))).file)
+    return seen.find(isCurrent) ?? this.#values(keys, signers, isCurrent)
   }
 
   /** Makes later reads include a verified file, whose sender may have withheld its token (CLIENT-13). */
@@ -100,9 +106,11 @@ export class ProofFileFetcher {
   #valuesOfEnoughSigners(keys: readonly string[], signers: readonly Endpoint[]): Promise<VerifiedValues[]> {
     return new Promise((resolve, reject) => {
       const seen: VerifiedValues[] = []
+      const replies = this.verifier?.replies()
       const requests = signers.map(async (signer) => {
         seen.push(await this.#values(keys, [signer]))
-        if (seen.every(({ verdict }) => seen.length >= verdict.needed)) resolve([...seen])
+        // A proof may reveal that some of these signers are evicted, and lower the threshold (CLIENT-3).
+        if (replies?.add(signer, '') ?? seen.every(({ verdict }) => seen.length >= verdict.needed)) resolve([...seen])
       })
       void Promise.allSettled(requests).then((outcomes) => {
         const failed = outcomes.find((outcome) => outcome.status === 'rejected')

@@ -70,10 +70,10 @@ export function receiptFile(cluster: EpochsFixture, deps: string[], shape: Proof
 }
 
 /** Returns the proof of one key with a value and one without. */
-export function valuesFile(cluster: EpochsFixture): ProofFile {
+export function valuesFile(cluster: EpochsFixture, height = 3): ProofFile {
   const { epoch } = cluster.epochs.manifest
   const values = [
-    { key: 'acct:zoë', epoch, height: 3, text: '{"balance":70,"note":"\ufffd"}' },
+    { key: 'acct:zoë', epoch, height, text: '{"balance":70,"note":"\ufffd"}' },
     { key: 'acct:nobody', epoch, height: 0, text: null },
   ]
   const facts = values.map(
