@@ -116,7 +116,7 @@ export class Witnesses {
     // The witnesses stay at an old cursor while the server withholds a transaction.
     const { cursor: present } = this.options.progress
     if (present && !parseWatermark(claim.reached).includes(parseWatermark(present.reached))) return undefined
-    const cursors = [...this.#witnesses.values()].flatMap(({ cursor, isBehind }) => (cursor && !isBehind ? cursor : []))
+    const cursors = this.#current().flatMap(({ cursor, isBehind }) => (cursor && !isBehind ? cursor : []))
     const same = cursors.filter(({ reached }) => reached === claim.reached)
     const isAgreed = ({ history }: Cursor) =>
       same.filter((cursor) => cursor.history === history).length >=
@@ -129,7 +129,7 @@ export class Witnesses {
   havePassed(batchId: Id, { reached, history }: Cursor): boolean {
     const hasPassed = (witness: Witness) =>
       witness.cursor?.reached === reached && witness.cursor.history === history && witness.hasPassed(batchId)
-    return [...this.#witnesses.values()].filter(hasPassed).length >= this.#missing()
+    return this.#current().filter(hasPassed).length >= this.#missing()
   }
 
   /** Tells the witnesses that the cursor covers a batch with keys, whose number it may have covered before. */
@@ -151,7 +151,7 @@ export class Witnesses {
     const value = this.agreedCursor(claim)
     if (value) return { type: 'confirmed', value }
     if (this.options.progress.cursor) return undefined
-    const objections = [...this.#witnesses.values()].filter(
+    const objections = this.#current().filter(
       ({ ended, cursor }) => ended?.type === 'diverged' || (cursor?.history ?? claim.history) !== claim.history,
     )
     const needed = this.#needed()
@@ -169,6 +169,11 @@ export class Witnesses {
 
   #others(): Endpoint[] {
     return this.#signers().filter((signer) => signer !== this.options.server)
+  }
+
+  /** The witnesses that count. Another call may have revealed an eviction since they connected (CLIENT-3). */
+  #current(): Witness[] {
+    return this.#witnesses.size === 0 ? [] : this.#others().flatMap((signer) => this.#witnesses.get(signer) ?? [])
   }
 
   /** The number of witnesses that must agree with the server. */
