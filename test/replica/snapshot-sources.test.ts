@@ -10,6 +10,7 @@ import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import {
   approve,
+  decodeReconfiguration,
   makeReconfigurationTransaction,
   manifestAfter,
   type ReconfigurationStep,
@@ -18,7 +19,7 @@ import { NodeContext } from '../../src/lib/core/node-context.js'
 import { SNAPSHOT_REFUSAL } from '../../src/lib/protocols/state-sync/snapshot-refusal.js'
 import { FAKE } from '../core/small-cluster.js'
 import { machineName } from './simulation/application.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
+import { type NodeName, type Scenario, scenario } from './simulation/scenario.js'
 
 const SETTINGS = { tolerance: '1/3', retentionSeconds: 4 } as const
 
@@ -46,14 +47,17 @@ const evictionOf = (s: Scenario, signer: number): ReconfigurationStep => ({
   publicKey: s.host(signer).identity.publicKey,
 })
 
+const changesOf = (s: Scenario, signer: number) =>
+  s.replica(signer).journal.epochs.chain.map(({ transaction }) => transaction)
+
 async function leaveBehind(s: Scenario, ...signers: number[]): Promise<void> {
   for (const signer of signers) await s.commit(signer)
   s.cutOff(...signers)
   await s.commitUntilPruned(0)
 }
 
-const expectSnapshot = (s: Scenario, signer: number) =>
-  s.expect('a snapshot is installed', () => s.host(signer).replica?.journal.stateSyncedCount)
+const expectSnapshot = (s: Scenario, node: NodeName) =>
+  s.expect('a snapshot is installed', () => s.host(node).replica?.journal.stateSyncedCount)
 
 for (const renewals of [0, 1])
   test(`a source reports its own pending eviction after ${renewals} pending renewals`, () =>
@@ -83,6 +87,47 @@ test('two sources cannot pass the turn back and forth with a pending eviction', 
     })
     s.reconnect()
     await expectSnapshot(s, behind)
+  }))
+
+test('a source cannot hand the turn back by dating an eviction to the epoch that the node is in', () =>
+  scenario({ ...SETTINGS, n: 7 }, async (s) => {
+    const [leaving, behind, refusing, liar] = [0, 1, 2, 3]
+    await s.commit(behind)
+    const { epoch } = s.replica(behind).journal.manifest
+    const rival = withPending(s, behind, { type: 'changes', changes: changesOf(s, behind) }, [evictionOf(s, leaving)])
+    await s.expect('the next epoch begins', () => s.replica(behind).journal.manifest.epoch > epoch)
+    s.cutOff(behind)
+    await s.commitUntilPruned(liar)
+    tamper(s, (from, _, message) => {
+      if (message.type !== 'changes') return message
+      return from === liar ? rival : from === refusing ? SNAPSHOT_REFUSAL : message
+    })
+    s.reconnect()
+    await expectSnapshot(s, behind)
+  }))
+
+test('a new signer cannot hand the turn back by leaving out the replacement that added it', () =>
+  scenario({ ...SETTINGS, n: 7, peers: 1 }, async (s) => {
+    // The manifest sorts signers by their keys, so these two are neighbours.
+    const [before, added] = [4, 7]
+    s.cutOff('peer 0')
+    await s.commit(before)
+    await s.reconfigure('replace', 0)
+    await s.commit(before)
+    const all = changesOf(s, before)
+    const changes = all.slice(0, all.findIndex((one) => decodeReconfiguration(one).step.type === 'replace') + 1)
+    await s.commitUntilPruned(before)
+    await s.expectCaughtUp(before, added)
+    let hasBegun = false
+    tamper(s, (from, _, message) => {
+      if (message.type === 'snapshot' && (from === before || from === added)) return SNAPSHOT_REFUSAL
+      if (message.type !== 'changes') return message
+      hasBegun ||= from === before
+      if (from !== before && from !== added) return hasBegun ? message : SNAPSHOT_REFUSAL
+      return { ...message, changes: from === added ? changes.slice(0, -1) : changes }
+    })
+    s.reconnect()
+    await expectSnapshot(s, 'peer 0')
   }))
 
 test('a source cannot make the next one lose its turn by closing its link', () =>

@@ -3,6 +3,7 @@
  * fetches a snapshot over separate peer links, so the node itself can keep running.
  */
 
+import { compareBytes } from '../../base/bytes.js'
 import type { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
@@ -203,12 +204,11 @@ export class SnapshotFetcher {
       firstWaitMs: this.#reported && RELINK_MS,
       earliestEpoch: Math.max(this.#options.sources().epoch, this.#highestEpoch - PENDING_EPOCHS),
       onNewManifest: (present, signer) => {
-        // Retry with the same signer, because other signers may report a different manifest. If it
-        // is not in its manifest, the next one has its index, so the turns do not begin again.
-        const index = signerIndexOf(present, links.signers[signer]?.publicKey ?? new Uint8Array())
-        this.#first = index < 0 ? signer : index
         this.#reported = present
         this.#highestEpoch = Math.max(this.#highestEpoch, present.epoch)
+        // Retry with the same signer, because other signers may report a different manifest. The
+        // next attempt may not use `present`, and an earlier place would let two sources alternate.
+        this.#first = placeIn(this.#latestManifest, links.signers[signer]?.publicKey ?? new Uint8Array())
         this.#restartAttempt()
       },
       openTrial: (download, chain, witnesses) => {
@@ -249,4 +249,9 @@ export class SnapshotFetcher {
     else log.warn(progress, `no snapshot is confirmed yet: ${PHASE_MESSAGES[phase]}`)
     this.#logged = { step, at: clock.now() }
   }
+}
+
+/** Returns the index of the signer with this key, or else of the next one in the order of keys. */
+function placeIn({ signers }: Manifest, key: Uint8Array): number {
+  return signers.filter(({ publicKey }) => compareBytes(publicKey, key) < 0).length
 }
