@@ -301,6 +301,29 @@ for (const areLinksSlow of [false, true])
     assert.not.ok(story.journalOf(0).isDecided(b.id))
   })
 
+// A restarted acceptor opens its link to signer 0 before it gets the NOTICE back from the others.
+for (const areLinksSlow of [false, true])
+  test(`GUARD-19: a late signer with ${areLinksSlow ? 'slow' : 'fast'} links gets the NOTICE of restarting acceptors`, () => {
+    const story = new Story([0, 5], {}, [1, 2, 3, 4], [6, 7, 8])
+    const [b, u] = [story.forger.batch(8, ['k']), story.forger.batch(7, ['k'])]
+    story.show(u, [4])
+    for (const batch of [b, u]) story.show(batch, story.acceptors)
+    const order = story.order(b, [u.id])
+    assert.equal(order.value.predecessors, [u.id])
+    assert.ok(story.runUntil(() => story.isAccepted(order), 3 * DELTA_MS))
+    story.enter(0)
+    story.start(0, areLinksSlow ? story.acceptors : [], false)
+    story.show(b, [0])
+    story.run(DELTA_MS)
+    for (const signer of story.acceptors) story.restartInTurn(signer, [])
+    const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [0, 1, 2, 3]) } as const
+    story.run(DELTA_MS)
+    story.inject(8, 0, { type: 'certificate', certificate })
+    story.run(3 * DELTA_MS)
+    assert.ok(story.journalOf(0).get(b.id)?.lock)
+    assert.not.ok(story.journalOf(0).isDecided(b.id))
+  })
+
 // The ratio of the timeout to Δ is that of `--delta 500`. The Byzantine signers hide a slow certificate.
 for (const deltas of [4, 15])
   test(`GUARD-34: a signer whose link needs ${deltas}Δ to open does not stand in for a report`, () => {

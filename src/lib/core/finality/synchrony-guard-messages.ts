@@ -137,6 +137,7 @@ export class GuardMessages implements NoticeUpcalls {
       return this.ctx.suspect(from, 'a NOTICE without proof', notice.batchId)
     if (journal.isExecuted(notice.batchId) && !this.ctx.isVerifyingLog)
       return this.ctx.rules.noticeAnswered ? this.sendCertificate(from, known) : undefined
+    if (!known.committed) this.#repeatForgottenNotice(known, notice)
     const noticed = this.guard.recordNotice(notice)
     if (!known.committed) events.onSlowPath(notice.batchId)
     const answered = getOrAdd(noticed.respondedTo, from, () => new Set())
@@ -152,6 +153,19 @@ export class GuardMessages implements NoticeUpcalls {
     }
     // The sender may only have forwarded this NOTICE, and its own may have higher heights.
     if (!isComplete) answered.delete(notice.ballot)
+  }
+
+  /**
+   * Each signer relies on getting the NOTICE from an acceptor. After a restart, the acceptor may have
+   * opened links before it got the NOTICE back (GUARD-19).
+   */
+  #repeatForgottenNotice({ batch, accepted }: KnownBatch, notice: MessageOf<'notice'>): void {
+    const held = this.guard.noticeOf(batch.id)?.ballot ?? -1
+    if (!accepted || held >= Math.min(accepted.ballot, notice.ballot)) return
+    for (const signer of this.ctx.connected) {
+      this.certificates.onFetch(signer, { type: 'fetch', ids: [batch.id] })
+      this.#resendNotice(signer, notice)
+    }
   }
 
   /**
