@@ -36,7 +36,9 @@ function contend(n: number, seed: number, longestDelayMs: number) {
 }
 
 test('a signer that received a certificate before its ORDER message draws the executed order', () => {
-  assert.ok(contend(4, 7, 400).some(({ path, votes }) => path === 'slow' && !votes))
+  // Any further message changes the delays, so the test looks for a seed that reaches the case.
+  const seeds = Array.from({ length: 40 }, (_, i) => i + 1)
+  assert.ok(seeds.some((seed) => contend(4, seed, 400).some(({ path, votes }) => path === 'slow' && !votes)))
 })
 
 test('a ballot that repeats an earlier value is drawn with the vote counts of that value', () => {
