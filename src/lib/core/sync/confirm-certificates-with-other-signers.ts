@@ -118,9 +118,17 @@ export class CertificateAttestations {
       type: 'certified',
       items: ids.map((batchId) => {
         const digest = this.digestOf(batchId)
-        return { batchId, digest: digest && this.ctx.isVerifyingLog ? unverifiedDigest(digest) : digest }
+        if (!digest) return { batchId, digest: this.#waitingDigestOf(batchId) }
+        return { batchId, digest: this.ctx.isVerifyingLog ? unverifiedDigest(digest) : digest }
       }),
     }
+  }
+
+  /** Shows a possible replacement that is not executed yet. Null could pass for pruning (RESTART-18). */
+  #waitingDigestOf(batchId: Id): Id | null {
+    const { journal, isGuarded } = this.ctx
+    const certificate = isGuarded && journal.waiting.has(batchId) ? journal.batches.certificateOf(batchId) : undefined
+    return certificate?.type === 'slow' ? unverifiedDigest(certificateDigest(certificate)) : null
   }
 
   /** Returns the digest of a batch's certificate, or null if it is unexecuted or pruned. */
