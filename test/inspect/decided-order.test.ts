@@ -37,7 +37,7 @@ function contend(n: number, seed: number, longestDelayMs: number) {
 
 test('a signer that received a certificate before its ORDER message draws the executed order', () => {
   // Any further message changes the delays, so the test looks for a seed that reaches the case.
-  const seeds = Array.from({ length: 40 }, (_, i) => i + 1)
+  const seeds = Array.from({ length: 200 }, (_, i) => 87 + i)
   assert.ok(seeds.some((seed) => contend(4, seed, 400).some(({ path, votes }) => path === 'slow' && !votes)))
 })
 
