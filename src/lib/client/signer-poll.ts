@@ -89,6 +89,7 @@ export class SignerPoll {
     await within(this.verification.verifier.followClusterFile(), Math.max(1, this.options.deadline - performance.now()))
     this.#askedAt.set(undefined, sentAt)
     void first.then(([reply, node]) => this.#onReply(undefined, node, reply))
+    let { manifest } = this.verification.verifier
     await Promise.resolve()
     while (!this.#verified && !this.#isRejected && !this.options.isEnough() && !this.#isOver()) {
       await new Promise<void>((resolve) => {
@@ -98,6 +99,11 @@ export class SignerPoll {
           resolve()
         }
       })
+      if (manifest === this.verification.verifier.manifest) continue
+      // Another call has revealed a reconfiguration, which changes who counts and how many must (CLIENT-3).
+      manifest = this.verification.verifier.manifest
+      this.#agreeing = 0
+      for (const [node, reply] of this.replies) this.#tally(node, reply)
     }
     const result = this.#verified ?? this.#receiptOnly
     if (result) this.#reportContradictions(result)
@@ -153,6 +159,10 @@ export class SignerPoll {
     if (!node || (earlier && isExecuted(earlier) && reply instanceof Error)) return
     this.replies.set(node, reply)
     this.#repliedAt.set(node, performance.now())
+    this.#tally(node, reply)
+  }
+
+  #tally(node: Endpoint, reply: Reply): void {
     if (isRejection(reply)) {
       this.#isRejected = this.#rejections.add(node, '')
       this.#count(this.#rejections.count(''))

@@ -199,11 +199,12 @@ export class Witnesses {
     const start = performance.now()
     clearTimeout(this.#idle)
     this.#idle = platform.setBackgroundTimeout(() => this.#disconnect(), IDLE_MS)
-    const others = this.#others()
-    for (const [signer, witness] of this.#witnesses) if (!others.includes(signer)) this.#drop(signer, witness)
-    const [missing, needed] = [this.#missing(), this.#needed()]
     const tried = new Set<Endpoint>()
     for (;;) {
+      // The manifest may change during each wait.
+      const others = this.#others()
+      for (const [signer, witness] of this.#witnesses) if (!others.includes(signer)) this.#drop(signer, witness)
+      const [missing, needed] = [this.#missing(), this.#needed()]
       const waitedMs = performance.now() - start
       const isLast = waitedMs >= patienceMs
       const verdict = judge({ missing, needed, isLast })

@@ -294,24 +294,25 @@ export class Subscription {
 
   /** Decides what to do after every node was tried and none delivered a transaction. */
   #evaluateRound(): void {
-    const count = (...types: Disconnection['type'][]) =>
-      [...this.#round.values()].filter(({ type }) => types.includes(type)).length
+    const count = (wanted: Disconnection['type']) =>
+      [...this.#round.values()].filter(({ type }) => type === wanted).length
     const reasons = describe(this.#round)
     const canRestart = this.#progress.cursor !== undefined && (this.#lastNode ?? this.options.missed) !== undefined
     // Several nodes must agree if there are several, because some may be Byzantine.
     const enough = Math.min(this.verification?.verifier.replies().needed ?? 2, this.#endpoints.length)
     // The signers may disagree on whether a transaction without keys lies before a place.
     if (this.#progress.hasKeylessDispute) this.#progress.placesCoverKeyless = false
-    const isDiverged = count('diverged') >= enough
+    const votes = this.#votes(enough)
+    const isDiverged = votes.filter(({ type }) => type === 'diverged').length >= enough
     if (!isDiverged && count('unverified') > 0) {
       this.#allowUnverified = true
       return
     }
-    const gone = count('pruned', 'diverged')
+    const gone = votes.filter(({ type }) => type === 'pruned' || type === 'diverged').length
     // Half of the signers are too few to reject a cursor, and leave too few to confirm a result (READ-27).
     // With the synchrony guard, that half may be Byzantine, and must not cost the cursor.
     const hasGuard = this.verification?.verifier.manifest.deltaMs !== 0
-    const stranded = hasGuard ? 0 : [...this.#round.values()].filter(({ isStranded }) => isStranded).length
+    const stranded = hasGuard ? 0 : votes.filter(({ isStranded }) => isStranded).length
     if (canRestart && gone + stranded >= enough) {
       // A node that does not respond now may be an archive node, and may return soon.
       this.#prunedSince ??= performance.now()
@@ -340,6 +341,12 @@ export class Subscription {
     }
     this.#isClosed = true
     this.#settle.reject(new MusigError('UNREACHABLE', message))
+  }
+
+  /** The attempts that can reject the cursor: those at current signers (CLIENT-3), unless all nodes must agree. */
+  #votes(enough: number): Attempt[] {
+    const signers = this.#round.size > enough ? this.verification?.verifier.signers.list() : undefined
+    return (signers ?? [...this.#round.keys()]).flatMap((node) => this.#round.get(node) ?? [])
   }
 
   /** Gives up the cursor, so that the next connection starts at the present. */
