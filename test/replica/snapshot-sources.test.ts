@@ -3,6 +3,7 @@
 import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { toCbor } from '../../src/lib/base/codec.js'
 import { present } from '../../src/lib/base/errors.js'
 import { isReconfiguration } from '../../src/lib/core/model/dependency-keys.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
@@ -14,6 +15,7 @@ import {
   makeReconfigurationTransaction,
   manifestAfter,
   type ReconfigurationStep,
+  reconfigurationCodec,
 } from '../../src/lib/core/model/reconfiguration.js'
 import { NodeContext } from '../../src/lib/core/node-context.js'
 import { SNAPSHOT_REFUSAL } from '../../src/lib/protocols/state-sync/snapshot-refusal.js'
@@ -128,6 +130,41 @@ test('a new signer cannot hand the turn back by leaving out the replacement that
     })
     s.reconnect()
     await expectSnapshot(s, 'peer 0')
+  }))
+
+test('a source cannot keep its turn by dating an eviction to one missed epoch after another', () =>
+  scenario({ ...SETTINGS, n: 5 }, async (s) => {
+    const [liar, leaving, behind] = [0, 2, 4]
+    await s.commit(behind)
+    s.cutOff(behind)
+    const missed: { manifest: Manifest; changes: ReturnType<typeof changesOf> }[] = []
+    while (missed.length < 4) {
+      const { epoch } = s.replica(liar).journal.manifest
+      await s.commit(liar)
+      await s.expect('the next epoch begins', () => s.replica(liar).journal.manifest.epoch > epoch)
+      missed.push({ manifest: s.replica(liar).journal.manifest, changes: changesOf(s, liar) })
+    }
+    await s.reconfigure('evict', leaving)
+    await s.commitUntilPruned(liar)
+    const eviction = present(
+      changesOf(s, liar).find((one) => decodeReconfiguration(one).step.type === 'evict'),
+      'it',
+    )
+    const lists = missed.flatMap(({ manifest, changes }, i) => {
+      if (i !== 0 && i !== 3) return i === 2 ? [changes] : []
+      const { epoch, manifestId } = manifestAfter(manifest, evictionOf(s, leaving))
+      const payload = toCbor(reconfigurationCodec, { ...decodeReconfiguration(eviction), epoch, manifest: manifestId })
+      return [[...changes, { ...eviction, payload }]]
+    })
+    const asked: number[] = []
+    tamper(s, (from, to, message) => {
+      if (from === behind && message.type === 'lasting-snapshot-request') asked.push(to)
+      if (from !== liar || message.type !== 'changes') return message
+      return { ...message, changes: lists[asked.length - 1] ?? message.changes }
+    })
+    s.reconnect()
+    await expectSnapshot(s, behind)
+    assert.equal(asked.slice(0, 3), [liar, liar, 1])
   }))
 
 test('a source cannot make the next one lose its turn by closing its link', () =>

@@ -85,6 +85,8 @@ export class SnapshotFetcher {
   #highestEpoch = 0
   /** The index of the signer from which the next attempt first requests a snapshot. */
   #first: number
+  /** The key of the signer that has reported `#reported`. */
+  #reporter: Uint8Array = new Uint8Array()
   /** The number of turns in the attempts that have ended. */
   #earlierTurns = 0
   #timer: CancelTimer | undefined
@@ -197,18 +199,21 @@ export class SnapshotFetcher {
     // The snapshot's epoch has the signers of `links`, or this attempt would have been restarted.
     const onConfirmed = ({ rootSigners, ...result }: TrialResult): void =>
       confirmed({ ...result, isUnderRetention, hasOwnBatch: rootSigners.has(self) })
+    const first = this.#first++ % links.n
     const protocol = new StateSync({
       ...{ manifest, links, crypto, isSigner, self, confirm, lacksMachine, newFile, cache: this.#cache },
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
-      first: this.#first++ % links.n,
+      first,
+      continuesTurn: signerIndexOf(links, this.#reporter) === first,
       firstWaitMs: this.#reported && RELINK_MS,
       earliestEpoch: Math.max(this.#options.sources().epoch, this.#highestEpoch - PENDING_EPOCHS),
       onNewManifest: (present, signer) => {
         this.#reported = present
+        this.#reporter = links.signers[signer]?.publicKey ?? new Uint8Array()
         this.#highestEpoch = Math.max(this.#highestEpoch, present.epoch)
         // Retry with the same signer, because other signers may report a different manifest. The
         // next attempt may not use `present`, and an earlier place would let two sources alternate.
-        this.#first = placeIn(this.#latestManifest, links.signers[signer]?.publicKey ?? new Uint8Array())
+        this.#first = placeIn(this.#latestManifest, this.#reporter)
         this.#restartAttempt()
       },
       openTrial: (download, chain, witnesses) => {
