@@ -150,6 +150,32 @@ test('a signer keeps its batch that was committed behind a fence, to propose the
   )
 })
 
+test('DAMAGE-7: a rollback that keeps the executed fence does not hide the next epoch', () => {
+  const small = new SmallCluster({ n: 5, entersEpochs: true })
+  const journal = () => present(small.signers[0], 'a signer').journal
+  for (const epoch of [1, 2]) {
+    small.submit(1, change(small, { type: 'renew', time: 1 }, journal().manifest, 2).transaction)
+    assert.ok(small.runUntil(() => journal().manifest.epoch === epoch))
+    small.run(1000)
+  }
+  const [stored = []] = small.records
+  const end = stored.findLastIndex(({ type }) => type === 'epoch')
+  const executed = journal().logs.count
+  const records: DurableRecord[] = [
+    { type: 'loss' },
+    ...stored.slice(0, end),
+    { type: 'forget', stands: executed },
+    { type: 'epoch' },
+    { type: 'recovered' },
+  ]
+  const snapshot = new Journal(small.manifest)
+  const changes = [...journal().epochs.reconfigurations]
+  snapshot.restore((small.executed[0] ?? []).map(summarizeBatch), { ...EMPTY, executed, changes })
+  const publicKey = small.manifest.signers[0]?.publicKey ?? new Uint8Array()
+  const carried = finishSteps(carryOverRecords(snapshot, { publicKey, base: EMPTY, batchIds: [], records }))
+  assert.equal(carried?.records, [{ type: 'recovered' }])
+})
+
 test('a repair hides no loss of records', () => {
   const isIntact = (records: readonly DurableRecord[], base = EMPTY) =>
     carry(history.length, records, { base })?.kept.isIntact === true
