@@ -96,8 +96,8 @@ class Story extends SmallCluster {
     )
   }
 
-  order(batch: Batch, liarsName: string[]): Order {
-    const votes = this.votes(batch, this.acceptors, liarsName)
+  order(batch: Batch, liarsName: string[], voters = this.acceptors): Order {
+    const votes = this.votes(batch, voters, liarsName)
     const tally = tallyOf(batch.keys, countedViews(votes), this.journalOf(1).logs)
     if (!tally || 'behindOn' in tally) throw new Error('the votes do not count together')
     const order = this.forger.order(batch, 0, slowValue(tally, this.manifest), { type: 'votes', votes })
@@ -347,5 +347,39 @@ for (const deltas of [4, 15])
     story.run(4 * DELTA_MS)
     assert.not.ok(story.journalOf(0).isDecided(b.id))
   })
+
+// Signers 0 and 12 are cut off in turn, so at most f_s = 6 signers are faulty at a time.
+test('GUARD-13: a report from before a rollback makes no void certificate final', () => {
+  const story = new Story([12], {}, [1, 2, 3, 4, 5, 6], [7, 8, 9, 10, 11])
+  const { acceptors, liars, forger, manifest } = story
+  const [b, u] = [forger.batch(8, ['k']), forger.batch(7, ['k'])]
+  story.delay = ({ from, to, message }) => {
+    const isHidden = batchOf(message) || message.type === 'finals' || message.type === 'inquire'
+    return isHidden && (liars.includes(from) || liars.includes(to)) ? undefined : 1
+  }
+  story.run(10 * DELTA_MS)
+  for (const signer of [...acceptors, 12]) story.cut(0, signer)
+  story.show(b, [1, 2, 3, 4, 5])
+  story.show(u, [0, ...acceptors])
+  const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, [1, 2, 3, 4, 5]) } as const
+  const order = story.order(u, [], [0, 1, 2, 3, 6])
+  story.inject(8, 0, { type: 'have', batch: b, certificate })
+  story.decide(order)
+  story.run(DELTA_MS)
+  const { value } = present(story.journalOf(0).get(b.id)?.committed, 'a decision')
+  story.inject(8, 1, { type: 'certificate', certificate })
+  for (const signer of [...acceptors, 12]) story.join(0, signer)
+  story.run(6 * DELTA_MS)
+  assert.ok(story.journalOf(0).isExecuted(u.id) && !story.signers[0]?.isVerifyingLog)
+  story.enter(12, 12)
+  for (const signer of [0, ...acceptors]) story.cut(12, signer)
+  story.inject(8, 12, { type: 'have', batch: b, certificate })
+  assert.ok(story.runUntil(() => story.journalOf(12).isExecuted(b.id), 4 * DELTA_MS))
+  const items = [{ batchId: b.id, valueDigest: valueDigest(manifest.clusterId, value) }]
+  for (const liar of liars) story.inject(liar, 1, { type: 'finals', items })
+  story.join(12, 1)
+  story.run(3 * DELTA_MS)
+  assert.equal(story.recordsOf(1, 'forget'), [])
+})
 
 test.run()
