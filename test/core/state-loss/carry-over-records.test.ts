@@ -161,19 +161,23 @@ test('DAMAGE-7: a rollback that keeps the executed fence does not hide the next 
   const [stored = []] = small.records
   const end = stored.findLastIndex(({ type }) => type === 'epoch')
   const executed = journal().logs.count
-  const records: DurableRecord[] = [
-    { type: 'loss' },
-    ...stored.slice(0, end),
-    { type: 'forget', stands: executed },
-    { type: 'epoch' },
-    { type: 'recovered' },
-  ]
-  const snapshot = new Journal(small.manifest)
   const changes = [...journal().epochs.reconfigurations]
-  snapshot.restore((small.executed[0] ?? []).map(summarizeBatch), { ...EMPTY, executed, changes })
   const publicKey = small.manifest.signers[0]?.publicKey ?? new Uint8Array()
-  const carried = finishSteps(carryOverRecords(snapshot, { publicKey, base: EMPTY, batchIds: [], records }))
-  assert.equal(carried?.records, [{ type: 'recovered' }])
+  // The signer may also adopt another certificate for the previous fence (GUARD-35).
+  for (const adopted of [[], small.recordsOf(0, 'certificate').slice(0, 1)]) {
+    const records: DurableRecord[] = [
+      { type: 'loss' },
+      ...stored.slice(0, end),
+      { type: 'forget', stands: executed },
+      ...adopted,
+      { type: 'epoch' },
+      { type: 'recovered' },
+    ]
+    const snapshot = new Journal(small.manifest)
+    snapshot.restore((small.executed[0] ?? []).map(summarizeBatch), { ...EMPTY, executed, changes })
+    const carried = finishSteps(carryOverRecords(snapshot, { publicKey, base: EMPTY, batchIds: [], records }))
+    assert.equal(carried?.records, [{ type: 'recovered' }])
+  }
 })
 
 test('a repair hides no loss of records', () => {

@@ -71,8 +71,6 @@ class RecordReader {
   epoch: number
   /** The epoch that the latest committed reconfiguration ends. */
   #ending = 0
-  /** Whether a rollback has followed it. It stands unless another one is committed. */
-  #mayBeUndone = false
   #hasRejoined: boolean
   #loss: Loss
   #firstSafeEpoch: number
@@ -122,7 +120,8 @@ class RecordReader {
       case 'forget':
         // The rollback counts positions in an order that is lost, so it is applied to all batches.
         this.#carried = this.#carried.filter(({ record }) => !['certificate', 'lock', 'closing'].includes(record.type))
-        this.#mayBeUndone = true
+        // A rollback can keep an executed reconfiguration whose epoch has yet to begin (GUARD-42).
+        if (record.stands < this.journal.epochStartPosition) this.#ending = 0
         return this.journal.logs.count >= record.stands && this.journal.manifest.epoch >= this.epoch
       case 'loss':
         this.#hasRejoined = true
@@ -195,9 +194,8 @@ class RecordReader {
     const self = known.batch.epoch <= this.journal.manifest.epoch ? this.#indexIn(known.batch.epoch) : -1
     if (self >= 0 && hasUnrecordedSignature(self, known, record.certificate)) this.#suspectLoss()
     if (record.type === 'lock') return
-    if (!isReconfiguration(known.batch.keys)) return void this.#undecided.delete(batchId)
-    this.#ending = Math.max(this.#mayBeUndone ? 0 : this.#ending, known.batch.epoch)
-    this.#mayBeUndone = false
+    if (isReconfiguration(known.batch.keys)) this.#ending = Math.max(this.#ending, known.batch.epoch)
+    else this.#undecided.delete(batchId)
   }
 
   /** A lock withdraws a certificate that was waiting, and that the snapshot may now let execute. */
