@@ -1,6 +1,7 @@
 // runs in CI
 /** A client learns of an eviction, and must count replies and threshold under the same manifest (CLIENT-3). */
 import { once } from 'node:events'
+import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -14,6 +15,7 @@ import { SubscriptionProgress } from '../../src/lib/client/subscription-progress
 import { Witnesses } from '../../src/lib/client/subscription-witnesses.js'
 import type { ClientResult } from '../../src/lib/client/verify-results.js'
 import { readCursor } from '../../src/lib/contract/cursor.js'
+import { chainBetween } from '../../src/lib/core/model/reconfiguration-chain.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { EpochsFixture } from '../core/model/epochs-fixture.js'
 import { afterTest, cleanUp } from '../node/subscription-fixture.js'
@@ -57,6 +59,36 @@ for (const [name, evicted, isKept] of [
     // A subscription that gives up its cursor tries all four nodes again.
     assert.is(requests, isKept ? 4 : 8)
   })
+
+test('signers that only the cluster file lists can reject a cursor before their chain arrives', async () => {
+  const cluster = new EpochsFixture(loadCrypto(), 4)
+  for (const i of [0, 1])
+    cluster.take({ type: 'replace', publicKey: cluster.evict(i).publicKey, signer: cluster.admit(i).signer })
+  const { genesis, epochs } = cluster
+  const chain = JSON.stringify({ reconfigurations: chainBetween(epochs, 0, 2) })
+  let requests = 0
+  const start = async () => {
+    const server = createServer((_, response) => {
+      setTimeout(() => response.writeHead(200, { 'content-type': 'application/json' }).end(chain), 200)
+    })
+    new WebSocketServer({ server, verifyClient: (_, done) => done(false, ++requests > 4 ? 503 : 410) })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    afterTest(() => server.close().closeAllConnections())
+    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  }
+  const addresses = await Promise.all(epochs.manifest.signers.map(start))
+  const nodes = new NodeConnections(resolveOptions({ addresses, manifest: epochs.manifest }).nodes)
+  afterTest(() => nodes.close())
+  const verifier = new ResultVerifier(
+    nodes,
+    () => genesis,
+    () => epochs.manifest,
+  )
+  const options = { after: '0-9', missed() {} }
+  const subscription = new Subscription(nodes.order(), () => {}, options, {}, { nodes, verifier, isPinned: false })
+  await subscription.opened.catch(() => {})
+  assert.is(requests, 8)
+})
 
 for (const [name, evicted, expected] of [
   ['two of six signers cannot say that a cursor is pruned', [], 'unavailable'],

@@ -152,8 +152,6 @@ export class Subscription {
     const [endpoint, ...others] = this.#refreshEndpoints()
     if (!endpoint) return this.close()
     this.#endpoints = [...others, endpoint]
-    // The manifest also says how many nodes must reject the cursor, when no stream starts.
-    void this.verification?.verifier.followClusterFile()
     let unwatch = () => {}
     let [messages, isUnverified] = [0, false]
     const connectedAt = performance.now()
@@ -180,7 +178,7 @@ export class Subscription {
         // A connection that has not started yet cannot have cost the subscriber anything.
         const isEarly = stream?.hasStarted === false && disconnection.type === 'ended'
         const attempt = { ...disconnection, isStranded: stream?.isStranded ?? false }
-        if (!this.#isClosed) this.#disconnected(endpoint, isEarly ? { ...attempt, type: 'rejected' } : attempt)
+        if (!this.#isClosed) void this.#disconnected(endpoint, isEarly ? { ...attempt, type: 'rejected' } : attempt)
       },
     })
     this.#socket = socket
@@ -270,7 +268,7 @@ export class Subscription {
     this.#notify(this.onTransaction, result)
   }
 
-  #disconnected(endpoint: Endpoint, disconnection: Attempt): void {
+  async #disconnected(endpoint: Endpoint, disconnection: Attempt): Promise<void> {
     if (disconnection.type === 'ended' && !this.#progress.cursor)
       this.#restart(`${endpoint.name} ended the subscription before it issued a cursor`)
     if (disconnection.type === 'unconfirmed') {
@@ -284,6 +282,9 @@ export class Subscription {
     this.#refreshEndpoints()
     let pauseMs = disconnection.type === 'ended' ? this.#timing.firstPauseMs : 0
     if (this.#round.size === this.#endpoints.length) {
+      // The manifest says which nodes can reject the cursor, and how many must, even if no stream starts.
+      await this.verification?.verifier.followClusterFile()
+      if (this.#isClosed) return
       this.#evaluateRound()
       this.#round.clear()
       pauseMs = this.#pauseMs
