@@ -382,4 +382,40 @@ test('GUARD-13: a report from before a rollback makes no void certificate final'
   assert.equal(story.recordsOf(1, 'forget'), [])
 })
 
+test('GUARD-13: a report of a batch that is undecided again makes no void certificate final', () => {
+  const story = new Story([12], {}, [1, 2, 3, 4, 5, 6], [7, 8, 9, 10, 11])
+  const { acceptors, liars, forger, manifest } = story
+  const [b, u, undecided] = [forger.batch(8, ['j', 'k']), forger.batch(7, ['k']), forger.batch(9, ['j'])]
+  story.delay = ({ from, to, message }) => {
+    const isHidden = batchOf(message) || message.type === 'finals' || message.type === 'inquire'
+    return isHidden && (liars.includes(from) || liars.includes(to)) ? undefined : 1
+  }
+  story.run(10 * DELTA_MS)
+  for (const signer of [...acceptors, 12]) story.cut(0, signer)
+  for (const batch of [undecided, b]) story.show(batch, [1, 2, 3, 4, 5])
+  story.show(u, [0, ...acceptors])
+  const votes = story.votes(b, [1, 2, 3, 4, 5], [undecided.id])
+  const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes } as const
+  const order = story.order(u, [], [0, 1, 2, 3, 6])
+  story.inject(8, 0, { type: 'have', batch: b, certificate })
+  story.decide(order)
+  story.run(DELTA_MS)
+  const { value } = present(story.journalOf(0).get(b.id)?.committed, 'a decision')
+  story.inject(8, 1, { type: 'certificate', certificate })
+  for (const signer of acceptors) story.join(0, signer)
+  story.run(6 * DELTA_MS)
+  assert.ok(story.journalOf(0).isExecuted(u.id) && !story.journalOf(0).isDecided(b.id))
+  story.join(0, 12)
+  assert.ok(story.runUntil(() => story.journalOf(12).manifest.epoch === 1, DELTA_MS))
+  story.start(12, [], false)
+  for (const signer of [0, ...acceptors]) story.cut(12, signer)
+  story.inject(8, 12, { type: 'have', batch: b, certificate })
+  assert.ok(story.runUntil(() => story.journalOf(12).isDecided(b.id), 4 * DELTA_MS))
+  const items = [{ batchId: b.id, valueDigest: valueDigest(manifest.clusterId, value) }]
+  for (const liar of liars) story.inject(liar, 1, { type: 'finals', items })
+  story.join(12, 1)
+  story.run(3 * DELTA_MS)
+  assert.equal(story.recordsOf(1, 'forget'), [])
+})
+
 test.run()

@@ -65,6 +65,7 @@ export class FinalityPolls {
     if (known) this.begin(known)
     const poll = this.#polls.get(batchId)
     if (poll?.digest === digest) poll.reporters.add(from)
+    else poll?.reporters.delete(from)
   }
 
   onSync(from: number, executed: number): void {
