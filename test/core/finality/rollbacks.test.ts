@@ -462,6 +462,38 @@ test('a rebuilt view is signed at once, and lists no later arrival', () => {
   assert.ok(executesOnKey(story))
 })
 
+test('a vote on a batch that is committed again after a rollback lists the earlier arrivals', () => {
+  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS })
+  const { cluster } = story
+  const [b, a] = [story.batch(5), story.batch(4, [5])]
+  story.arrive(b, story.honest)
+  story.arrive(a, OTHERS)
+  // Signer 0 alone executes B and A, without a vote on A. A later batch moves A to the archive.
+  propose(story, a, [0], view([], [['k', 5000]]))
+  story.give(story.fast(b, [0, ...OTHERS, 4]), [0])
+  story.give(fastWith(story, a, [...OTHERS, 4, 5], view([b.id])), [0])
+  const later = story.batchWith(5, 1, cluster.transaction(['j']))
+  story.arrive(later, story.honest)
+  story.give(story.fast(later, [0, ...OTHERS, 4]), story.honest)
+  assert.equal([logAt(story, 0), cluster.recordsOf(0, 'vote').length], [[b.id, a.id, later.id], 2])
+  cluster.crash(0)
+  story.order(story.orderOfVotes(b, story.votes(b, [...OTHERS, 4, 5])), OTHERS)
+  story.prepare(a, 1, OTHERS)
+  const order = story.orderOfPromises(a, 1, [b])
+  story.order(order, OTHERS, 3 * DELTA_MS)
+  story.give(story.certified(order), OTHERS)
+  cluster.restart(0)
+  assert.ok(
+    cluster.runUntil(
+      () => hasRolledBack(story) && story.committed(a)[0] === b.id && !cluster.signers[0]?.isVerifyingLog,
+    ),
+  )
+  assert.ok(!logAt(story, 0).includes(b.id) && cluster.signers[0]?.journal.get(a.id)?.isForgotten)
+  story.prepare(a, 1, [0])
+  assert.is(contradictionAt0(story, a, b), undefined)
+  assert.equal(voteOf(story, 0, a), view([b.id]))
+})
+
 test('a restated view keeps the order of arrival when the records of the arrivals are pruned', () => {
   const story = new Attack({ n: 6, liars: [5], deltaMs: DELTA_MS })
   const { cluster } = story
