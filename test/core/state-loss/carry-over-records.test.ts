@@ -120,6 +120,19 @@ test('a batch that a lock reopens after a loss of records stays forgotten', () =
   }
 })
 
+test('so does a batch that is rolled back after a recovery within the epoch', () => {
+  const { batch, certificate } = present(cluster.executed[1]?.[0], 'a batch')
+  const carried = carry(0, [
+    { type: 'loss' },
+    { type: 'risk' },
+    { type: 'batch', batch },
+    { type: 'certificate', certificate },
+    { type: 'return', initiator: 0, next: 100 },
+    { type: 'forget', stands: 0 },
+  ])
+  assert.ok(replayed(restored(0, carried?.kept), carried?.records ?? []).get(batch.id)?.isForgotten)
+})
+
 test('a signer keeps its batch that was committed behind a fence, to propose the transactions again', () => {
   const small = new SmallCluster({ n: 5, entersEpochs: true })
   const journal = () => present(small.signers[0], 'a signer').journal

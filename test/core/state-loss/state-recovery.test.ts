@@ -5,6 +5,7 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { longTest } from '../../long-run.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
@@ -168,6 +169,56 @@ test('after a loss a signer’s next batch has a sequence number that none of it
   assert.ok(cluster.settle(id))
   assert.is(cluster.signers[0]?.journal.hasArrived(gone), false)
   assert.is(cluster.signers[3]?.journal.get(id)?.batch.sequence, 1 + cluster.manifest.window)
+})
+
+test('LOSS-18: a late vote does not list a new batch that has a lock, whose vote is still to come', () => {
+  const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
+  cluster.run(2000)
+  cluster.crash(0)
+  lose(cluster, [0])
+  cluster.delay = ({ message }) => ('batchId' in message ? undefined : HOP_MS)
+  const old = cluster.propose(1, ['k']).id
+  cluster.run(100)
+  cluster.restart(0)
+  assert.ok(cluster.runUntil(() => returned(cluster, 0)))
+  // Only its root signer gets the certificate of the new batch, so both batches reach ballot 1.
+  cluster.delay = ({ to, message }) => {
+    const isLost = ['certificate', 'page', 'promise', 'finals'].includes(message.type)
+    const isVoteOnOld = message.type === 'vote' && message.batchId === old
+    return to === 0 || isLost || isVoteOnOld || (message.type === 'have' && message.certificate) ? undefined : HOP_MS
+  }
+  const fresh = cluster.propose(2, ['k']).id
+  const sent = (type: 'notice' | 'prepare', batchId: string) => cluster.sentOf(type, batchId)[0]
+  assert.ok(cluster.runUntil(() => [old, fresh].every((batchId) => sent('prepare', batchId))))
+  const deliver = (type: 'notice' | 'prepare', batchId: string) => {
+    const { from, message } = present(sent(type, batchId), 'a message')
+    cluster.inject(from, 0, message)
+  }
+  const { batch, committed } = present(cluster.signers[2]?.journal.get(fresh), 'the new batch')
+  for (const batchId of [old, fresh]) deliver('notice', batchId)
+  cluster.inject(2, 0, { type: 'have', batch, certificate: present(committed, 'a decision').certificate })
+  for (const batchId of [old, fresh]) deliver('prepare', batchId)
+  cluster.delay = () => HOP_MS
+  assert.ok(cluster.settle(old, fresh))
+  const listed = (batchId: string) =>
+    cluster.recordsOf(0, 'vote').find((vote) => vote.batchId === batchId)?.view.pending
+  assert.equal([listed(old), listed(fresh)], [[], [old]])
+})
+
+test('a signer that resumed within the epoch does not vote again on a batch that it rolls back', () => {
+  const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
+  cluster.run(2000)
+  assert.ok(cluster.settle(cluster.propose(1, ['k']).id))
+  cluster.crash(0)
+  lose(cluster, [0])
+  cluster.restart(0)
+  assert.ok(cluster.runUntil(() => returned(cluster, 0)))
+  assert.equal(cluster.recordsOf(0, 'vote'), [], 'its vote is not restored')
+  cluster.crash(0)
+  cluster.records[0]?.push({ type: 'forget', stands: 0 })
+  cluster.restart(0)
+  assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.logs.count === 1))
+  assert.equal(cluster.recordsOf(0, 'vote'), [])
 })
 
 test.run()

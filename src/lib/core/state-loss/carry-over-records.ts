@@ -118,6 +118,7 @@ class RecordReader {
         if (this.#ending >= this.journal.manifest.epoch) this.#carried.push({ record, epoch: this.#ending })
         return true
       case 'forget':
+        this.#markForgotten()
         // The rollback counts positions in an order that is lost, so it is applied to all batches.
         this.#carried = this.#carried.filter(({ record }) => !['certificate', 'lock', 'closing'].includes(record.type))
         // A rollback can keep an executed reconfiguration whose epoch has yet to begin (GUARD-42).
@@ -211,6 +212,13 @@ class RecordReader {
       )
     }
     this.#carried.push({ record, epoch })
+  }
+
+  /** Does what the replay of a rollback would do after a recovery within the epoch (LOSS-32). */
+  #markForgotten(): void {
+    const hasReturned = this.#carried.some(({ record }) => record.type === 'return')
+    if (!hasReturned && this.journal.manifest.epoch >= this.#firstSafeEpoch) return
+    for (const [batchId, known] of this.#open) if (this.#committed.has(batchId) && !known.vote) known.isForgotten = true
   }
 
   #holdsFence(): boolean {
