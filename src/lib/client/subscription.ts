@@ -88,7 +88,10 @@ export class Subscription {
   #isClosed = false
   /** How the connection to each node ended in this round. A new transaction starts a new round. */
   readonly #round = new Map<Endpoint, Attempt>()
-  /** Whether to accept a cursor that cannot be checked, because no node offered a better one. */
+  /**
+   * Whether to accept a cursor that cannot be checked, because no node offered a better one. This
+   * lasts for a whole round, or some nodes could put off the verdict on the cursor for ever.
+   */
   #allowUnverified = false
   /** When a round first found the cursor pruned at several nodes. */
   #prunedSince: number | undefined
@@ -234,7 +237,6 @@ export class Subscription {
     const gap = this.#gap
     this.#gap = undefined
     this.#lastNode = endpoint
-    this.#allowUnverified = false
     if (!this.#isDoubtful) this.#endOutage()
     this.#settle.resolve()
     if (gap) this.#notify(this.options.missed ?? this.options.warning ?? emitWarning, gap)
@@ -264,6 +266,7 @@ export class Subscription {
   #deliver(result: ReceivedTransaction): void {
     if (this.#isDoubtful) this.#endOutage()
     if (this.#round.size > 0) this.#round.clear()
+    this.#allowUnverified = false
     this.#prunedSince = undefined
     this.#notify(this.onTransaction, result)
   }
@@ -305,10 +308,8 @@ export class Subscription {
     if (this.#progress.hasKeylessDispute) this.#progress.placesCoverKeyless = false
     const votes = this.#votes(enough)
     const isDiverged = votes.filter(({ type }) => type === 'diverged').length >= enough
-    if (!isDiverged && count('unverified') > 0) {
-      this.#allowUnverified = true
-      return
-    }
+    this.#allowUnverified = !isDiverged && count('unverified') > 0
+    if (this.#allowUnverified) return
     const gone = votes.filter(({ type }) => type === 'pruned' || type === 'diverged').length
     // Half of the signers are too few to reject a cursor, and leave too few to confirm a result (READ-27).
     // With the synchrony guard, that half may be Byzantine, and must not cost the cursor.
