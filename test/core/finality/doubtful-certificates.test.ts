@@ -106,6 +106,22 @@ test('a signer catches up from the only holder of a doubtful certificate if the 
 
 test('the logs of f_s signers do not make a doubtful certificate final', () => assert.not.ok(catchesUpFrom([1, 2])))
 
+for (const isReconnected of [false, true])
+  test(`a log counts for a doubtful certificate ${isReconnected ? 'no longer on a new' : 'on its'} connection`, () => {
+    const { story } = afterFirstBatch()
+    const { cluster } = story
+    const b = story.batchWith(4, 1, cluster.transaction(['k']))
+    propose(story, b, story.honest, view(cluster.orderAt(0)))
+    story.give(fastWith(story, b, [0, 1, 2, 4], AT_HEIGHT_1), [0])
+    const page = { type: 'page' as const, from: 1, ids: [b.id], executed: 2, pruned: 0 }
+    cluster.inject(1, 0, page)
+    if (isReconnected) for (const change of ['cut', 'join'] as const) cluster[change](0, 1)
+    for (const from of [2, 4]) cluster.inject(from, 0, page)
+    story.isHeld = () => true
+    cluster.run(3 * DELTA_MS)
+    assert.is(cluster.orderAt(0).includes(b.id), !isReconnected)
+  })
+
 test('a root signer does without a vote that would make its fast certificate doubtful', () => {
   const { story } = afterFirstBatch()
   const { cluster } = story

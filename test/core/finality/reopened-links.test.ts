@@ -6,7 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
-import type { Order } from '../../../src/lib/core/model/certificate.js'
+import { certificateDigest, type Order } from '../../../src/lib/core/model/certificate.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews } from '../../../src/lib/core/model/vote-set.js'
@@ -416,6 +416,87 @@ test('GUARD-13: a report of a batch that is undecided again makes no void certif
   story.join(12, 1)
   story.run(3 * DELTA_MS)
   assert.equal(story.recordsOf(1, 'forget'), [])
+})
+
+/** Signer 0 is cut off, and commits a certificate of B that U makes void. Signer 12 is in the first epoch. */
+function commitVoid(isExecuted: boolean) {
+  const story = new Story([12], {}, [1, 2, 3, 4, 5, 6], [7, 8, 9, 10, 11])
+  const { acceptors, liars, forger, manifest } = story
+  const [b, u, undecided] = [forger.batch(8, ['j', 'k']), forger.batch(7, ['k']), forger.batch(9, ['j'])]
+  const earlier = isExecuted ? [] : [undecided]
+  story.delay = ({ from, to, message }) => {
+    const isComparison = /^(logs|heads|certified)/.test(message.type) && (from === 0 || to === 0)
+    return !isComparison && (liars.includes(from) || liars.includes(to)) ? undefined : 1
+  }
+  story.run(10 * DELTA_MS)
+  for (const signer of [...acceptors, 12]) story.cut(0, signer)
+  for (const batch of [...earlier, b]) story.show(batch, [1, 2, 3, 4, 5])
+  story.show(u, [0, ...acceptors])
+  const votes = story.votes(b, [1, 2, 3, 4, 5], isExecuted ? [] : [undecided.id])
+  const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes } as const
+  const order = story.order(u, [], [0, 1, 2, 3, 6])
+  const have = { type: 'have', batch: b, certificate } as const
+  story.inject(8, 0, have)
+  const digest = valueDigest(manifest.clusterId, present(story.journalOf(0).get(b.id)?.lock, 'a lock').value)
+  const report = (from: number, valueDigest = digest) =>
+    story.inject(from, 0, { type: 'finals', items: [{ batchId: b.id, valueDigest }] })
+  if (!isExecuted) report(12)
+  story.decide(order)
+  story.run(DELTA_MS)
+  assert.ok(story.journalOf(0).isDecided(b.id))
+  return { story, b, u, have, report }
+}
+
+// Signer 12 is cut off only once signer 0 has caught up. Until then, its links are opening.
+for (const isAskedEarly of [false, true])
+  test(`SYNC-12: an attestation ${isAskedEarly ? 'before' : 'after'} a rollback makes no void certificate final`, () => {
+    const { story, b, u, have } = commitVoid(true)
+    const { acceptors, liars } = story
+    const invented = Array.from({ length: 32 }, (_, i) => (i + 16).toString(16).repeat(32))
+    const attest = (from: number, batchId: string) =>
+      story.inject(from, 1, { type: 'certified', items: [{ batchId, digest: certificateDigest(have.certificate) }] })
+    const ask = () => {
+      story.join(7, 1)
+      story.inject(7, 1, { type: 'page', from: 1, ids: [b.id, ...invented], executed: 34, pruned: 0 })
+      for (const liar of liars) attest(liar, b.id)
+      story.cut(7, 1)
+      story.join(7, 1)
+    }
+    const renewWait = () => attest(8, present(invented.pop(), 'an id'))
+    const items = story.sentOf('finals').findLast(({ from }) => from === 12)?.message.items ?? []
+    for (const signer of acceptors) story.cut(12, signer)
+    for (const liar of liars) story.inject(liar, 12, { type: 'finals', items })
+    story.start(12, [0, ...acceptors], false)
+    if (isAskedEarly) ask()
+    for (const signer of acceptors) story.join(0, signer)
+    story.run(6 * DELTA_MS)
+    if (!isAskedEarly) ask()
+    renewWait()
+    story.join(0, 12)
+    assert.ok(story.runUntil(() => story.signers[0]?.isVerifyingLog === false, DELTA_MS))
+    assert.equal(story.journalOf(0).logs.from(1), [u.id])
+    for (const signer of [2, 3, 4, 5, 6]) story.cut(12, signer)
+    story.cut(12, 0)
+    const usual = story.delay
+    story.delay = (sent) => (sent.from === 12 || sent.to === 12 ? undefined : usual(sent))
+    for (const signer of [2, 3, 4, 5, 6]) story.join(12, signer)
+    story.inject(8, 12, have)
+    while (!story.runUntil(() => story.journalOf(12).isExecuted(b.id), 2 * DELTA_MS)) renewWait()
+    story.delay = (sent) => (sent.from === 1 || sent.to === 1 ? usual(sent) : undefined)
+    story.join(12, 1)
+    story.run(2)
+    story.inject(8, 1, have)
+    assert.equal(story.recordsOf(1, 'forget'), [])
+  })
+
+test('GUARD-13: a withdrawal counts although it arrives while the batch is committed', () => {
+  const { story, b, u, report } = commitVoid(false)
+  report(12, '0'.repeat(64))
+  for (const signer of story.acceptors) story.join(0, signer)
+  story.run(6 * DELTA_MS)
+  assert.ok(story.journalOf(0).isExecuted(u.id) && !story.journalOf(0).isDecided(b.id))
+  for (const signer of [6, ...story.liars]) report(signer)
+  assert.equal(story.recordsOf(0, 'forget'), [])
 })
 
 test.run()

@@ -257,7 +257,8 @@ export class GuardMessages implements NoticeUpcalls {
    * certificates for those batches have become final.
    */
   onFinals(from: number, { items }: MessageOf<'finals'>): void {
-    const open = items.filter(({ batchId }) => !this.ctx.journal.isDecided(batchId))
+    // A committed batch can become undecided again, so a withdrawal must still be recorded.
+    const open = items.filter(({ batchId }) => !this.ctx.journal.isExecuted(batchId))
     for (const { batchId, valueDigest: digest } of open) this.guard.recordFinalityReport(from, batchId, digest)
     // Recheck each batch only once, even if the message lists it repeatedly.
     for (const batchId of new Set(open.map((item) => item.batchId))) this.certificates.recheckFinality(batchId)

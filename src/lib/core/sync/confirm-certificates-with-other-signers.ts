@@ -97,6 +97,9 @@ export class CertificateAttestations {
   }
 
   onConnected(signer: number): void {
+    // The signer may have rolled back what it attested, and then no longer counts as faulty.
+    if (this.ctx.isGuarded)
+      for (const { holders } of this.#queries.values()) for (const signers of holders.values()) signers.delete(signer)
     this.#unresponsive.delete(signer)
     const ids = [...this.#queries].flatMap(([batchId, { awaited }]) => (awaited.has(signer) ? batchId : []))
     for (const part of inChunks(ids, LIMITS.idsPerFetch)) this.#request(signer, part)
