@@ -6,6 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
+import { Journal } from '../../../src/lib/core/journal/journal.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { longTest } from '../../long-run.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
@@ -219,6 +220,20 @@ test('a signer that resumed within the epoch does not vote again on a batch that
   cluster.restart(0)
   assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.logs.count === 1))
   assert.equal(cluster.recordsOf(0, 'vote'), [])
+})
+
+test('a batch that the rollback keeps is not forgotten, which would hold it in memory', () => {
+  const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
+  const batches = [1, 2].map((signer) => cluster.propose(signer, ['k']).id)
+  assert.ok(cluster.settle(...batches))
+  const journal = new Journal(cluster.manifest)
+  for (const record of [...cluster.recordsOf(0, 'batch'), ...cluster.recordsOf(0, 'certificate')]) journal.apply(record)
+  journal.apply({ type: 'return', initiator: 0, next: 100 })
+  journal.apply({ type: 'forget', stands: 1 })
+  assert.equal(
+    batches.map((batchId) => journal.get(batchId)?.isForgotten === true),
+    batches.map((batchId) => !journal.isExecuted(batchId)),
+  )
 })
 
 test.run()
