@@ -226,6 +226,8 @@ export class Subscription {
           ),
         missed: (reason) => {
           this.#restart(reason)
+          // What the nodes said about the old cursor must not waive the check of a new one (READ-21).
+          this.#startRound()
           this.#socket?.close(reason, 'unconfirmed')
         },
         failed: (reason, type = 'unconfirmed') => this.#socket?.close(reason, type),
@@ -265,10 +267,14 @@ export class Subscription {
 
   #deliver(result: ReceivedTransaction): void {
     if (this.#isDoubtful) this.#endOutage()
+    this.#startRound()
+    this.#notify(this.onTransaction, result)
+  }
+
+  #startRound(): void {
     if (this.#round.size > 0) this.#round.clear()
     this.#allowUnverified = false
     this.#prunedSince = undefined
-    this.#notify(this.onTransaction, result)
   }
 
   async #disconnected(endpoint: Endpoint, disconnection: Attempt): Promise<void> {
