@@ -124,5 +124,6 @@ function conclude(poll: SignerPoll, { waits, from }: Lookup, firstReply: Reply |
   const late = replies.find((reply) => hasCode(reply, 'TIMED_OUT') || hasCode(reply, 'NO_QUORUM'))
   const known = unfinished ?? (waits && late ? undefined : rejected)
   if (known) return known
-  throw late ?? firstReply ?? replies.find(isRejection)
+  // The first reply may be a result that its sender has since replaced with an error.
+  throw late ?? [firstReply, replies.find(isRejection), ...replies].find((reply) => reply instanceof Error)
 }
