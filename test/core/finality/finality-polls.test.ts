@@ -71,6 +71,24 @@ test('a signer that still lacks pruned batches late in the poll stands in for on
     isFinalWith([4], [1], (cluster) => sendSync(cluster, 0)),
     'it lagged only at first',
   )
+  const thenAlso = (next: (cluster: SmallCluster) => void) => (cluster: SmallCluster) => {
+    whenAsked(0)(cluster)
+    next(cluster)
+  }
+  const reconnect = (cluster: SmallCluster) => {
+    cluster.cut(0, 3)
+    cluster.join(0, 3)
+  }
+  const lagAgain = (cluster: SmallCluster) => {
+    reconnect(cluster)
+    sendSync(cluster, 0)
+  }
+  const endings = [reconnect, (cluster: SmallCluster) => sendSync(cluster, 1), lagAgain]
+  assert.equal(
+    endings.map((next) => isFinalWith([4], [1], thenAlso(next))),
+    [false, false, true],
+    'only the latest SYNC on the latest connection counts',
+  )
 })
 
 test.run()

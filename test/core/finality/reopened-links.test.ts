@@ -499,4 +499,19 @@ test('GUARD-13: a withdrawal counts although it arrives while the batch is commi
   assert.equal(story.recordsOf(0, 'forget'), [])
 })
 
+for (const isReconnected of [false, true])
+  test(`EPOCH-18: another value counts ${isReconnected ? 'no longer on a new' : 'on its'} connection`, () => {
+    const story = new Story()
+    story.delay = () => undefined
+    const batchId = present(story.journalOf(1).closingReconfiguration, 'a reconfiguration')
+    const contradict = (from: number) =>
+      story.inject(from, 1, { type: 'finals', items: [{ batchId, valueDigest: 'f'.repeat(64) }] })
+    contradict(2)
+    if (isReconnected) for (const change of ['cut', 'join'] as const) story[change](1, 2)
+    for (const from of LIARS) contradict(from)
+    assert.is(story.recordsOf(1, 'forget').length > 0, !isReconnected)
+    if (isReconnected) contradict(2)
+    assert.is(story.recordsOf(1, 'forget').length, 1)
+  })
+
 test.run()

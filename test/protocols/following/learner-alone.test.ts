@@ -314,6 +314,19 @@ test('a learner repeatedly asks the signers that it trusts for reports about all
   assert.ok(asked.length > 9)
 })
 
+for (const deltaMs of [0, 50])
+  test(`a confirmation ${deltaMs > 0 ? 'ends with its connection under' : 'outlasts its connection without'} the guard`, () => {
+    const alone = new Alone({ confirm: 2, deltaMs })
+    alone.tell(0, a, headsOf({ k: [A] }))
+    for (const type of ['disconnected', 'connected'] as const) alone.step({ type, now: alone.now, signer: 0 })
+    alone.tell(1, headsOf({ k: [A] }))
+    assert.equal(alone.executed, deltaMs > 0 ? [] : [A.id])
+    alone.pass(timing.catchUpWaitMs)
+    assert.is(alone.sent('heads-request', 0).length > 0, deltaMs > 0)
+    alone.tell(0, headsOf({ k: [A] }))
+    assert.equal(alone.executed, [A.id])
+  })
+
 test('a Byzantine signer’s confirmations do not count', () => {
   const alone = new Alone({ confirm: 2 })
   alone.tell(1, { ...b, certificate: a.certificate })

@@ -129,7 +129,8 @@ export class Alone {
     confirm = 0,
     earlier = [],
     linked = EVERYONE,
-  }: { confirm?: number; earlier?: DurableRecord[]; linked?: number[] } = {}) {
+    deltaMs = 0,
+  }: { confirm?: number; earlier?: DurableRecord[]; linked?: number[]; deltaMs?: number } = {}) {
     const [all, codec] = [() => [...earlier, ...this.records], recordCodec(clusterId)]
     const records: RecordReader = {
       first: 0,
@@ -142,7 +143,8 @@ export class Alone {
       },
       room: { transactions: 0, bytes: 0 },
     }
-    this.learner = new Learner({ manifest, crypto: FAKE, confirm, memory: compactMemory({ records }) })
+    const memory = compactMemory({ records })
+    this.learner = new Learner({ manifest: { ...manifest, deltaMs }, crypto: FAKE, confirm, memory })
     for (const executed of this.learner.restore(earlier)) this.effects.push({ type: 'execute', executed })
     this.step({ type: 'start', now: this.now })
     for (const signer of linked) this.step({ type: 'connected', now: this.now, signer })

@@ -22,7 +22,7 @@ interface Poll {
   reporters: Set<number>
   /** The number of batches that this signer had pruned when the poll began. */
   pruned: number
-  /** From the middle of the poll on: the signers that have reported fewer executed batches. */
+  /** From the middle of the poll on: the signers whose latest SYNC reports fewer executed batches. */
   leftBehind?: Set<number>
   isOver: boolean
 }
@@ -70,13 +70,16 @@ export class FinalityPolls {
 
   onSync(from: number, executed: number): void {
     if (executed < this.ctx.journal.pruned) this.#lagging.add(from)
-    for (const { pruned, leftBehind } of this.#polls.values()) if (executed < pruned) leftBehind?.add(from)
+    for (const { pruned, leftBehind } of this.#polls.values())
+      if (executed < pruned) leftBehind?.add(from)
+      else leftBehind?.delete(from)
   }
 
-  /** The signer is no longer absent, and may have rolled back what it reported. */
+  /** The signer is no longer absent, and may have caught up or rolled back what it reported. */
   onConnected(signer: number): void {
     this.#lagging.delete(signer)
-    for (const { absent, reporters } of this.#polls.values()) for (const set of [absent, reporters]) set.delete(signer)
+    for (const { absent, reporters, leftBehind } of this.#polls.values())
+      for (const set of [absent, reporters, leftBehind]) set?.delete(signer)
   }
 
   confirms(batchId: Id, value: Value): boolean {

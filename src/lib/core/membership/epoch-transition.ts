@@ -16,6 +16,8 @@ import type { SignerContext } from '../shared-signer-state.js'
 export class EpochTransition {
   /** For each reconfiguration batch, the value digest that each signer reports as final. */
   readonly #reports = new Map<Id, Map<number, Id>>()
+  /** For each signer, the reconfigurations that it has reported on its latest connection. */
+  readonly #reportedOnLink = new Map<number, Set<Id>>()
   /** The signers that have sent messages about batches of a later epoch. */
   readonly #advancedSigners = new Set<number>()
   /** When this signer first announced that it has executed the reconfiguration. */
@@ -111,6 +113,12 @@ export class EpochTransition {
       this.ctx.send(signer, { type: 'finals', items: [end] })
   }
 
+  /** The signer may have rolled back what it reported, and then no longer counts as faulty. */
+  onConnected(signer: number): void {
+    this.#reportedOnLink.delete(signer)
+    this.announceTo(signer)
+  }
+
   /** Records the reconfigurations that another signer reports as final. */
   onFinals(from: number, { items }: MessageOf<'finals'>): void {
     const { journal } = this.ctx
@@ -120,6 +128,7 @@ export class EpochTransition {
       const reports = getOrAdd(this.#reports, batchId, () => new Map())
       const isNew = !reports.has(from)
       reports.set(from, digest)
+      getOrAdd(this.#reportedOnLink, from, () => new Set()).add(batchId)
       if (isNew && journal.closingReconfiguration === batchId) this.announceTo(from)
     }
     this.#checkForDivergence()
@@ -136,7 +145,9 @@ export class EpochTransition {
     // Log verification after a restart detects the same divergence, so skip this check while it
     // runs.
     if (!end || !this.ctx.isGuarded || this.ctx.isVerifyingLog) return
-    const disagreeing = this.#reporting(end, false).filter((signer) => signer !== this.guard.evictedSigner)
+    const disagreeing = this.#reporting(end, false).filter(
+      (signer) => signer !== this.guard.evictedSigner && this.#reportedOnLink.get(signer)?.has(end.batchId),
+    )
     if (disagreeing.length === 0 || disagreeing.length < this.guard.requiredConfirmations) return
     this.onLogDiverged(
       `signers ${disagreeing.sort((a, b) => a - b).join(', ')} finalized the reconfiguration with a different value`,

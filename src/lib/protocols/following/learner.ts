@@ -245,6 +245,7 @@ export class Learner implements Steppable {
         break
       case 'disconnected':
         this.#linked.delete(event.signer)
+        this.#confirmations.onDisconnected(event.signer)
         this.#leave(event.signer)
         break
       case 'submit':
