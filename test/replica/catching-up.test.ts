@@ -163,6 +163,11 @@ for (const deltaMs of [0, 50])
       s.submit(4)
       await s.crashAt(4, 'record vote', { losesPower: true })
       await commitMany(s)
+      // A replay takes no time here, so it would end before the log is verified and a snapshot is allowed.
+      const isVerifying = () => s.host(4).replica?.state === 'verifying-log'
+      tamper(s, (_, to, message) =>
+        to === 'signer 4' && message.type === 'have' && isVerifying() ? undefined : message,
+      )
       await Promise.all([s.start(4), s.crashAt(4, 'renamed store/base.new', { losesPower: true })])
       await s.start(4)
       await s.expect('signer 4 is level', () => isLevel(s, 4))
