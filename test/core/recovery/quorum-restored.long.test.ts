@@ -9,14 +9,16 @@ import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { SmallCluster } from '../small-cluster.js'
 
 const RUNS = 10
-const SOON_MS = 1_000
+const DELTA_MS = 50
+/** The returning signer first waits 16Δ for its link to the one that is offline (RESTART-6). */
+const SOON_MS = 16 * DELTA_MS + 1_000
 
 /**
  * Returns the latency of a transaction that is submitted as the fourth of five signers comes back.
  */
 function waitedMs(seed: number): number {
   const random = new SeededRandom(`quorum/${seed}`)
-  const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
+  const cluster = new SmallCluster({ n: 5, deltaMs: DELTA_MS })
   cluster.delay = () => 1 + random.upTo(15)
   let keys = 0
   const load = (ms: number, signers: number) => {
@@ -43,7 +45,7 @@ function waitedMs(seed: number): number {
   return cluster.now - begun
 }
 
-test('once a quorum is restored, transactions are usually committed within a second', () => {
+test('once a quorum is restored, transactions are usually committed within a second of the wait for links', () => {
   const waits = Array.from({ length: RUNS }, (_, seed) => waitedMs(seed))
   const soon = waits.filter((ms) => ms < SOON_MS).length
   assert.ok(soon >= 0.8 * RUNS, `${soon} of ${RUNS}: ${waits.map(Math.round).join(', ')} ms`)
