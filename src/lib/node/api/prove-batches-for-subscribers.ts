@@ -69,7 +69,7 @@ export class BatchProofs {
     return this.#addProof(fields, indexes)
   }
 
-  /** Waits without the batch, because each subscriber has many proofs under way. */
+  /** Waits without the batch, because each subscriber has many proofs in progress. */
   async #addProof(fields: Pick<EndOfBatch, 'batch' | 'repeated'>, indexes: readonly number[]): Promise<EndOfBatch> {
     const { batchId } = fields.batch
     const certificate = await this.certifier.certify([{ type: 'receipts', batchId }])
