@@ -2,7 +2,7 @@
 /** The messages that a signer holds for later stay within a budget for each sender (MSG-6). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { HeldMessages } from '../../src/lib/core/held-messages.js'
+import { HeldMessages, memoryOf } from '../../src/lib/core/held-messages.js'
 import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
 import { emptyView } from '../../src/lib/core/model/arrival-view.js'
 import { type Justification, type PromiseSet, signOrder } from '../../src/lib/core/model/certificate.js'
@@ -228,6 +228,11 @@ test('an ORDER is not accepted with a large value that is not forced, or a base 
   assert.equal([isAccepted(10), isAccepted(8192)], [true, false])
   const withBase = (base: Map<string, number>) => ({ base })
   assert.equal([isAccepted(0, withBase), isAccepted(8192, withBase)], [true, false])
+})
+
+test('text with a character outside Latin-1 counts two bytes for each character', () => {
+  const bytesOf = (last) => memoryOf('k'.repeat(99) + last) - memoryOf('')
+  assert.equal(['k', 'é', '€'].map(bytesOf), [100, 100, 200])
 })
 
 test.run()

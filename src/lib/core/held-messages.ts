@@ -10,10 +10,12 @@ import { LIMITS } from './model/protocol-limits.js'
 const ENTRY_BYTES = 1024
 const OBJECT_BYTES = 128
 const ITEM_BYTES = 48
+/** One such character makes V8 store the whole string with two bytes for each character. */
+const OUTSIDE_LATIN_1 = /[\u0100-\uffff]/
 
 /** Estimates the memory of a decoded message, or of a part of one, without encoding it. */
 export function memoryOf(content: unknown): number {
-  if (typeof content === 'string') return ITEM_BYTES + content.length
+  if (typeof content === 'string') return ITEM_BYTES + content.length * (OUTSIDE_LATIN_1.test(content) ? 2 : 1)
   if (typeof content !== 'object' || content === null) return 8
   if (content instanceof Uint8Array) return OBJECT_BYTES + content.length
   let bytes = OBJECT_BYTES
