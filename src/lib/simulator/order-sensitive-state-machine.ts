@@ -3,7 +3,7 @@
  * its keys, and stores the result under those keys. Different execution orders therefore give
  * different digests. Execution ignores payloads.
  */
-import { toHex, utf8 } from '../base/bytes.js'
+import { fromUtf8, toHex, utf8 } from '../base/bytes.js'
 import { digestOf } from '../base/hash.js'
 import type { Transaction } from '../core/model/transaction.js'
 import type { Position, Receipt, StateMachine } from '../machines/state-machine.js'
@@ -47,7 +47,7 @@ export class MixingMachine implements StateMachine {
   }
 
   restore(snapshot: Uint8Array): void {
-    const text = Array.from(snapshot, (byte) => String.fromCharCode(byte)).join('')
+    const text = fromUtf8(snapshot) ?? ''
     for (const key of this.#states.keys()) this.#toggle(key)
     this.#states.clear()
     for (const [key, state] of JSON.parse(text) as [string, number[]][]) {
