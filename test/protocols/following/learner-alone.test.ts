@@ -327,6 +327,19 @@ for (const deltaMs of [0, 50])
     assert.equal(alone.executed, [A.id])
   })
 
+for (const deltaMs of [0, 50])
+  test(`a contradiction ${deltaMs > 0 ? 'ends with its connection under' : 'outlasts its connection without'} the guard`, () => {
+    const alone = new Alone({ confirm: 3, deltaMs })
+    const rebuilds = () => alone.records.filter(({ type }) => type === 'forget').length
+    alone.tell(0, a)
+    alone.all(deltaMs > 0 ? [0, 2] : [0], NOT_THIS)
+    for (const type of ['disconnected', 'connected'] as const) alone.step({ type, now: alone.now, signer: 0 })
+    alone.tell(1, NOT_THIS)
+    assert.is(rebuilds(), deltaMs > 0 ? 0 : 1)
+    alone.tell(0, NOT_THIS)
+    assert.is(rebuilds(), 1)
+  })
+
 test('a Byzantine signer’s confirmations do not count', () => {
   const alone = new Alone({ confirm: 2 })
   alone.tell(1, { ...b, certificate: a.certificate })

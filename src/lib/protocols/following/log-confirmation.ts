@@ -169,9 +169,11 @@ export class Confirmations {
     this.#ctx.timers.clear('confirm')
   }
 
-  /** With the guard, the signer may roll back what it confirmed, and then no longer counts as faulty. */
+  /** With the guard, the signer may roll back what it reported, and then no longer counts as faulty. */
   onDisconnected(signer: number): void {
-    if (this.#ctx.isGuarded) for (const reports of this.#matchingReports.values()) reports.delete(signer)
+    if (!this.#ctx.isGuarded) return
+    for (const byKey of [this.#matchingReports, this.#conflictingReports])
+      for (const reports of byKey.values()) reports.delete(signer)
   }
 
   /** Handles a signer's report of its key log heads. */
