@@ -1,4 +1,5 @@
 /** Runs a range of seeds of a sweep, and adds up their results. */
+import { setImmediate } from 'node:timers/promises'
 import { MusigError } from '../../src/lib/base/errors.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
@@ -126,6 +127,8 @@ export async function runSweep(
     addOutcome(summary, sweep, seed, outcome)
     onProgress?.(summary, seed)
     if (options.without && summary.failures.length > 0) break
+    // Until the event loop turns, each `WeakRef` keeps its batch in memory.
+    await setImmediate()
   }
   return summary
 }
