@@ -231,7 +231,7 @@ test('an ORDER is not accepted with a large value that is not forced, or a base 
 })
 
 test('text with a character outside Latin-1 counts two bytes for each character', () => {
-  const bytesOf = (last) => memoryOf('k'.repeat(99) + last) - memoryOf('')
+  const bytesOf = (last: string) => memoryOf('k'.repeat(99) + last) - memoryOf('')
   assert.equal(['k', 'é', '€'].map(bytesOf), [100, 100, 200])
 })
 
