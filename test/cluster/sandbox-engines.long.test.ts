@@ -67,7 +67,7 @@ test('an application in quickjs1 is told to upgrade, and its history keeps its r
   }))
 
 if (existsSync(STORED))
-  test('a stored cluster of release 0.3.0 replays to the same digests, and moves to quickjs2', () =>
+  test('a stored cluster of release 0.3.0 replays to the same digests, and moves to quickjs3', () =>
     withCounters('sandboxed', async (cluster) => {
       mkdirSync(`${bench.home}/clusters`, { recursive: true, mode: 0o700 })
       execFileSync('tar', ['xzf', `${STORED}/cluster.tgz`, '--no-same-owner', '-C', `${bench.home}/clusters`])
@@ -83,7 +83,7 @@ if (existsSync(STORED))
 
       await cluster.musig('machine', 'upgrade', cluster.path('machine/metered.mjs'))
       assert.equal((await cluster.count('tally:new', '10')).receipt, { ok: true, result: 1 })
-      assert.is(engineIn((await cluster.awaitOneState([...signers, { peer: 0 }])).machine.name), 'quickjs2')
+      assert.is(engineIn((await cluster.awaitOneState([...signers, { peer: 0 }])).machine.name), 'quickjs3')
     }))
 else skipped(1, 'the stored cluster of release 0.3.0 is not on this machine')
 

@@ -49,7 +49,7 @@ test('JSON and YAML give the same cluster, whose id covers the values', async ()
     ['b', { a: [ann], z: 1.5 }],
     ['c', { a: [ann], z: 2 }],
   ])
-  assert.match(manifest.machine, 'quickjs2')
+  assert.match(manifest.machine, '-3001024/keyed')
   assert.is((await create('v.json', json, '--machine', machine)).manifest.clusterId, manifest.clusterId)
   const other = await create('v.json', json.replace('yes', 'no'), '--machine', machine)
   assert.is.not(other.manifest.clusterId, manifest.clusterId)

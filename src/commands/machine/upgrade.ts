@@ -1,4 +1,5 @@
 /** `musig machine upgrade`: replaces the state machine of a running local cluster. */
+
 import { Flags, type Interfaces } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { confirm, isInteractive } from '../../lib/cli/confirm.js'
@@ -9,6 +10,7 @@ import {
   type MachineChange,
 } from '../../lib/cluster/reconfiguration/change-local-state-machine.js'
 import { preparationLines } from '../../lib/cluster/reconfiguration/describe-prepared-step.js'
+import { displayName } from '../../lib/machines/state-machine-versions.js'
 
 type ChangeFlags = Interfaces.InferredFlags<typeof ChangeMachineCommand.flags>
 type BaseFlags = Interfaces.InferredFlags<typeof MusigCommand.baseFlags>
@@ -50,7 +52,9 @@ export abstract class ChangeMachineCommand extends MusigCommand {
     const { cluster, machine, epoch } = change
     if (epoch === null && !flags['dry-run']) this.stopped(undefined, 'nothing was installed or ordered')
     this.log(
-      epoch === null ? 'Nothing was ordered (--dry-run).' : `Since epoch ${epoch}, “${cluster}” runs ${machine}.`,
+      epoch === null
+        ? 'Nothing was ordered (--dry-run).'
+        : `Since epoch ${epoch}, “${cluster}” runs ${displayName(machine)}.`,
     )
     return change
   }

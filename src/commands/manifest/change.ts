@@ -1,4 +1,5 @@
 /** `musig manifest change`: submits a reconfiguration that a quorum of signers has approved. */
+
 import { Args } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { forceFlag } from '../../lib/cli/flag-to-skip-quorum-check.js'
@@ -13,6 +14,7 @@ import { manifestToJson } from '../../lib/core/model/manifest.js'
 import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { nextStepsText } from '../../lib/inspect/manifest/format-reconfiguration.js'
+import { displayName } from '../../lib/machines/state-machine-versions.js'
 import { readApprovals } from '../../lib/node/keys/manifest-approvals.js'
 import { writeDocument } from '../../lib/system/private-files.js'
 
@@ -73,7 +75,7 @@ export default class ManifestChange extends MusigCommand {
         ),
       )
       if (fatal.length > 0) throw haltedAgain(fatal, 'musig manifest propose --machine FILE --repair')
-      this.log(`The signers now run ${manifest.machine}`)
+      this.log(`The signers now run ${displayName(manifest.machine)}`)
     }
     return { clusterId, epoch, n, quorum, txId }
   }

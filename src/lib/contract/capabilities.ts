@@ -32,6 +32,7 @@ export const CAPABILITIES = {
   'keyed-rules-4': 'version 4 of the rules for keyed state machines',
   'keyed-rules-5': 'version 5 of the rules for keyed state machines',
   'keyed-rules-6': 'the sandbox engine quickjs2',
+  'keyed-rules-7': 'the sandbox engine quickjs3',
   'large-messages': 'messages of more than 8 MiB between nodes',
 } as const
 

@@ -40,6 +40,8 @@ export interface SignerSetResponse {
   peersWithOlderRules?: ConnectedPeer[]
   /** The peers that lack the capability `keyed-rules-6`. */
   peersWithOlderEngine?: ConnectedPeer[]
+  /** The peers that lack the capability `keyed-rules-7`. */
+  peersWithoutQuickjs3?: ConnectedPeer[]
   /**
    * Null unless the history is too large for a [version 1
    * reconfiguration](docs/operating/reconfiguration.md).

@@ -45,11 +45,17 @@ export const PORTABLE_RULES = 5
  * a transaction without keys learns nothing of its batch, and the sandbox's engine is `quickjs2`.
  */
 export const SYNCHRONOUS_RULES = 6
+/** The version whose engine is `quickjs3`. Only sandboxed files have it. */
+export const QUICKJS3_RULES = 7
 /**
- * Clients of release 0.3.0 refuse a step or an export with another engine than `quickjs1`. These
- * therefore name `quickjs2` by adding this number to the stack budget (SANDBOX-14).
+ * Clients of earlier releases do not understand the name of a later engine. For them, it is spelled
+ * `quickjs1`, with `offset` added to the stack budget (SANDBOX-14).
  */
-const QUICKJS2_OFFSET = 2_000_000
+const ENGINES = {
+  quickjs3: { version: QUICKJS3_RULES, offset: 3_000_000 },
+  quickjs2: { version: SYNCHRONOUS_RULES, offset: 2_000_000 },
+  quickjs1: { version: PORTABLE_RULES, offset: 0 },
+}
 
 /** A state machine as a manifest names it. */
 export interface MachineName {
@@ -109,13 +115,29 @@ export function nameWithoutTimeBound(name: string): string {
 }
 
 /** The name of the keyed state machine in the file with this digest. */
-export function keyedName(digest: string, sandbox?: SandboxBudgets, version = SYNCHRONOUS_RULES): string {
+export function keyedName(
+  digest: string,
+  sandbox?: SandboxBudgets,
+  version = sandbox ? QUICKJS3_RULES : SYNCHRONOUS_RULES,
+): string {
   if (!sandbox) return `${digest}/${version}/keyed`
-  return `${digest}/${engineOf(version)}-${sandbox.steps}-${sandbox.memoryMiB}-${sandbox.stackKiB}/keyed`
+  const name = sandboxedName(digest, engineOf(version), sandbox)
+  return version < QUICKJS3_RULES ? name : compatibleName(name)
+}
+
+function sandboxedName(digest: string, engine: SandboxEngine, { steps, memoryMiB, stackKiB }: SandboxBudgets): string {
+  return `${digest}/${engine}-${steps}-${memoryMiB}-${stackKiB}/keyed`
+}
+
+/** Spells a name for people, with its real engine and budgets. */
+export function displayName(name: string): string {
+  const parsed = parseSandboxedName(name)
+  return parsed?.sandbox ? sandboxedName(parsed.machine, engineOf(parsed.version), parsed.sandbox) : name
 }
 
 /** The engine of a sandboxed file with this version of the rules. */
 export function engineOf(version: number): SandboxEngine {
+  if (version >= QUICKJS3_RULES) return 'quickjs3'
   return version < SYNCHRONOUS_RULES ? 'quickjs1' : 'quickjs2'
 }
 
@@ -163,7 +185,8 @@ export function upgradeName(name: string): string {
 export function compatibleName(name: string): string {
   const { machine, version, sandbox } = parseMachineName(name)
   if (!isMachineFile(name) || version < SYNCHRONOUS_RULES) return name
-  return keyedName(machine, sandbox && { ...sandbox, stackKiB: sandbox.stackKiB + QUICKJS2_OFFSET }, PORTABLE_RULES)
+  const { offset } = ENGINES[engineOf(version)]
+  return keyedName(machine, sandbox && { ...sandbox, stackKiB: sandbox.stackKiB + offset }, PORTABLE_RULES)
 }
 
 /** Whether a manifest's state machine is a keyed one. */
@@ -214,13 +237,13 @@ export function sandboxOf(name: string): SandboxBudgets | undefined {
 
 function parseSandboxedName(name: string): MachineName | undefined {
   const [, machine, engine, steps, memory, stack] =
-    /^(sha256:[0-9a-f]+)\/(quickjs[12])-(\d+)-(\d+)-(\d+)\/keyed$/.exec(name) ?? []
+    /^(sha256:[0-9a-f]+)\/(quickjs[123])-(\d+)-(\d+)-(\d+)\/keyed$/.exec(name) ?? []
   if (machine === undefined) return undefined
-  const added = engine === 'quickjs1' && Number(stack) > QUICKJS2_OFFSET ? QUICKJS2_OFFSET : 0
+  const spelled = Object.values(ENGINES).find(({ offset }) => engine === 'quickjs1' && Number(stack) > offset)
   return {
     machine,
-    version: engine === 'quickjs2' || added > 0 ? SYNCHRONOUS_RULES : PORTABLE_RULES,
+    version: (spelled ?? ENGINES[engine as SandboxEngine]).version,
     isKeyed: true,
-    sandbox: { steps: Number(steps), memoryMiB: Number(memory), stackKiB: Number(stack) - added },
+    sandbox: { steps: Number(steps), memoryMiB: Number(memory), stackKiB: Number(stack) - (spelled?.offset ?? 0) },
   }
 }

@@ -9,10 +9,11 @@ import { listOf } from '../../base/normalize-user-input.js'
 import type { FatalTransaction } from '../../contract/machine-status.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { MachineStep } from '../../core/model/state-machine-steps.js'
-import { engineIn, parseMachineName } from '../../machines/state-machine-versions.js'
+import { displayName, engineIn, parseMachineName } from '../../machines/state-machine-versions.js'
 import { knownOutdatedNodes } from './choose-compatible-version.js'
 import { unconfirmedSigners } from './choose-keyed-rules.js'
 import type { Report, Survey } from './probe-signers.js'
+import { capabilityFor } from './proposal-file.js'
 
 const INSTALL_COMMAND = 'musig machine install FILE --store DIR'
 
@@ -78,8 +79,8 @@ export function checkNodesAreReady(step: MachineStep, manifest: Manifest, survey
       'UNSUPPORTED',
       `the release of ${listOf(outdated)} does not support ${engine ? `the sandbox engine ${engine}` : 'upgrades and repairs of the state machine'}. No step was submitted. Install a newer musig there, or add --force, at which older nodes stop until they are upgraded`,
     )
-  const isNewEngine = engine === 'quickjs2' && engineIn(manifest.machine) !== engine
-  const unconfirmed = isNewEngine ? unconfirmedSigners(manifest, survey, 'keyed-rules-6') : []
+  const isNewEngine = engine !== undefined && engine !== 'quickjs1' && engineIn(manifest.machine) !== engine
+  const unconfirmed = isNewEngine ? unconfirmedSigners(manifest, survey, capabilityFor([step])) : []
   if (unconfirmed.length > 0 && !force)
     throw new MusigError(
       'UNSUPPORTED',
@@ -107,7 +108,7 @@ export function missingFileLines(
     lacking:
       lacking.length === 0
         ? undefined
-        : `the file ${step.machine} is missing at ${listOf(lacking)}; install it there with: ${INSTALL_COMMAND}`,
+        : `the file ${displayName(step.machine)} is missing at ${listOf(lacking)}; install it there with: ${INSTALL_COMMAND}`,
     unknown:
       unknown.length === 0
         ? undefined
@@ -142,7 +143,7 @@ export function checkBeforeApproval(step: MachineStep, own: Report | undefined):
   if (lacksFile(own, step))
     throw new MusigError(
       'NOT_FOUND',
-      `your signer lacks the file ${step.machine}; review the file, install it with “${INSTALL_COMMAND}”, and approve again`,
+      `your signer lacks the file ${displayName(step.machine)}; review the file, install it with “${INSTALL_COMMAND}”, and approve again`,
     )
   return undefined
 }

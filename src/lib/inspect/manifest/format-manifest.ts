@@ -6,7 +6,7 @@ import { retentionText } from '../../base/retention-period.js'
 import { timeBoundText } from '../../base/time.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { describeBudgets } from '../../machines/sandbox-budgets.js'
-import { engineIn, isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
+import { displayName, engineIn, isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
 import { boundsText } from './format-fault-bounds.js'
 
 /** States what fair order means for a cluster's transactions. */
@@ -20,7 +20,7 @@ export function manifestLines(manifest: Manifest): string[] {
     `“${name}”${epoch > 0 ? `, epoch ${epoch}` : ''}, cluster id ${clusterId}`,
     `${n} ${n === 1 ? 'signer' : 'signers'}, ${quorum} are a quorum`,
     boundsText(manifest),
-    `They run the state machine ${machine}, in ${trees} with up to ${tree.fanout} children`,
+    `They run the state machine ${displayName(machine)}, in ${trees} with up to ${tree.fanout} children`,
     ...sandboxLines('Its code', machine),
     ...(genesisState
       ? [`They start from the exported state with digest ${genesisState.digest} and checksum ${genesisState.checksum}`]

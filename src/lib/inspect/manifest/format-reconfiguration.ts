@@ -12,6 +12,7 @@ import {
   signerIndexOf,
 } from '../../core/model/reconfiguration.js'
 import type { MachineStep } from '../../core/model/state-machine-steps.js'
+import { displayName } from '../../machines/state-machine-versions.js'
 import { boundsText } from './format-fault-bounds.js'
 import { sandboxLines } from './format-manifest.js'
 
@@ -82,8 +83,8 @@ function stepLines({ manifest, addresses }: Reconfiguration, step: Reconfigurati
 
 function machineLines(manifest: Manifest, { machine }: MachineStep): string[] {
   return [
-    `Current state machine: ${manifest.machine}`,
-    `New state machine:     ${machine}`,
+    `Current state machine: ${displayName(manifest.machine)}`,
+    `New state machine:     ${displayName(machine)}`,
     ...sandboxLines('The current code', manifest.machine),
     ...sandboxLines('The new code', machine),
   ]

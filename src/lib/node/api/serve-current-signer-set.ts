@@ -47,6 +47,7 @@ export function signerSetResponse({
     peersWithoutUpgrades: peersWithout('machine-upgrade'),
     peersWithOlderRules: peersWithout('keyed-rules-5'),
     peersWithOlderEngine: peersWithout('keyed-rules-6'),
+    peersWithoutQuickjs3: peersWithout('keyed-rules-7'),
     version1Problem: validateVersion1Limits(journal) ?? null,
   }
 }
