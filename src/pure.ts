@@ -119,7 +119,15 @@ export {
   putPayload,
   updatePayload,
 } from './lib/machines/json-document-store.js'
-export type { KeyedState, KeyedStateMachine, KeyRange, StoredEntry } from './lib/machines/keyed-state-machine.js'
+export type {
+  KeyedState,
+  KeyedStateMachine,
+  KeyRange,
+  StateWithTimers,
+  StoredEntry,
+  Timer,
+  TimerSettings,
+} from './lib/machines/keyed-state-machine.js'
 export { accountKey, Ledger, openPayload, transferPayload } from './lib/machines/ledger.js'
 export type { Draft } from './lib/machines/parse-operation-payloads.js'
 export type { Position, Receipt, StateMachine } from './lib/machines/state-machine.js'

@@ -88,6 +88,8 @@ export interface MachineRuntime {
   readonly name?: string
   /** True if a user's keyed state machine has neither `keysOf` nor `query`. */
   readonly hasDefaultQueries?: boolean
+  /** True if the running version handles timers. */
+  readonly hasTimers?: boolean
   /** The number of upgrades and repairs that are ordered and not yet committed. */
   readonly pendingSteps?: number
   readonly data?: DataFormat | undefined

@@ -18,9 +18,11 @@ import {
   isMachineFile,
   nameInCluster,
   parseMachineName,
+  QUICKJS3_RULES,
   SYNCHRONOUS_RULES,
 } from './state-machine-versions.js'
 import { validateStoredEntry } from './stored-values.js'
+import { withTimers } from './with-timers.js'
 
 /** The position of a transaction for which the caller gives none. */
 const NO_POSITION: Position = { batchId: '0'.repeat(64), index: 0, heights: new Map(), txId: '0'.repeat(64), timeMs: 0 }
@@ -39,7 +41,13 @@ export function inMemory(
   name?: string,
   genesis?: string,
 ): StateMachine {
-  const application = guardKeyedMachine(machine, onFailure, name === undefined || callsToJson(name))
+  const guard = (given: KeyedStateMachine) =>
+    guardKeyedMachine(given, onFailure, name === undefined || callsToJson(name))
+  const hasTimers =
+    name === undefined
+      ? machine.onTimer !== undefined
+      : isMachineFile(name) && parseMachineName(name).version >= QUICKJS3_RULES
+  const application = hasTimers ? withTimers(machine, guard) : guard(machine)
   const hidesBatch =
     name !== undefined &&
     isMachineFile(name) &&

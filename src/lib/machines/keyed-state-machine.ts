@@ -18,6 +18,32 @@ export interface KeyedState {
   delete(key: string): void
 }
 
+/** When a timer is due, and what `onTimer` then receives. */
+export type TimerSettings = {
+  /** The earliest `position.timeMs` at which the timer fires, in Unix milliseconds. */
+  atMs: number
+  /** The keys that `onTimer` may use, besides the timer's own: at most 63. Default: none. */
+  deps?: readonly string[]
+  /** At most 4 KiB of JSON. Default: null. */
+  value?: Json
+}
+
+/** A timer as it is stored, with sorted keys. */
+export type Timer = { name: string; atMs: number; deps: string[]; value: Json }
+
+/**
+ * The state of a sandboxed state machine. A transaction that uses the timer `NAME` must declare the
+ * key `musig:timer:NAME`.
+ */
+export interface StateWithTimers extends KeyedState {
+  /** Returns the pending timer with this name, or undefined. */
+  getTimer(name: string): Timer | undefined
+  /** Sets a timer, or replaces the one with this name. Throws if the settings are invalid. */
+  setTimer(name: string, settings: TimerSettings): void
+  /** Cancels the timer with this name, if there is one. */
+  deleteTimer(name: string): void
+}
+
 /** At most `limit` keys that start with `prefix` and follow `after`, in UTF-8 byte order. */
 export interface KeyRange {
   prefix: string
@@ -29,6 +55,8 @@ export interface KeyRange {
 export interface KeyedStateMachine {
   /** Executes a transaction. If this function throws, the transaction fails. */
   apply(transaction: Transaction, state: KeyedState, position: Position): Receipt
+  /** Handles a timer that is due. The timer is removed first, and stays removed if this fails. */
+  onTimer?(timer: Timer, state: StateWithTimers, position: Position): Receipt
   /**
    * Returns why a transaction is invalid, or undefined. It runs when a client submits the
    * transaction, and again before `apply`.

@@ -21,7 +21,8 @@ import { hideBatchIfKeyless } from '../../machines/keyless-transactions.js'
 import { MAX_SANDBOXED_RECEIPT_BYTES } from '../../machines/receipt-validation.js'
 import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
 import type { Position, Receipt } from '../../machines/state-machine.js'
-import { CALLS_TO_JSON, SYNCHRONOUS_RULES } from '../../machines/state-machine-versions.js'
+import { CALLS_TO_JSON, QUICKJS3_RULES, SYNCHRONOUS_RULES } from '../../machines/state-machine-versions.js'
+import { withTimers } from '../../machines/with-timers.js'
 import type { MachineHost } from '../threads/machine-host.js'
 import type { Program } from '../threads/program.js'
 import type { StepCall } from '../threads/thread-protocol.js'
@@ -29,7 +30,7 @@ import { callWatched } from './unfinished-work.js'
 
 const OPTIONAL_FUNCTIONS = ['check', 'keysOf', 'query', 'migrate', 'migrateSnapshot'] as const
 /** The name of a function that a keyed state machine may omit. */
-export type OptionalFunction = (typeof OPTIONAL_FUNCTIONS)[number]
+export type OptionalFunction = (typeof OPTIONAL_FUNCTIONS)[number] | 'onTimer'
 
 /** The maximum size of a program's response, in bytes. It leaves room for escaped characters. */
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024
@@ -100,15 +101,15 @@ function moduleFunctions(
   onFailure: FailureListener,
   maxReceiptBytes?: number,
 ): KeyedFunctions {
-  const provided = OPTIONAL_FUNCTIONS.filter((name) => exports[name] !== undefined)
+  const hasTimers = version >= QUICKJS3_RULES
+  const optional: readonly OptionalFunction[] = hasTimers ? [...OPTIONAL_FUNCTIONS, 'onTimer'] : OPTIONAL_FUNCTIONS
+  const provided = optional.filter((name) => exports[name] !== undefined)
   const invalid = ['apply', ...provided].find((name) => typeof exports[name] !== 'function')
   if (invalid) throw new TypeError(`its export “${invalid}” is not a function`)
-  const application = guardKeyedMachine(
-    exports as unknown as KeyedStateMachine,
-    onFailure,
-    version >= CALLS_TO_JSON,
-    maxReceiptBytes,
-  )
+  const machine = exports as unknown as KeyedStateMachine
+  const guard = (given: KeyedStateMachine) =>
+    guardKeyedMachine(given, onFailure, version >= CALLS_TO_JSON, maxReceiptBytes)
+  const application = hasTimers ? withTimers(machine, guard) : guard(machine)
   return {
     provided,
     dataVersion: exports.dataVersion,
@@ -192,7 +193,7 @@ class ProgramFunctions implements KeyedFunctions {
     return guardKeyedMachine(functions as KeyedStateMachine, this.onFailure)
   }
 
-  #callIfProvided(name: OptionalFunction, fields: () => object): Promise<() => unknown> | undefined {
+  #callIfProvided(name: OptionalFunction & StepCall, fields: () => object): Promise<() => unknown> | undefined {
     return this.provided.includes(name) ? this.#call(name, fields()) : undefined
   }
 

@@ -63,6 +63,10 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     return this.pool.size
   }
 
+  get hasTimers(): boolean {
+    return this.pool.provides('onTimer')
+  }
+
   get data(): DataFormat {
     return this.pool.data
   }

@@ -7,6 +7,7 @@
  */
 import type { SandboxEngine } from '../../machines/sandbox-budgets.js'
 import { BUILT_INS } from './prelude-built-ins.js'
+import { TIMER_CASE, TIMER_METHODS } from './prelude-timers.js'
 import { URLS } from './prelude-url.js'
 
 /** What the host can ask of the prelude. */
@@ -242,7 +243,7 @@ const state = {
   delete: (key) => ask(${REQUEST.set}, typeof key === 'string' && String(key), 'null'),
 }`
 
-const CALLS = `
+const callsWith = (cases: string) => `
 let application
 function fail(error) {
   const parts = error instanceof Error ? [error.name, error.message, error.stack] : ['Error', error, '']
@@ -266,7 +267,7 @@ function describe(name) {
 }
 return (entry, input) => {
   try {
-    switch (entry) {
+    switch (entry) {${cases}
       case ${ENTRY.apply}: case ${ENTRY.applyWithTime}:
         return outcome(application.apply(transaction, state, positions[entry]))
       case ${ENTRY.check}: {
@@ -287,10 +288,11 @@ return (entry, input) => {
     }
   } catch (error) { fail(error) }
 }`
+const CALLS = callsWith('')
 
 /** Each evaluates to a function that takes the host's function, and returns the one that it calls. */
 export const PRELUDES: Record<SandboxEngine, string> = {
   quickjs1: `(host) => { 'use strict';${HELPERS}${GLOBALS}${VALUES}${ARGUMENTS}${CALLS} }`,
   quickjs2: `(host) => { 'use strict';${HELPERS}${GLOBALS}${BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${CALLS} }`,
-  quickjs3: `(host) => { 'use strict';${HELPERS}${GLOBALS}${BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${CALLS} }`,
+  quickjs3: `(host) => { 'use strict';${HELPERS}${GLOBALS}${BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${TIMER_METHODS}${callsWith(TIMER_CASE)} }`,
 }

@@ -89,6 +89,10 @@ export class VersionedRuntime implements MachineRuntime {
     return this.version.runtime.hasDefaultQueries === true
   }
 
+  get hasTimers(): boolean {
+    return this.version.runtime.hasTimers === true
+  }
+
   get data(): DataFormat | undefined {
     return this.version.runtime.data
   }

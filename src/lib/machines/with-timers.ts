@@ -1,0 +1,140 @@
+/**
+ * Adds timers to a keyed state machine (protocol/timers.md): the state's methods for them, and the
+ * execution of firings. The reasons in this file are in receipts, so they must never change.
+ */
+import { equalBytes } from '../base/bytes.js'
+import { parseExactly } from '../base/json-depth.js'
+import type { Transaction } from '../core/model/transaction.js'
+import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
+import { failedResult, type KeyedApplication } from './keyed-application.js'
+import type {
+  KeyedResult,
+  KeyedState,
+  KeyedStateMachine,
+  StateWithTimers,
+  StoredEntry,
+  StoredValue,
+  Timer,
+} from './keyed-state-machine.js'
+import type { Position } from './state-machine.js'
+import { toStoredText } from './stored-values.js'
+import {
+  firingOf,
+  firingPayloadOf,
+  isFiring,
+  isTimerKey,
+  requireTimerIn,
+  TIMER_PREFIX,
+  timerIn,
+  timerKey,
+  toTimer,
+} from './timers.js'
+
+/** The reason of a firing that has changed nothing and has not called the application. */
+export const NO_TIMER_DUE = 'no such timer is due'
+
+type Read = (key: string) => StoredValue
+
+/** `guard` is `guardKeyedMachine` with the caller's settings. */
+export function withTimers(
+  machine: KeyedStateMachine,
+  guard: (machine: KeyedStateMachine) => KeyedApplication,
+): KeyedApplication {
+  const onTimer = machine.onTimer?.bind(machine)
+  const timers = new TimerAccess(onTimer !== undefined)
+  const apply: KeyedStateMachine['apply'] = (transaction, state, position) =>
+    machine.apply(transaction, timers.addTo(state, position), position)
+  const application = guard(machine)
+  const applying = guard({ apply, ...(machine.check && { check: machine.check.bind(machine) }) })
+  const { migrate, migrateSnapshot } = application
+
+  function fire(firing: Transaction, position: Position, read: Read): KeyedResult {
+    const timer = dueTimerOf(firing, position, read)
+    if (!timer || !onTimer) return failedResult(NO_TIMER_DUE)
+    const key = timerKey(timer.name)
+    const handler = guard({ apply: (_, state, place) => onTimer(timer, timers.addTo(state, place), place) })
+    const result = timers.verify(handler.apply(firing, position, (other) => (other === key ? undefined : read(other))))
+    // A handler that has failed would fail again, so its timer is removed as well (TIMER-6).
+    return { ...result, writes: new Map([[key, undefined], ...result.writes]) }
+  }
+
+  return {
+    ...application,
+    check: (transaction) =>
+      isFiring(transaction)
+        ? 'its payload is that of a timer’s firing, which only the signers submit'
+        : application.check(transaction),
+    apply: (transaction, position, read) =>
+      isFiring(transaction)
+        ? fire(transaction, position, read)
+        : timers.verify(applying.apply(transaction, position, read)),
+    keysOf: (path) => (isTimerKey(path) ? defaultKeysOf(path) : application.keysOf(path)),
+    startQuery: (path) => (isTimerKey(path) ? startDefaultQuery(path) : application.startQuery(path)),
+    ...(migrate && {
+      migrate: (key, text) => (timerIn(key, text) ? [[key, text]] : [...withValidTimers(migrate(key, text))]),
+    }),
+    ...(migrateSnapshot && { migrateSnapshot: (snapshot) => withValidTimers(migrateSnapshot(snapshot)) }),
+  }
+}
+
+/**
+ * Returns the timer that a firing may fire (TIMER-5). The keys must be exactly the timer's. A
+ * Byzantine signer could otherwise leave one out, and so use up the timer on a handler that fails.
+ */
+function dueTimerOf(firing: Transaction, { timeMs }: Position, read: Read): Timer | undefined {
+  const { deps, payload, client, nonce } = firing
+  const key = deps.find(
+    (one) => isTimerKey(one) && equalBytes(payload, firingPayloadOf(one.slice(TIMER_PREFIX.length))),
+  )
+  const timer = key === undefined ? undefined : timerIn(key, read(key))
+  if (!timer || client !== null || timeMs === undefined || timeMs < timer.atMs) return undefined
+  const expected = firingOf(timer, nonce, null).deps
+  return expected.length === deps.length && expected.every((one, i) => one === deps[i]) ? timer : undefined
+}
+
+function* withValidTimers(entries: Iterable<StoredEntry>): Iterable<StoredEntry> {
+  for (const entry of entries) {
+    requireTimerIn(...entry)
+    yield entry
+  }
+}
+
+/** Serves the timer methods of one call after another. */
+class TimerAccess {
+  /** What these methods have written in the latest call. */
+  #written: Map<string, StoredValue> | undefined
+
+  constructor(private readonly hasHandler: boolean) {}
+
+  addTo(state: KeyedState, { timeMs }: Position): StateWithTimers {
+    this.#written = undefined
+    const methods: Omit<StateWithTimers, keyof KeyedState> = {
+      getTimer: (name) => timerIn(timerKey(name), JSON.stringify(state.get(timerKey(name)))),
+      setTimer: (name, settings) => {
+        if (!this.hasHandler) throw new TypeError('a state machine that sets timers must export the function onTimer')
+        if (timeMs === undefined) throw new TypeError('timers need a cluster with a time bound')
+        const { atMs, deps, value } = toTimer(name, parseExactly(toStoredText(settings, true)))
+        this.#write(state, timerKey(name), { atMs, deps, value })
+      },
+      deleteTimer: (name) => this.#write(state, timerKey(name), null),
+    }
+    return Object.assign(state, methods)
+  }
+
+  #write(state: KeyedState, key: string, stored: Omit<Timer, 'name'> | null): void {
+    state.set(key, stored)
+    this.#written ??= new Map()
+    this.#written.set(key, stored === null ? undefined : toStoredText(stored))
+  }
+
+  /**
+   * Fails a call that has changed a timer by other means. An application that stores values under
+   * keys of its clients' choice would otherwise let them create and cancel timers.
+   */
+  verify(result: KeyedResult): KeyedResult {
+    for (const [key, text] of result.writes)
+      if (isTimerKey(key) && !(this.#written?.has(key) && this.#written.get(key) === text))
+        return failedResult(`the key “${key}” is reserved for a timer; use setTimer or deleteTimer`)
+    return result
+  }
+}
