@@ -10,7 +10,7 @@ import type { YieldPoint } from './background-task-scheduler.js'
 import type { BaseStatements } from './base-statements.js'
 import type { CheckpointFiles, StoredBase } from './checkpoint-files.js'
 import { deleteLegacyBase, hasLegacyBase, migrateLegacyBase } from './legacy-store-migration.js'
-import { DamagedFile } from './leveldb-verification.js'
+import { DamagedFile } from './leveldb-files.js'
 import { chainKey, countIn, type Database } from './record-chain.js'
 
 const ANCHOR_KEY = Uint8Array.of(0xf1)

@@ -8,7 +8,7 @@ import { bytes, fromCbor, object, toCbor, uint } from '../base/codec.js'
 import { digestOf } from '../base/hash.js'
 import { MAX_BYTES } from './checkpoint-format.js'
 import type { Head } from './head-file.js'
-import { DamagedFile } from './leveldb-verification.js'
+import { DamagedFile } from './leveldb-files.js'
 import { chainKey, type Database, type WriteBatch } from './record-chain.js'
 
 const KEY = Uint8Array.of(0xf4)

@@ -13,7 +13,9 @@ import { diskOf } from '../system/disk.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { CLOSE_MS, WRITE_MS, withDeadline } from './disk-timeouts.js'
 import { ReadVerifier } from './leveldb-read-verifier.js'
-import { DamagedFile, verifyDatabase } from './leveldb-verification.js'
+import { DamagedFile } from './leveldb-files.js'
+import { ManifestReader } from './leveldb-manifest.js'
+import { verifyDatabase } from './leveldb-verification.js'
 import { DISK_ADVICE, describeDamage, isDamage, RepairableDamage, storeError } from './store-errors.js'
 import { OPEN_FILES } from './store-folder.js'
 import { HEAD_PREFIX, headKey, isIntact, PIECE_PREFIX, recordOf, textIn } from './value-store-format.js'
@@ -84,6 +86,7 @@ export class BufferedDatabase {
 
   private constructor(
     private readonly level: ClassicLevel<string, string>,
+    readonly manifest: ManifestReader,
     /** A simulated database has no files. */
     private readonly verifier: ReadVerifier | undefined,
     private readonly options: DatabaseOptions,
@@ -93,18 +96,17 @@ export class BufferedDatabase {
   static async open(path: string, options: DatabaseOptions): Promise<BufferedDatabase> {
     let level: ClassicLevel<string, string> | undefined
     try {
-      const isVerified = await verifyFirstTables(path)
+      const manifest = new ManifestReader(path)
+      const isVerified = await verifyFirstTables(manifest)
       // Compression is off, because the verification cannot read compressed tables.
       const sizes = { maxOpenFiles: OPEN_FILES, maxFileSize: TABLE_BYTES, cacheSize: 1024 * 1024 }
       level =
         diskOf(path).newDatabase?.<ClassicLevel>(path, 'utf8') ??
         new ClassicLevel(path, { compression: false, ...sizes })
       await level.open()
-      const database = new BufferedDatabase(
-        level,
-        diskOf(path).newDatabase ? undefined : new ReadVerifier(path),
-        options,
-      )
+      const verifier = diskOf(path).newDatabase ? undefined : new ReadVerifier(manifest)
+      if (verifier) await manifest.read()
+      const database = new BufferedDatabase(level, manifest, verifier, options)
       await database.#readHead()
       void database.#scrub(isVerified)
       return database
@@ -312,7 +314,7 @@ export class BufferedDatabase {
     while (!signal.aborted && !this.#failure)
       try {
         await pause(pauseMs === SCRUB_PAUSE_MS.first ? pauseMs : SCRUB_PAUSE_MS.betweenPasses)
-        await verifyDatabase(this.level.location, pause)
+        await verifyDatabase(this.manifest, pause)
         pauseMs = SCRUB_PAUSE_MS.later
       } catch (error) {
         // Other errors, such as too many open files, may be temporary.
@@ -350,11 +352,11 @@ export class BufferedDatabase {
 }
 
 /** Returns whether the first tables were all tables. Throws `DamagedFile` or system errors. */
-async function verifyFirstTables(path: string): Promise<boolean> {
+async function verifyFirstTables(manifest: ManifestReader): Promise<boolean> {
   const enough = new Error('enough tables are verified')
   let tables = 0
   try {
-    await verifyDatabase(path, () => ++tables > TABLES_VERIFIED_AT_START && Promise.reject(enough))
+    await verifyDatabase(manifest, () => ++tables > TABLES_VERIFIED_AT_START && Promise.reject(enough))
     return true
   } catch (error) {
     if (error !== enough) throw error

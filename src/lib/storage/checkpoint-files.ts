@@ -25,7 +25,7 @@ import {
 import { WRITE_MS, withDeadline } from './disk-timeouts.js'
 import type { Head } from './head-file.js'
 import { ListFile } from './length-prefixed-list.js'
-import { DamagedFile } from './leveldb-verification.js'
+import { DamagedFile } from './leveldb-files.js'
 import { RepairableDamage } from './store-errors.js'
 import { SummaryList } from './summary-list.js'
 

@@ -138,6 +138,10 @@ export class LazyValueStore {
     for (const part of parts) values.trim(JSON.parse(fromUtf8(part) ?? '') as ValuePoint)
   }
 
+  async appendedManifestBytes(): Promise<number> {
+    return (await this.#opening)?.appendedManifestBytes ?? 0
+  }
+
   async close(): Promise<void> {
     await (await this.#opening?.catch(() => undefined))?.close()
   }

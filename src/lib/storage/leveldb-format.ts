@@ -14,7 +14,7 @@ const FOOTER_BYTES = 48
 const TABLE_MAGIC = Buffer.from('57fb808b247547db', 'hex')
 /** A block of a table is followed by its compression type and its checksum. */
 const TRAILER_BYTES = 5
-const LOG_BLOCK_BYTES = 32 * 1024
+export const LOG_BLOCK_BYTES = 32 * 1024
 /** The header of a log fragment holds its checksum, length and type. */
 const LOG_HEADER_BYTES = 7
 /** The types of the fragments that complete a record. */
@@ -62,7 +62,7 @@ function hasChecksum(bytes: Buffer, stored: number): boolean {
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0 === stored
 }
 
-const isZero = (bytes: Buffer): boolean => bytes.every((byte) => byte === 0)
+export const isZero = (bytes: Buffer): boolean => bytes.equals(Buffer.alloc(bytes.length))
 
 /** Reads a part of a table file. */
 export type ReadBytes = (offset: number, length: number) => Buffer
@@ -146,16 +146,21 @@ function* valuesIn(block: Buffer): Iterable<Buffer> {
 /** The valid records at the start of a log or MANIFEST. */
 export interface LogContent {
   records: Buffer[]
-  /** The offset at which the last of the records ends. */
+  /** The fragments of the next record, which is incomplete. */
+  fragments: Buffer[]
+  /** The offset at which the last valid fragment ends. */
   bytes: number
   /** `torn`: the last write is incomplete, as after a crash. `damaged`: a fragment is invalid. */
   end: 'clean' | 'torn' | 'damaged'
 }
 
-/** Reads a write-ahead log or a MANIFEST from the end of a record to the first invalid fragment. */
-export function readLog(log: Buffer, from = 0): LogContent {
+/**
+ * Reads a write-ahead log or a MANIFEST up to the first invalid fragment. `log` begins with a block.
+ * To continue an earlier call, pass the offset at which it ended, and its `fragments`.
+ */
+export function readLog(log: Buffer, from = 0, earlier: readonly Buffer[] = []): LogContent {
   const records: Buffer[] = []
-  let fragments: Buffer[] = []
+  let fragments = [...earlier]
   let bytes = from
   for (let at = from; at < log.length; ) {
     const blockEnd = at - (at % LOG_BLOCK_BYTES) + LOG_BLOCK_BYTES
@@ -163,21 +168,21 @@ export function readLog(log: Buffer, from = 0): LogContent {
       at = blockEnd
       continue
     }
-    if (at + LOG_HEADER_BYTES > log.length) return { records, bytes, end: 'torn' }
+    if (at + LOG_HEADER_BYTES > log.length) return { records, fragments, bytes, end: 'torn' }
     const end = at + LOG_HEADER_BYTES + log.readUInt16LE(at + 4)
-    if (end > log.length && log.length < blockEnd) return { records, bytes, end: 'torn' }
+    if (end > log.length && log.length < blockEnd) return { records, fragments, bytes, end: 'torn' }
     if (end > blockEnd || !hasChecksum(log.subarray(at + LOG_HEADER_BYTES - 1, end), log.readUInt32LE(at)))
-      return { records, bytes, end: isZero(log.subarray(at)) ? 'torn' : 'damaged' }
+      return { records, fragments, bytes, end: isZero(log.subarray(at)) ? 'torn' : 'damaged' }
     const type = log[at + LOG_HEADER_BYTES - 1]
     fragments.push(log.subarray(at + LOG_HEADER_BYTES, end))
     if (type === FRAGMENT.whole || type === FRAGMENT.last) {
       records.push(Buffer.concat(fragments))
       fragments = []
-      bytes = end
     }
+    bytes = end
     at = end
   }
-  return { records, bytes, end: fragments.length > 0 ? 'torn' : 'clean' }
+  return { records, fragments, bytes, end: fragments.length > 0 ? 'torn' : 'clean' }
 }
 
 /** A table file, with its size in bytes and the range of its keys. */

@@ -34,6 +34,7 @@ import type { RecordReader } from './indexes/archive.js'
 import type { Indexes } from './indexes/indexes.js'
 import type { Store } from './interfaces.js'
 import { deleteLegacyFiles } from './legacy-store-migration.js'
+import { ManifestReader } from './leveldb-manifest.js'
 import { areLogsIntact, liveTables, verifyDatabase } from './leveldb-verification.js'
 import {
   chainKey,
@@ -117,8 +118,9 @@ export async function openStore(
   await makeFolder(folder)
   let database: Database | undefined
   try {
-    const unverified = await UnverifiedTables.open(databasePath(folder), onProgress)
-    const hasIntactLogs = await areLogsIntact(databasePath(folder))
+    const manifest = new ManifestReader(databasePath(folder))
+    const unverified = await UnverifiedTables.open(manifest, onProgress)
+    const hasIntactLogs = await areLogsIntact(manifest)
     const opened = await openDatabase(folder)
     database = opened
     const genesis = genesisOf(identity)
@@ -143,7 +145,7 @@ export async function openStore(
     const found = rollbackFile === undefined ? undefined : new RollbackProtectionFile(rollbackFile, folder)
     const settings = { advice, appendTimeoutMs, onDamage, scrubPauseMs }
     return new SignerStore(
-      { folder, database, files, unverified, genesis, head, rollbackFile: found, ...settings },
+      { folder, database, manifest, files, unverified, genesis, head, rollbackFile: found, ...settings },
       base,
       statements,
     )
@@ -178,6 +180,7 @@ export function isHanging(error: MusigError): boolean {
 interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgress' | 'isPeer'>> {
   folder: string
   database: Database
+  manifest: ManifestReader
   files: CheckpointFiles
   unverified: UnverifiedTables
   genesis: Uint8Array
@@ -538,9 +541,14 @@ export class SignerStore implements Store, RecordReader {
     await this.prune(records, { ...state, summaries, summaryCount: summaries.length }).finally(() => summaries.close())
   }
 
+  /** Returns how much the larger MANIFEST of the two databases has grown since it was opened. */
+  async appendedManifestBytes(): Promise<number> {
+    return Math.max(this.opened.manifest.appendedBytes, await this.values.appendedManifestBytes())
+  }
+
   async #hasPrunedRecords(): Promise<boolean> {
     if (this.first === 0) return false
-    const tables = await liveTables(databasePath(this.opened.folder))
+    const tables = await liveTables(this.opened.manifest)
     return tables.some(({ smallest }) => Buffer.compare(smallest, chainKey(this.first)) < 0)
   }
 
@@ -575,7 +583,7 @@ export class SignerStore implements Store, RecordReader {
 
   async #verifyTables(beforeTable: () => unknown): Promise<void> {
     const { folder, advice } = this.opened
-    await verifyDatabase(databasePath(folder), beforeTable).catch((error: unknown) => {
+    await verifyDatabase(this.opened.manifest, beforeTable).catch((error: unknown) => {
       throw isDamage(error) ? this.#stopForDamage(damagedStoreError(folder, error, advice)) : error
     })
     this.opened.unverified.clear()

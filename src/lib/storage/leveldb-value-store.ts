@@ -461,6 +461,10 @@ export class LevelValueStore implements DurableValueStore {
     return this.#at.bytes
   }
 
+  get appendedManifestBytes(): number {
+    return this.database.manifest.appendedBytes
+  }
+
   get isFull(): boolean {
     return this.database.isFull
   }

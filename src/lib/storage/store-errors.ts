@@ -1,6 +1,6 @@
 /** Builds the errors for disk failures and damaged stores. */
 import { MusigError } from '../base/errors.js'
-import { DamagedFile } from './leveldb-verification.js'
+import { DamagedFile } from './leveldb-files.js'
 
 export const DISK_ADVICE = 'check the disk, then restart the node'
 

@@ -3,6 +3,7 @@
  * the latest records, so its time does not depend on the size of the store.
  */
 import type { LiveTable } from './leveldb-format.js'
+import type { ManifestReader } from './leveldb-manifest.js'
 import { liveTables, verifyLiveTable, verifyTableSync } from './leveldb-verification.js'
 import { countIn } from './record-chain.js'
 
@@ -15,7 +16,7 @@ type RecordTable = LiveTable & { first: number; last: number }
 
 export class UnverifiedTables {
   private constructor(
-    private readonly folder: string,
+    private readonly manifest: ManifestReader,
     private readonly tables: Set<RecordTable>,
     private readonly onProgress: () => void,
   ) {}
@@ -24,12 +25,12 @@ export class UnverifiedTables {
    * Verifies the tables with the latest records or with other entries, and those of level 0, which
    * every scan reads. All methods throw `DamagedFile` or system errors.
    */
-  static async open(folder: string, onProgress: () => void): Promise<UnverifiedTables> {
+  static async open(manifest: ManifestReader, onProgress: () => void): Promise<UnverifiedTables> {
     const numberIn = (key: Uint8Array) => (key.length === RECORD_KEY_BYTES ? countIn(key) : Number.MAX_VALUE)
-    const tables = (await liveTables(folder))
+    const tables = (await liveTables(manifest))
       .map((table) => ({ ...table, first: numberIn(table.smallest), last: numberIn(table.largest) }))
       .sort((a, b) => b.last - a.last)
-    const unverified = new UnverifiedTables(folder, new Set(tables), onProgress)
+    const unverified = new UnverifiedTables(manifest, new Set(tables), onProgress)
     let bytes = 0
     for (const table of tables) {
       if (bytes < BYTES_AT_START || table.level === 0 || table.last === Number.MAX_VALUE)
@@ -49,7 +50,7 @@ export class UnverifiedTables {
     for (const table of this.tables) {
       if (table.last < record) return
       if (table.first > record) continue
-      verifyTableSync(this.folder, table)
+      verifyTableSync(this.manifest.folder, table)
       this.tables.delete(table)
     }
   }
@@ -61,7 +62,7 @@ export class UnverifiedTables {
 
   async #verify(table: RecordTable): Promise<void> {
     this.onProgress()
-    await verifyLiveTable(this.folder, table)
+    await verifyLiveTable(this.manifest, table)
     this.tables.delete(table)
   }
 }
