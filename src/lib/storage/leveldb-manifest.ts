@@ -118,4 +118,3 @@ function manifestNameIn(current: Buffer): string {
   if (name === undefined) throw new FormatError('does not name a MANIFEST file')
   return name
 }
-

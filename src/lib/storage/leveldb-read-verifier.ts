@@ -5,14 +5,8 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { systemCode } from '../system/private-files.js'
-import {
-  FormatError,
-  type LiveTable,
-  type ReadBytes,
-  verifiedIndex,
-  verifyBlocksBetween,
-} from './leveldb-format.js'
 import { asDamage, fileName } from './leveldb-files.js'
+import { FormatError, type LiveTable, type ReadBytes, verifiedIndex, verifyBlocksBetween } from './leveldb-format.js'
 import type { ManifestReader } from './leveldb-manifest.js'
 
 /** A table's index and filter are not verified again for this long. Its data blocks always are. */

@@ -73,7 +73,9 @@ export async function areLogsIntact(manifest: ManifestReader): Promise<boolean> 
     .sort((a, b) => a - b)
   if (firstLog > 0 && numbers[0] !== firstLog) return false
   for (const number of numbers) {
-    const end = await parseFile(manifest.folder, fileName(number, 'log'), (log) => readLog(log).end).catch(() => 'damaged')
+    const end = await parseFile(manifest.folder, fileName(number, 'log'), (log) => readLog(log).end).catch(
+      () => 'damaged',
+    )
     if (end === 'damaged' || (end === 'torn' && number !== numbers.at(-1))) return false
   }
   return true

@@ -10,8 +10,8 @@ export const DISK_ADVICE = 'check the disk, then restart the node'
  */
 export const ADVICE = {
   signer:
-    'this signer must not vote from this store. Keep it, because it may be the only copy, and restore a backup only into an empty folder. If musig cluster status shows that the other signers are intact, move the store aside and start once with --accept-lost-history',
-  peer: 'if musig cluster status shows that the signers are intact, move the folder aside, and the peer rebuilds its store from them. Restore a backup only into an empty folder',
+    'this signer must not vote from this store. Keep it, because it may be the only copy, and never replace it with an older one. If musig cluster status shows that the other signers are intact, move the store aside and start once with --accept-lost-history',
+  peer: 'if musig cluster status shows that the signers are intact, move the folder aside, and the peer rebuilds its store from them',
 }
 
 /**
