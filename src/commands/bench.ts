@@ -2,6 +2,7 @@
  * `musig bench`: measures the throughput and latency of a cluster, and compares them with the
  * hardware limits of this machine.
  */
+
 import { Flags, type Interfaces, Parser } from '@oclif/core'
 import { MusigError } from '../lib/base/errors.js'
 import { type BenchResult, type BenchTarget, bench, openBenchTarget } from '../lib/bench/benchmark.js'
@@ -19,6 +20,8 @@ import { fileFlag } from '../lib/cli/path-flags.js'
 import { toleranceFlag } from '../lib/cli/tolerance-flag.js'
 import { verifyFlag } from '../lib/cli/transaction-flags.js'
 import { writeOutput } from '../lib/cli/write-output-file.js'
+import { ClusterFolder } from '../lib/cluster/cluster-folder.js'
+import { refuseRunningCopy } from '../lib/cluster/local/running-copy.js'
 import { DEFAULTS } from '../lib/cluster/local/start-cluster.js'
 import { LIMITS } from '../lib/core/model/protocol-limits.js'
 import { MACHINE_NAMES } from '../lib/machines/built-in-machines.js'
@@ -186,6 +189,7 @@ export default class Bench extends MusigCommand {
   async run(): Promise<Result> {
     const { flags } = await this.parse(Bench)
     const requestedSettings = settingsFrom(flags)
+    if (flags.count === undefined) await refuseRunningCopy(new ClusterFolder(this.home(flags), flags.cluster))
     const result = await this.interruptible((signal) => {
       const measure = (home: string, cluster: string) =>
         this.measure(

@@ -2,11 +2,13 @@
  * Opens a cluster for a command: reads the cluster's folder and manifest, and creates a client for
  * its signers, which is closed when the work is done.
  */
+
 import { toHex } from '../base/bytes.js'
 import { Client, type ClientOptions } from '../client/client.js'
 import type { Numbering } from '../client/query-all-nodes.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { ClusterFolder, type ClusterRecord } from './cluster-folder.js'
+import { refuseRunningCopy } from './local/running-copy.js'
 
 /** A cluster's name and the state folder that holds it. */
 export interface ClusterLocation {
@@ -52,6 +54,7 @@ export async function withCluster<T>(
   const { client } = connection
   signal?.addEventListener('abort', () => client.close(), { once: true })
   try {
+    await refuseRunningCopy(connection.folder)
     return await work(connection)
   } finally {
     client.close()

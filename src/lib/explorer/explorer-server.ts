@@ -13,6 +13,7 @@ import { join } from 'node:path'
 import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
 import { ClusterFolder } from '../cluster/cluster-folder.js'
+import { refuseRunningCopy } from '../cluster/local/running-copy.js'
 import { type ClusterConnection, type ClusterLocation, openCluster } from '../cluster/open-cluster-client.js'
 import { TokenCheck } from '../node/api/authentication.js'
 import {
@@ -200,6 +201,8 @@ export class Explorer {
     if (kind === 'play') return { body: playPage(), headers: { 'content-security-policy': "frame-ancestors 'none'" } }
     const wanted = decoded(given)
     const view = this.#view()
+    // The overview needs no check, and must show a copy that is down with the button that starts it.
+    if (kind !== '' && this.#opened) await refuseRunningCopy(this.#opened.connection.folder)
     const { cluster } = this.#location
     const [before, sender, prefix] = ['before', 'sender', 'prefix'].map((name) => searchParams.get(name) || undefined)
     switch (kind) {

@@ -51,14 +51,25 @@ const CLUSTER_COMMAND_LINE = /--(?:pack|peer)\0([^\0]*)\/processes\/(\d+(?:-\d+)
 
 /** The running processes of a cluster, without zombies. */
 export async function processesOf(folder: ClusterFolder): Promise<ClusterProcess[]> {
+  return (await clusterProcesses(folder)).own.map(({ pid, name }) => ({ pid, name }))
+}
+
+/** The running processes of this cluster and of all others, each with its cluster's folder. */
+export async function clusterProcesses({
+  path,
+}: ClusterFolder): Promise<Record<'own' | 'others', (ClusterProcess & { folder: string })[]>> {
   const lines = existsSync('/proc/self/cmdline') ? linesOfProc() : await linesOfPs()
-  const own = [folder.path, await realpath(folder.path).catch(() => folder.path)]
+  const paths = [path, await realpath(path).catch(() => path)]
   const found = lines.map(async ({ pid, line }) => {
     const [, folderArgument = '', name] = CLUSTER_COMMAND_LINE.exec(line) ?? []
     if (name === undefined || pid === process.pid) return []
-    return own.includes((await folderOfLog(pid)) ?? folderArgument) ? [{ pid, name }] : []
+    return [{ pid, name, folder: (await folderOfLog(pid)) ?? folderArgument }]
   })
-  return (await Promise.all(found)).flat()
+  const all = (await Promise.all(found)).flat()
+  return {
+    own: all.filter(({ folder }) => paths.includes(folder)),
+    others: all.filter(({ folder }) => !paths.includes(folder)),
+  }
 }
 
 /**
