@@ -19,6 +19,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the disk of the store is slow: a durable write takes {{ $value }} ms"
           description: every vote and every execution waits for such a write; stop other programs that use the disk, or move the store to a faster one
+      - alert: MusigStoreDamage
+        expr: musig_limit_used{limit="store-damage"} >= musig_limit_warning_threshold{limit="store-damage"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: damage was found in the store (incident {{ $value | humanize }}): {{ $labels.subject }}"
+          description: the node repairs this by itself, but its disk may be failing; check the disk, and then remove damage.json from the store to end this warning
       - alert: MusigUnboundedStore
         expr: musig_limit_used{limit="unbounded-store"} >= musig_limit_warning_threshold{limit="unbounded-store"}
         for: 5m

@@ -19,7 +19,7 @@ export interface LinkProblem {
 export interface LimitUsage {
   /** The [limit](docs/reference/limits.md#limits-that-a-running-cluster-can-reach). */
   name: string
-  /** The sink or signer that blocks pruning, and otherwise null. */
+  /** The sink or signer that blocks pruning, the latest damage of the store, or null. */
   subject: string | null
   /** The usage, in the unit of the limit. @schema number */
   used: number

@@ -5,6 +5,7 @@
  */
 import type { Manifest } from '../core/model/manifest.js'
 import type { ReplicaState } from './life-cycle.js'
+import type { Role } from './role.js'
 
 /** A start parses the whole MANIFEST, which takes a few seconds at this size. */
 export const REOPEN_AT_BYTES = 64 * 1024 * 1024
@@ -14,15 +15,14 @@ const TURN_MS = 120_000
 /** In a larger cluster, a few signers share each turn, so that everyone has one within an hour. */
 const MAX_TURNS = 30
 
-export interface ReopeningFacts {
+interface ReopeningFacts {
   /** How much the larger MANIFEST has grown since the store was opened. */
   appendedBytes: number
   state: ReplicaState
-  timeMs: number
   manifest: Pick<Manifest, 'signers'>
   /** The signer's index, or −1 for a peer. */
   self: number
-  isConnected(signer: number): boolean
+  role: Pick<Role, 'timeMs' | 'isConnected'>
 }
 
 /**
@@ -31,12 +31,13 @@ export interface ReopeningFacts {
  * time, each in the first half of its turn, and wait while another signer is away. That wait ends
  * at twice the limit, or one dead signer would let the files of all others grow without bound.
  */
-export function isTimeToReopen({ appendedBytes, state, timeMs, manifest, self, isConnected }: ReopeningFacts): boolean {
+export function isTimeToReopen({ appendedBytes, state, manifest, self, role }: ReopeningFacts): boolean {
   // State sync ends by reopening the store anyway, and would have to begin again.
   if (appendedBytes < REOPEN_AT_BYTES || state === 'state-sync') return false
   if (self < 0) return true
+  const { timeMs } = role
   const turns = Math.min(MAX_TURNS, manifest.signers.length)
   const isOwnTurn = Math.floor(timeMs / TURN_MS) % turns === self % turns && timeMs % TURN_MS < TURN_MS / 2
-  const isCalm = state === 'running' && manifest.signers.every((_, other) => other === self || isConnected(other))
+  const isCalm = state === 'running' && manifest.signers.every((_, other) => other === self || role.isConnected(other))
   return isOwnTurn && (isCalm || appendedBytes >= 2 * REOPEN_AT_BYTES)
 }

@@ -19,6 +19,8 @@ export interface LimitRule {
   unit: 'bytes' | 'count' | 'seconds' | 'milliseconds'
   /** Set if the seconds lie in the future instead. */
   isLead?: true
+  /** Set if the usage counts events that should never happen, so that a percentage says nothing. */
+  isIncident?: true
   /** Returns the usage from which the limit causes a warning. */
   warnAt(max: number): number
   /** Describes the usage, which is already formatted with its unit. */
@@ -48,6 +50,14 @@ export const LIMIT_RULES = {
     describe: (used) => `the disk of the store is slow: a durable write takes ${used}`,
     advice:
       'every vote and every execution waits for such a write; stop other programs that use the disk, or move the store to a faster one',
+  },
+  'store-damage': {
+    unit: 'count',
+    isIncident: true,
+    warnAt: () => 1,
+    describe: (used, subject) => `damage was found in the store (incident ${used}): ${subject}`,
+    advice:
+      'the node repairs this by itself, but its disk may be failing; check the disk, and then remove damage.json from the store to end this warning',
   },
   'unbounded-store': {
     unit: 'bytes',
@@ -171,7 +181,8 @@ export function warningsOf(limits: readonly LimitUsage[], now: number): LimitWar
     const format = USAGE_FORMATS[rule.unit]
     const period = () => (rule.isLead ? `until ${timeText(now + 1000 * used)}` : `since ${timeText(now - 1000 * used)}`)
     const context = rule.unit === 'seconds' ? period() : `${Math.floor((100 * used) / max)}% of ${format(max)}`
-    return [{ ...usage, message: `${rule.describe(format(used), subject ?? '')} (${context})`, advice: rule.advice }]
+    const fact = rule.describe(format(used), subject ?? '')
+    return [{ ...usage, message: rule.isIncident ? fact : `${fact} (${context})`, advice: rule.advice }]
   })
 }
 

@@ -1,4 +1,5 @@
 /** Measures the limits that signers and peers have in common. */
+
 import { statfsSync } from 'node:fs'
 import { getHeapStatistics } from 'node:v8'
 import type { Journal } from '../../core/journal/journal.js'
@@ -6,6 +7,7 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Executor } from '../../execution/executor.js'
 import { entryCountOf } from '../../machines/table.js'
 import type { PruningBlocker } from '../../replica/checkpoints/pruning-blockers.js'
+import { readDamageRecord } from '../../storage/damage-record.js'
 import { compactKeyLogsOf } from '../../storage/indexes/key-logs.js'
 import { countOpenDescriptors, processLimits } from '../../system/process-limits.js'
 import { reuseResult } from '../../system/reuse-result.js'
@@ -46,6 +48,10 @@ export function nodeLimitMeasures({ folder, journal, executor, disk, checkpoints
       return [usageOf('disk-space', used, used + free)]
     },
     () => [usageOf('slow-disk', disk.medianMs, MAX_WRITE_MS)],
+    () => {
+      const damage = readDamageRecord(folder)
+      return damage ? [usageOf('store-damage', damage.count, 1, damage.latest)] : []
+    },
     () => {
       const heap = getHeapStatistics()
       return [usageOf('heap', heap.used_heap_size, heap.heap_size_limit)]

@@ -2,9 +2,11 @@
  * Selects the state from which a node starts: its newest checkpoint if that is usable, otherwise
  * its base, and otherwise the genesis state. If the base is damaged, it starts without a state.
  */
+
 import type { Logger } from 'pino'
 import { equalBytes, type Id } from '../../base/bytes.js'
 import { decodeSnapshot } from '../../core/journal/snapshot.js'
+import { isFileDamage } from '../../storage/base-checkpoint.js'
 import type { Checkpoint, StoredBase, StoredCandidate } from '../../storage/checkpoint-files.js'
 import type { Head } from '../../storage/head-file.js'
 import type { SignerStore } from '../../storage/leveldb-record-store.js'
@@ -25,6 +27,9 @@ export interface StartupState {
   damage?: string
 }
 
+/** Called for damage that the start finds and gets past. */
+type OnDamage = (problem: string) => void
+
 type SavedIndexes = NonNullable<ReturnType<SignerStore['indexes']['load']>>
 
 /**
@@ -36,9 +41,11 @@ export async function readStartupState(
   clusterId: Id,
   usesNewest: boolean,
   log: Logger,
+  onDamage: OnDamage = () => {},
 ): Promise<StartupState> {
   const { files } = store
-  const found = usesNewest ? await readNewest(store, clusterId, log) : undefined
+  if (typeof store.storedBase === 'string') onDamage(store.storedBase)
+  const found = usesNewest ? await readNewest(store, clusterId, log, onDamage) : undefined
   if (typeof found === 'object') return found
   if (found !== undefined) {
     log.warn({ why: found }, 'the checkpoint is unusable, so all records are replayed')
@@ -51,6 +58,7 @@ export async function readStartupState(
     throw error
   })
   if (typeof base === 'string') {
+    onDamage(base)
     await store.values.setAside()
     store.releaseBase()
     return { checkpoint: undefined, records: [], summaries: files.newSummaryList(), damage: base }
@@ -85,8 +93,16 @@ function baseWithoutStatements({ storedBase, statements }: SignerStore, clusterI
 }
 
 /** Returns the start from the newest checkpoint, or why it is unusable, if there is one. */
-async function readNewest(store: SignerStore, clusterId: Id, log: Logger): Promise<StartupState | string | undefined> {
-  const checkpoint = await store.files.readNewest().catch((error: Error) => error.message)
+async function readNewest(
+  store: SignerStore,
+  clusterId: Id,
+  log: Logger,
+  onDamage: OnDamage,
+): Promise<StartupState | string | undefined> {
+  const checkpoint = await store.files.readNewest().catch((error: Error) => {
+    if (isFileDamage(error)) onDamage(error.message)
+    return error.message
+  })
   if (typeof checkpoint !== 'object') return checkpoint
   const { summaries, firstRecord } = checkpoint
   let start: StartupState | undefined
@@ -103,11 +119,16 @@ async function readNewest(store: SignerStore, clusterId: Id, log: Logger): Promi
       const base = { journal, summaries, summaryCount: outlines.extent.count }
       await store.keepStatements(await extractStatements(clusterId, base))
     }
+    if (checkpoint.machine.kind === 'value-store' && !store.values.exists) onDamage('the folder values is missing')
     if (!(await store.values.restore(checkpoint.machine)))
       return 'the value store is damaged, missing or does not match it'
     const indexes = store.indexes.load(checkpoint.indexes)
-    if (!indexes) return 'the file indexes is missing, damaged or of another format'
-    const candidates = await readCandidates(store, checkpoint.records.count, log)
+    if (!indexes) {
+      const problem = 'the file indexes is missing, damaged or of another format'
+      onDamage(problem)
+      return problem
+    }
+    const candidates = await readCandidates(store, checkpoint.records.count, log, onDamage)
     if (typeof store.storedBase === 'string')
       log.warn({ damage: store.storedBase }, 'the base is damaged; the checkpoint replaces it until the next pruning')
     store.releaseBase()
@@ -120,11 +141,20 @@ async function readNewest(store: SignerStore, clusterId: Id, log: Logger): Promi
 }
 
 /** Reads the candidates between the base and the checkpoint. The replay takes later ones again. */
-async function readCandidates(store: SignerStore, upTo: number, log: Logger): Promise<StoredCandidate[]> {
+async function readCandidates(
+  store: SignerStore,
+  upTo: number,
+  log: Logger,
+  onDamage: OnDamage,
+): Promise<StoredCandidate[]> {
   const candidates: StoredCandidate[] = []
   for (const records of store.files.candidates.filter((count) => count > store.first && count <= upTo)) {
-    const found = await store.files.readCandidate(records).catch(({ message }: Error) => {
-      log.warn({ why: message }, 'a stored epoch start is unusable, so its records are pruned with the next epoch')
+    const found = await store.files.readCandidate(records).catch((error: Error) => {
+      if (isFileDamage(error)) onDamage(error.message)
+      log.warn(
+        { why: error.message },
+        'a stored epoch start is unusable, so its records are pruned with the next epoch',
+      )
     })
     if (found && (await isOnChain(store, found.records))) candidates.push(found)
   }

@@ -97,7 +97,7 @@ export class StateLossHandler {
         : 'a certificate contains a signature of this signer that is missing from its records')
     this.options.log.error(
       { lost: this.lost },
-      'records are lost: this signer follows the others but signs nothing, because it could contradict its earlier signatures. Restore its store, or accept the loss once with --accept-lost-history',
+      'records are lost: this signer follows the others but signs nothing, because it could contradict its earlier signatures. Check that the disk of its store is mounted, and otherwise accept the loss once with --accept-lost-history',
     )
   }
 
