@@ -71,11 +71,11 @@ test('a client is told when there is no quorum, and its transaction is executed 
   ])
   const { error } = jsonOf(outcome) as { error: { code: string; message: string } }
   assert.equal([outcome.code, error.code], [3, 'NO_QUORUM'], outcome.stdout)
-  assert.match(error.message, /^no quorum: 3 of 4 signers reachable; [^\n]*$/)
+  assert.match(error.message, /^no quorum: 3 of 4 signers reachable, and a quorum is 4; [^\n]*$/)
   const [, txId = ''] = /musig tx show ([0-9a-f]{12}) --cluster four$/.exec(error.message) ?? []
   const plain = await bench.musig(['tx', 'open', 'carol', '50', '--to', '1', '--timeout', '800', '--cluster', 'four'])
   assert.is(plain.code, 3)
-  assert.match(plain.stderr, /^Error: no quorum: 3 of 4 signers reachable; [^\n]*\n$/)
+  assert.match(plain.stderr, /^Error: no quorum: 3 of 4 signers reachable, and a quorum is 4; [^\n]*\n$/)
 
   await bench.good(['cluster', 'restart', '3', '--cluster', 'four'])
   await until('executed everywhere', async () => {
@@ -86,7 +86,12 @@ test('a client is told when there is no quorum, and its transaction is executed 
   // A paused signer keeps its links open but does not respond.
   await bench.good(['cluster', 'pause', '2', '--cluster', 'four'])
   const dave = ['tx', 'open', 'dave', '50', '--to', '0', '--timeout', '300', '--cluster', 'four']
-  await bench.refused(dave, 3, 'NO_QUORUM', /^no quorum: 3 of 4 signers reachable; it may have happened/)
+  await bench.refused(
+    dave,
+    3,
+    'NO_QUORUM',
+    /^no quorum: 3 of 4 signers reachable, and a quorum is 4; it may have happened/,
+  )
   await bench.good(['cluster', 'resume', '2', '--cluster', 'four'])
 })
 

@@ -91,14 +91,14 @@ test('with a third of the signers paused nothing is executed, and everything is 
     ['tx', 'open', 'later', '7', '--to', '3', '--timeout', '500'],
     3,
     'NO_QUORUM',
-    /^no quorum: 6 of 7 signers reachable/,
+    /^no quorum: 6 of 9 signers reachable, and a quorum is 7/,
   )
   await sleep(STILL_MS)
   await bench.refused(
     ['tx', 'open', 'latest', '7', '--to', '3', '--timeout', '500'],
     3,
     'NO_QUORUM',
-    /^no quorum: 6 of 7 signers reachable/,
+    /^no quorum: 6 of 9 signers reachable, and a quorum is 7/,
   )
   assert.is((await bench.client().status({ from: 0 })).executed, before)
   await bench.cluster('resume', ...still)

@@ -57,13 +57,20 @@ export function overviewPage(overview: Overview, load: readonly LoadSample[]): s
   )
 }
 
+/** A faulty signer may stop voting whenever it likes, so it is no part of the margin. */
+export function marginOf({ voters, signers }: Pick<ClusterHealth, 'voters' | 'signers'>, quorum: number): string {
+  const reliable = signers.filter(({ index, condition }) => voters.includes(index) && condition !== 'provably faulty')
+  const spare = reliable.length - quorum
+  if (spare > 0) return `can lose ${count(spare, 'more signer')}`
+  if (reliable.length === voters.length) return 'stops if one more signer fails'
+  return `depends on a faulty signer${spare === 0 ? ' if one more fails' : ''}`
+}
+
 function HealthCard({ overview: { status, reports }, health }: { overview: Overview; health: ClusterHealth }) {
   const { verdict, tone, causes, warnings, voters } = health
   const { n, quorum, epoch, machine, ready, order } = status
-  const spare = voters.length - quorum
-  const margin = spare > 0 ? `can lose ${count(spare, 'more signer')}` : 'stops if one more signer fails'
   const failure = status.stalled ? 'Has a quorum, but accepted work waits too long' : 'Executes nothing'
-  const facts = [ready ? `Has a quorum, and ${margin}` : failure, machine.name]
+  const facts = [ready ? `Has a quorum, and ${marginOf(health, quorum)}` : failure, machine.name]
   return (
     <Card id="health" class={tone}>
       <Icon name={tone} />

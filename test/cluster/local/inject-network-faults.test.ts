@@ -25,7 +25,7 @@ test('two halves: nothing commits, also after a restart; once healed everything 
     ['tx', 'open', 'nobody', '--to', '2', '--timeout', '500'],
     3,
     'NO_QUORUM',
-    /^no quorum: 3 of 4 signers reachable; it may have happened/,
+    /^no quorum: 3 of 5 signers reachable, and a quorum is 4; it may have happened/,
   )
   await bench.cluster('restart', '1')
   assert.equal(await bench.states(), Array(5).fill('partitioned'))

@@ -281,7 +281,7 @@ test('without a quorum, wait=none is accepted; otherwise the error is no quorum,
   assert.is(body.error?.code, 'NO_QUORUM')
   assert.match(
     body.error?.message ?? '',
-    /no quorum: 1 of 4 signers reachable; it may have happened: ask again with tx show [0-9a-f]{12}/,
+    /no quorum: 1 of 4 signers reachable, and a quorum is 4; it may have happened: ask again with tx show [0-9a-f]{12}/,
   )
   const shown = await ask(lonely.url, `/api/transactions/${body.error?.txId}`)
   assert.is(shown.body.status, 'pending')
@@ -294,7 +294,10 @@ test('a transaction that never got into a batch is dropped, and its client gets 
     answers.push(await post(lonely.url, putDocument(four.manifest, `w${i}`, {}), '?timeoutMs=50'))
   const { error } = answers.at(-1)?.body ?? {}
   assert.is(error?.definite, true)
-  assert.match(error?.message ?? '', /^no quorum: 1 of 4 signers reachable; this signer has dropped the transaction$/)
+  assert.match(
+    error?.message ?? '',
+    /^no quorum: 1 of 4 signers reachable, and a quorum is 4; this signer has dropped the transaction$/,
+  )
   assert.is((await ask(lonely.url, `/api/transactions/${error?.txId}`)).status, 404)
 })
 

@@ -85,12 +85,21 @@ function explain(
   const suffix = clusterFlagSuffix(name)
   const down = `${nodeName(node)} stays down: `
   // Only a store that is known to be damaged may be deleted. Any other one may be the only copy.
-  if (advice === undefined)
-    return { message: `${down}${error}; repair or restore its files, then run: ${restart}${suffix}` }
+  if (advice === undefined) return { message: `${down}${error}; ${remedyFor(error)}, then run: ${restart}${suffix}` }
   const damage = down + error.slice(0, -advice.length)
   const recovery = `rm -r ${shellWord(folder.resolve(store))} && ${restart}${isSigner ? ' --accept-lost-history' : ''}`
   return {
-    message: `${damage}do not delete this store, because too few signers are known to have an intact one. If you have a backup, stop the cluster, move its folder aside, and restore the backup into an empty folder: files that are unpacked over a store mix with it. Otherwise see docs/operating/storage.md`,
+    message: `${damage}do not delete this store, because too few signers are known to have an intact one. If you have a backup of the whole cluster, stop the cluster, move its folder aside, and restore the backup into an empty folder: files that are unpacked over a store mix with it. Otherwise see docs/operating/storage.md`,
     rebuildMessage: `${damage}to rebuild its store from the signers, run: ${recovery}${suffix}`,
   }
+}
+
+/** The log has only the text of an error, in the words of Node or of LevelDB. */
+export function remedyFor(error: string): string {
+  if (/ENOSPC|EDQUOT|no space left|quota exceeded|disk is full/i.test(error)) return 'free some space on its disk'
+  if (/EROFS|read-only file system/i.test(error)) return 'make its disk writable'
+  if (/EACCES|EPERM|permission denied|not permitted/i.test(error)) return 'give this user access to its files'
+  if (/EMFILE|ENFILE|too many open files/i.test(error)) return 'raise the limit on open files'
+  if (/\bEIO\b|input\/output error/i.test(error)) return 'check its disk'
+  return 'correct that and keep its store'
 }

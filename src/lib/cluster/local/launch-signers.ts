@@ -243,7 +243,7 @@ function configOf(
     addresses: at(record.addresses),
     tokenFile: at(record.tokenFile),
     access: at(ACCESS_FILE),
-    ...(joinedIn !== null && { joins: true }),
+    ...(joinedIn !== null && { joins: true, number: index }),
     ...(machineFile !== undefined && { machineFile }),
     ...(machineFiles.length > 0 && { machineFiles }),
     ...(own.length > 0 && { faults: own }),

@@ -26,7 +26,7 @@ export function nonVotingWarnings(
     ...peers.flatMap(({ index, state }) => (state === 'paused' ? [`peer:${index}`] : [])),
   ]
   const pausedLine = `paused, and unresponsive to the other nodes: ${paused.join(', ')}; resume with: musig cluster resume ${paused.join(' ')}${clusterFlagSuffix(cluster)}`
-  const others = signers.flatMap(({ index, state, returning: recovery }) => {
+  const others = signers.flatMap(({ index, state, returning: recovery, limits }) => {
     if (among?.includes(index) === false) return []
     if (state === 'returns' && (recovery?.stage === 'epoch-check' || recovery?.stage === 'next-epoch')) {
       const stalled = `but too few others are voting to end this one; bring them back, or else ${acceptRisk(index)}`
@@ -46,15 +46,19 @@ export function nonVotingWarnings(
       return [`signer ${index} has lost records and signs nothing yet; ${describeRecoveryWait(recovery)}${hint}`]
     }
     if (state === 'behind') return [`signer ${index} is still catching up; stop no other signer until it is ready`]
-    if (state === 'begins')
+    if (state === 'begins') {
+      const orDamage = limits?.some(({ name }) => name === 'store-damage') ? 'its state is damaged, or ' : ''
       return [
-        `signer ${index} is syncing from a snapshot, because the batches that it lacks are pruned or too many; it votes again by itself once enough of them have served and confirmed one`,
+        `signer ${index} is syncing from a snapshot, because ${orDamage}the batches that it lacks are pruned or too many; it votes again by itself once enough signers have served and confirmed one`,
       ]
+    }
     if (state === 'follows')
-      return [`signer ${index} signs nothing, because it has lost records; restore its store, or ${acceptLoss(index)}`]
+      return [
+        `signer ${index} signs nothing, because it has lost records; check that its disk is mounted, and otherwise ${acceptLoss(index)}`,
+      ]
     return state === 'left behind'
       ? [
-          `signer ${index} cannot execute further, because it lacks batches that the others have pruned; restore its store, or ${acceptLoss(index)}`,
+          `signer ${index} cannot execute further, because it lacks batches that the others have pruned; start an archive node that has them, or ${acceptLoss(index)}`,
         ]
       : []
   })
@@ -69,7 +73,7 @@ function isGone(signer: SignerStatus | undefined): boolean {
 /** Describes what a signer is waiting for while it recovers from state loss. */
 function describeRecoveryWait({ awaits, lacks }: StateRecoveryProgress): string {
   if (lacks > 0)
-    return `too few other signers still have their records to recover every decision: restore the stores of ${lacks} more`
+    return `too few other signers still have their records to recover every decision: ${lacks} more must return with their present stores, or else start a new cluster from an export`
   if (awaits.length === 0) return 'it will sign again once it has caught up with the other signers'
   const [who, whose] =
     awaits.length === 1 ? [`signer ${awaits[0]} has`, 'it'] : [`signers ${awaits.join(', ')} have`, 'each of them']
