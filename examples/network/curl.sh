@@ -5,9 +5,12 @@
 set -eu
 cluster=$1 signer=$2 url=$3 token_file=$4
 
-# The token goes through stdin, so that other users do not see it in the list of processes.
+# The signer gets only its own credential, because it could use the token at the other signers.
+musig access credentials --cluster "$cluster" --token-file "$token_file" --out curl > /dev/null
+
+# The credential goes through stdin, so that other users do not see it in the list of processes.
 get() {
-  printf 'Authorization: Bearer %s\n' "$(cat "$token_file")" |
+  printf 'Authorization: Bearer %s\n' "$(cat "curl.$signer.credential")" |
     curl --silent --show-error --fail --header @- "$@" "$url"
 }
 

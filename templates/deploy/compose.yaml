@@ -16,7 +16,7 @@ services:
       - --access=/etc/musig/access.json
       - --listed-peers-only
       - --key=/run/musig/key.json
-      - --token-file=/run/secrets/token
+      - --token-file=/run/musig/credential
       - --store=/var/lib/musig/store
       - --history=/var/lib/musig/history
       - --api=https://0.0.0.0:7443
@@ -25,7 +25,7 @@ services:
     volumes:
       - ./config:/etc/musig:ro
       - ./keys/{{member}}.json:/run/musig/key.json:ro
-      - ./secrets:/run/secrets:ro
+      - ./keys/{{member}}.credential:/run/musig/credential:ro
       - ./data/{{member}}:/var/lib/musig
     ports:
       - 127.0.0.1:{{apiPort}}:7443

@@ -79,6 +79,7 @@ async function startBehindProxy(flags: readonly string[] = []): Promise<void> {
   )
   for (const signer of signers) await awaitLog(signer, /"msg":"ready/)
   await connect(BEHIND_PROXY, apis)
+  await succeeds({}, 'musig', 'access', 'credentials', '--token-file', 'prometheus.token')
 }
 
 /** Runs Prometheus until it has scraped both signers. */
@@ -147,7 +148,7 @@ else {
     await expectScraped()
     const byAddress = readFileSync(join(EXAMPLES, 'prometheus.yml'), 'utf8')
       .replace('# server_name', 'server_name')
-      .replace(/targets: .*/, `targets: ${JSON.stringify(ADDRESSES.map((ip) => `${ip}:7443`))}`)
+      .replace(/api\.(\w\.example):443/g, (_, name) => `${ADDRESSES[NAMES.indexOf(name)]}:7443`)
     await expectScraped(write('by-address.yml', byAddress))
   })
 

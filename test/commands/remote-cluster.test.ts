@@ -126,6 +126,18 @@ function connect(name: string, token: string) {
   return bench.musig(['cluster', 'connect', name, '--manifest', manifest, '--addresses', api, '--token-file', token])
 }
 
+test('access credentials writes strings that have the token’s role at one signer each', async () => {
+  assert.is((await connect('fixed', tokenFile('reader'))).code, 0)
+  const command = ['access', 'credentials', '--cluster', 'fixed', '--token-file']
+  const written = await bench.musig([...command, tokenFile('reader')])
+  assert.is(written.code, 0, written.stderr)
+  const token = readFileSync(join(bench.folder, 'reader.1.credential'), 'utf8').trim()
+  const statuses = await Promise.all([0, 1, 2].map((from) => answerOf('GET', '/metrics', { token, from })))
+  assert.equal(statuses, [401, 200, 401])
+  assert.is(await answerOf('POST', '/api/transactions', { token, from: 1 }), 403)
+  await bench.refused([...command, bench.file('plain.token', TOKEN)], 2, 'BAD_INPUT', /only those have credentials/)
+})
+
 test('if one signer does not know a token, the other signers serve the request', async () => {
   await give('late', 'submit')
   const token = tokenOf('late')

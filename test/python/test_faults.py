@@ -4,9 +4,11 @@ import ssl
 import unittest
 from itertools import islice
 from urllib.request import Request, urlopen
+from unittest import mock
 
 from helpers import FOLDER, PATIENT, SETTINGS, Liar, addresses, connect, genesis, musig, opening, payment
 from musig_paxos import (Client, Manifest, SigningKey, Unauthorized, Unavailable, VerificationFailed, verify_proof)
+from musig_paxos.connections import Connection
 
 
 def submit_together(transactions):
@@ -124,6 +126,13 @@ class Tls(unittest.TestCase):
             with self.assertRaisesRegex(VerificationFailed, 'link key|not trusted') as caught:
                 client.submit(opening(client, 'x'))
             self.assertTrue(caught.exception.definite)
+
+    def test_the_signer_gets_only_its_credential(self):
+        trusting = ssl.create_default_context(cafile=SETTINGS['tls']['authority'])
+        for client in (self.client(), self.client(tls=trusting)):
+            with mock.patch.object(Connection, 'sendall', autospec=True, side_effect=Connection.sendall) as sendall:
+                client.read('acct:x')
+            self.assertEqual({b'Bearer musig_cred1_' in call.args[1] for call in sendall.call_args_list}, {True})
 
     def test_tokens(self):
         reader = self.client('read')

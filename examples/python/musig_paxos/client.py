@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Iterable
 
 from .connections import Signer
+from .credentials import Token
 from .encoding import MALFORMED, canonical_json, read_json, reason_of, require
 from .errors import BadInput, Rejected, Unavailable
 from .failover import Failover
@@ -28,6 +29,7 @@ class Client:
     """A client of a cluster. Threads may share it, and it needs no closing.
 
     addresses: the APIs of the signers, as `https://host:port` or `http://127.0.0.1:port`.
+               With `tls` or `http://`, they must be in the order of the manifest.
     manifest:  a manifest of the cluster that you trust.
     token:     needed for writes, and for every request to a remote signer.
     verify:    whether results and values need a proof. Each proof takes a fraction of a second.
@@ -40,11 +42,14 @@ class Client:
         if isinstance(addresses, str): raise BadInput(f'expected a list of addresses; write [{addresses!r}]')
         if not isinstance(manifest, Manifest): raise BadInput('the manifest must be a Manifest; use Manifest.load(path)')
         token = token and token.strip()
-        if token and not re.fullmatch('[!-~]+', token): raise BadInput('the token must be one word of ASCII characters')
+        urls = list(addresses)
+        secret = Token(token, all(str(url).startswith('http:') for url in urls)) if token else None
         if not 0 < timeout <= MAX_TIMEOUT_SECONDS:
             raise BadInput(f'the timeout is {timeout}, but must be above 0 and at most {MAX_TIMEOUT_SECONDS} seconds')
         verifier = self._verifier = Verifier(manifest, verify)
-        signers = [Signer(address, token, lambda: verifier.manifest, tls) for address in addresses]
+        has_all = len(urls) == len(manifest.link_keys)
+        signers = [Signer(url, secret, lambda: verifier.manifest, tls, manifest.link_keys[i] if has_all else None)
+                   for i, url in enumerate(urls)]
         if not signers: raise BadInput('a client needs the address of at least one signer')
         self._failover = Failover(signers, lambda: verifier.manifest.threshold if verify else 1)
         self._timeout = timeout
@@ -55,13 +60,14 @@ class Client:
         path = Path(folder).expanduser()
         try:
             cluster = read_json(path / 'cluster.json')
-            addresses = [signer['url'] for signer in cluster['signers'] if signer.get('evictedIn') is None]
+            urls = {bytes.fromhex(signer['publicKey']): signer['url'] for signer in cluster['signers']}
             manifest_file = path / [cluster, *cluster.get('epochs', [])][-1]['manifest']
             token_file = path / cluster.get('tokenFile', 'token')
             if token is None and os.access(token_file, os.R_OK): token = token_file.read_text('utf-8')
         except (OSError, *MALFORMED) as error:
             raise BadInput(f'cannot read the cluster in {path}: {reason_of(error)}') from error
-        return cls(addresses, Manifest.load(manifest_file), token, **options)
+        manifest = Manifest.load(manifest_file)
+        return cls([urls[key] for key in manifest.keys if key in urls], manifest, token, **options)
 
     @property
     def manifest(self) -> Manifest:

@@ -9,6 +9,7 @@ import time
 from typing import Any, Callable
 from urllib.parse import urlencode, urlsplit
 
+from .credentials import Token
 from .encoding import canonical_json, parse_json
 from .errors import (BadInput, CursorLost, MusigError, NotFound, Rejected, Unauthorized, Unavailable, Unsupported,
                      VerificationFailed)
@@ -71,10 +72,12 @@ def seconds_until(deadline: float) -> float:
 
 
 class Signer:
-    """The API of one signer. Each request uses a new connection."""
+    """The API of one signer. Each request uses a new connection.
 
-    def __init__(self, address: str, token: str | None, manifest: Callable[[], Manifest],
-                 tls: ssl.SSLContext | None) -> None:
+    `listed_key` is the link key at this address, for a server that proves none."""
+
+    def __init__(self, address: str, token: Token | None, manifest: Callable[[], Manifest],
+                 tls: ssl.SSLContext | None, listed_key: bytes | None) -> None:
         try:
             url = urlsplit(address)
             self._host, self._port = url.hostname or '', url.port or (443 if url.scheme == 'https' else 80)
@@ -88,6 +91,7 @@ class Signer:
         # Signers are counted by this value. It becomes the link key once the signer has proved one.
         self.identity: object = self.address
         self._is_tls, self._token, self._manifest, self._tls = url.scheme == 'https', token, manifest, tls
+        self._listed_key = listed_key
 
     def call(self, path: str, parameters: dict[str, Any], deadline: float, body: Any = None,
              needs: str | None = None) -> Any:
@@ -103,10 +107,11 @@ class Signer:
         content = b'' if body is None else canonical_json(body).encode()
         method = 'GET' if body is None else 'POST'
         lines = [f'{method} {path}?{urlencode(parameters, doseq=True)} HTTP/1.1', f'Host: {self._netloc}', 'Connection: close']
-        if self._token: lines.append(f'Authorization: Bearer {self._token}')
         if content: lines += ['Content-Type: application/json', f'Content-Length: {len(content)}']
-        connection = Connection(self._connect(deadline), deadline)
+        connected = self._connect(deadline)
+        connection = Connection(connected, deadline)
         try:
+            if self._token: lines.append(f'Authorization: Bearer {self._token.shown_to(self._recipient(connected))}')
             try:
                 connection.sendall('\r\n'.join([*lines, '', '']).encode() + content)
                 sock: Any = connection
@@ -122,6 +127,13 @@ class Signer:
         except BaseException:
             connection.close()
             raise
+
+    def _recipient(self, sock: socket.socket) -> bytes | None:
+        """Returns the link key at the other end of this very connection. A Byzantine signer could
+        have relayed an earlier one to another signer, in order to get that signer's credential."""
+        key = link_key_of(sock) if self._is_tls else None
+        if key and (not self._tls or key in self._manifest().link_keys): return key
+        return self._listed_key
 
     def _read(self, response: http.client.HTTPResponse) -> Any:
         try:

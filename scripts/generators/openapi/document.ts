@@ -155,7 +155,7 @@ export function openApiDocument(): object {
           type: 'http',
           scheme: 'bearer',
           description:
-            'Over `http://`, only writes need a token, which is the cluster’s. Over `https://`, and from a web page of another origin, every request except `GET /healthz` needs a token from `musig access add`. The role `submit` includes `read`, and `operate` includes both.',
+            'Over `http://`, only writes need a token, which is the cluster’s. Over `https://`, and from a web page of another origin, every request except `GET /healthz` needs a token from `musig access add`. Send each signer only its own credential, from `musig access credentials`, because it could use the token itself at the others. The role `submit` includes `read`, and `operate` includes both.',
         },
         tokenInUrl: {
           type: 'apiKey',

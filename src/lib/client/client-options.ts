@@ -14,7 +14,8 @@ import { platform } from './platform/node.js'
  * - `clusterFile`: the path of a cluster's `cluster.json`. The client reloads the file when it
  *   changes, and so follows reconfigurations.
  * - `token`: the API token, which is needed for writes and for all requests to remote signers. With
- *   `clusterFile`, it defaults to the content of the file `token` in the cluster's folder.
+ *   `clusterFile`, it defaults to the content of the file `token` in the cluster's folder. Of a
+ *   token from `musig access add`, a remote signer gets only a credential that no other accepts.
  * - `connections`: the maximum number of concurrent requests to one node, 64 by default. Further
  *   requests wait.
  * - `manifest`: a manifest that you trust, so never one that a single node has sent. `addresses`

@@ -3,6 +3,8 @@
  * machine, and otherwise over TLS to a server that proves the link key in the manifest.
  * A browser checks the server's web certificate instead.
  */
+import { MusigError } from '../base/errors.js'
+import { credentialFor, isPlainToken } from '../contract/credentials.js'
 import { apiUrl } from '../system/address-validation.js'
 import { platform } from './platform/node.js'
 import type { Agents } from './platform/platform.js'
@@ -19,7 +21,9 @@ export interface Endpoint extends Agents {
   /** The link key that a remote node must prove. It may come from a file that is not trusted. */
   linkKey?: Uint8Array | undefined
   url: URL
-  /** The token to send with reads. A local node needs one only from a web page. */
+  /** What this node gets of the client's token with writes. It must reach no other node. */
+  writeToken?: string | undefined
+  /** The same for reads. A local node needs it only from a web page. */
   readToken: string | undefined
 }
 
@@ -36,21 +40,43 @@ interface ConnectionOptions {
 }
 
 /**
- * Creates an endpoint for each address. Throws `BAD_INPUT` if an address is malformed, or if a
- * remote node has no link key.
+ * Creates an endpoint for each address. Throws `BAD_INPUT` if an address or the token is malformed,
+ * or if a remote node has no link key.
  */
 export function createEndpoints(
   addresses: readonly string[],
   kind: 'signer' | 'peer',
   { linkKeys, publicKeys, token, connections }: ConnectionOptions,
 ): Endpoint[] {
-  return addresses.map((address, i) => {
+  const urls = addresses.map((address, i) => apiUrl(address, `the address of ${kind} ${i}`))
+  return urls.map((url, i) => {
     const name = `${kind} ${i}`
-    const url = apiUrl(address, `the address of ${name}`)
     const identity = { node: kind === 'signer' ? i : { peer: i }, name, publicKey: publicKeys?.[i], url }
     const linkKey = url.protocol === 'https:' ? linkKeys?.[i] : undefined
     const agents = platform.createAgents({ url, name, linkKey, connections })
     const needsToken = url.protocol === 'https:' || platform.readsNeedToken
-    return { ...identity, ...agents, linkKey, readToken: needsToken ? token : undefined }
+    const writeToken = token && tokenFor(i, token, urls, linkKeys)
+    return { ...identity, ...agents, linkKey, writeToken, readToken: needsToken ? writeToken : undefined }
   })
+}
+
+/**
+ * Returns what one signer may see of a token. This never depends on a response: if a refusal made
+ * the client fall back to the token itself, a Byzantine signer would only have to refuse.
+ */
+function tokenFor(
+  signer: number,
+  token: string,
+  urls: readonly URL[],
+  linkKeys: ConnectionOptions['linkKeys'],
+): string | undefined {
+  if (isPlainToken(token)) return token
+  // An operator names only its own signer on this machine, so the position does not identify it.
+  if (linkKeys?.length !== urls.length && urls.every(({ protocol }) => protocol === 'http:')) return token
+  const linkKey = linkKeys?.[signer]
+  if (linkKey) return credentialFor(token, linkKey, platform.ed25519)
+  throw new MusigError(
+    'BAD_INPUT',
+    `cannot derive the token’s credential for signer ${signer}, because its link key is unknown; give the cluster’s manifest`,
+  )
 }

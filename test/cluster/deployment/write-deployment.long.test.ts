@@ -107,7 +107,11 @@ test('signers under Compose and Kubernetes come up, and are upgraded one by one 
     assert.is(statSync(folder).mode & 0o777, 0o700)
     moveAddresses(folder)
   }
-  copyFileSync(join(compose, 'secrets', 'token'), join(kubernetes, 'secrets', 'token'))
+  for (const file of [join(compose, 'compose.yaml'), join(kubernetes, 'kustomization.yaml')])
+    assert.not.match(readFileSync(file, 'utf8'), /secrets\/token|\.\/secrets:/, 'no container can read the token')
+  const credentials = apis.map((_, i) => `keys/the-bank-${i}.credential`)
+  assert.is(new Set(credentials.map((file) => readFileSync(join(compose, file), 'utf8'))).size, N)
+  for (const file of credentials) copyFileSync(join(compose, file), join(kubernetes, file))
   // Users other than root may be unable to read the folders of the test and the package.
   for (const folder of [bench.folder, at('pods')]) {
     mkdirSync(folder, { recursive: true })

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { writeGenesisFiles } from '../../../src/lib/cluster/deployment/genesis-manifest.js'
+import { digestOfToken } from '../../../src/lib/node/api/token-digests.js'
 import { addPeer, addToken, readAccess, removeAccess, TokenRegistry } from '../../../src/lib/node/api/token-file.js'
 import { addAddresses } from '../../../src/lib/node/process/config-files.js'
 import { WatchedFile } from '../../../src/lib/system/watched-file.js'
@@ -54,10 +55,10 @@ test('a missing access file causes one warning, at the start or when it disappea
   const warnings: string[] = []
   const registry = new TokenRegistry(file, (message) => warnings.push(message))
   assert.match(warnings.join(), `${file} does not exist`)
-  const token = await addToken(file, { name: 'a', role: 'read' })
-  await until('the token is accepted', () => registry.find(token) !== undefined)
+  const digest = digestOfToken(await addToken(file, { name: 'a', role: 'read' }), new Uint8Array(32))
+  await until('the token is accepted', () => registry.find(digest) !== undefined)
   rmSync(file)
-  await until('the token is rejected', () => registry.find(token) === undefined)
+  await until('the token is rejected', () => registry.find(digest) === undefined)
   assert.equal(warnings, [warnings[0], warnings[0]])
 })
 

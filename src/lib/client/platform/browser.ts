@@ -14,6 +14,7 @@ export const platform: Platform = {
     throw new MusigError('BAD_INPUT', `a web page cannot read ${file}; give the options “addresses” and “manifest”`)
   },
   readExport: undefined,
+  ed25519: nobleEd25519,
   loadCrypto: async () => ({ bls: noble, ed25519: nobleEd25519 }),
   defer: (task) => void setTimeout(task),
   setBackgroundTimeout: (task, delayMs) => setTimeout(task, delayMs),

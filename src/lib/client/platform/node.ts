@@ -25,6 +25,7 @@ export const platform: Platform = {
   },
   // Loaded only when needed, because clients that never verify start faster without it.
   loadCrypto: async () => (await import('../../crypto/load-crypto.js')).loadCrypto(),
+  ed25519: nodeEd25519,
   nativeEd25519: nodeEd25519,
   defer: (task) => void setImmediate(task),
   setBackgroundTimeout: (task, delayMs) => setTimeout(task, delayMs).unref(),

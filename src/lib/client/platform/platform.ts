@@ -7,6 +7,8 @@ import type { ExportedState } from '../../contract/state-export.js'
 import type { Manifest } from '../../core/model/manifest.js'
 
 export interface Platform {
+  /** Signs the credentials of a token. */
+  readonly ed25519: Ed25519
   /** Present where Ed25519 is fast enough for link proofs. */
   readonly nativeEd25519?: Ed25519
   /** Throws `BAD_INPUT` if the node cannot be authenticated. */

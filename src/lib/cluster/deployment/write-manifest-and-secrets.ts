@@ -2,7 +2,7 @@
  * Writes the files that every deployment target needs: the manifest, the signers' addresses, and
  * the secrets of the deployed signers. `write-deployment.ts` adds the files of each target.
  */
-import { randomBytes } from 'node:crypto'
+
 import { readFile, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { equalBytes, toHex } from '../../base/bytes.js'
@@ -12,6 +12,7 @@ import type { Crypto } from '../../bls/backend.js'
 import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
 import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { installMachineFile, listMachineFiles } from '../../execution/machine-files.js'
+import { newToken } from '../../node/api/token-digests.js'
 import type { Keyring, StoredKey } from '../../node/keys/keyring.js'
 import { isSameAddress, socketOf } from '../../node/process/validate-advertised-addresses.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
@@ -154,27 +155,27 @@ export async function writeConfig(
 
 /**
  * Writes a new token. If any of the signers' keys is encrypted, also writes the passphrase, after
- * checking that it opens those keys. Returns the file names. Throws `BAD_INPUT` for a wrong
- * passphrase.
+ * checking that it opens those keys. Throws `BAD_INPUT` for a wrong passphrase.
  */
 export async function writeSecrets(
   folder: string,
   context: DeploymentContext,
   deployed: readonly DeployedSigner[],
-): Promise<string[]> {
+): Promise<{ token: string; hasPassphrase: boolean }> {
   const { ring, crypto, passphrase } = context
+  const { token } = newToken()
   await makePrivateFolder(folder)
-  await writePrivateFile(join(folder, 'token'), `${randomBytes(32).toString('hex')}\n`)
+  await writePrivateFile(join(folder, 'token'), `${token}\n`)
   const locked = deployed.filter(({ key }) => !key.insecure)
   const [first] = locked
-  if (!first) return ['token']
+  if (!first) return { token, hasPassphrase: false }
   const { file, bytes } = await passphrase(first.key)
   for (const { key } of locked)
     await ring.open(key, crypto, async (passphraseRequest) =>
       readFilePassphrase(bytes, file, passphraseRequest, () => undefined),
     )
   await writeFile(join(folder, 'passphrase'), bytes, { mode: 0o600, flag: 'wx' })
-  return ['token', 'passphrase']
+  return { token, hasPassphrase: true }
 }
 
 /** Writes a template, transformed by `filled`, to a file of the same name in the deployment. */

@@ -8,10 +8,14 @@ import type { IncomingMessage } from 'node:http'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { CAPABILITIES_HEADER, VERSION_HEADER } from '../../contract/capabilities.js'
+import { isCredential, provedTokenKey } from '../../contract/credentials.js'
 import { FAIR_ORDER_HEADER } from '../../contract/fair-order-header.js'
+import { nodeEd25519 } from '../../crypto/ed25519.js'
 import { isEventsRequest } from './event-stream-channel.js'
 import { checkHost, checkOrigin, HttpError, REACHED_HEADER, READ_METHODS } from './request-validation.js'
-import { digestOfToken, type KnownToken, type Role, type TokenRegistry } from './token-file.js'
+import { digestOfToken } from './token-digests.js'
+import type { KnownToken, Role, TokenRegistry } from './token-file.js'
+import { TokenRateLimiter } from './token-rate-limiter.js'
 import { urlOf } from './url-parameters.js'
 
 /** Decides which requests are allowed. The checks throw a `Refusal` with status 401, 403 or 429. */
@@ -29,7 +33,7 @@ export interface Authenticator {
   recheck?(request: IncomingMessage): void
   /** Whether the caller cannot lose its access, so that `recheck` is not needed. */
   isPermanent?(request: IncomingMessage): boolean
-  /** Counts the transactions of a request against the rate limit, which delays later requests. */
+  /** Counts the transactions of a request against the rate limit, before any is submitted. */
   count?(request: IncomingMessage, transactions: number): void
   /** Returns the CORS headers for the response, or none if the page's origin is not allowed. */
   headersFor?(request: IncomingMessage): Readonly<Record<string, string>>
@@ -41,22 +45,37 @@ const BEARER = /^Bearer +([\x21-\x7e]+)$/i
 /** Compares the token of a request with the cluster's token, in constant time. */
 export class TokenCheck {
   readonly #digest: Uint8Array
+  /** What each connection presented last, so that its signature is verified only once. */
+  readonly #latest = new WeakMap<object, { text: Uint8Array; digest: Uint8Array }>()
 
-  /** Throws `BAD_INPUT` if the token is too short. */
-  constructor(token: string) {
+  /** Credentials for `linkKey` stand for their tokens. Throws `BAD_INPUT` if `token` is too short. */
+  constructor(
+    token: string,
+    private readonly linkKey?: Uint8Array,
+  ) {
     if (token.length < 32) throw new MusigError('BAD_INPUT', 'the API token must have at least 32 characters')
-    this.#digest = digestOfToken(token)
+    this.#digest = digestOfToken(token, linkKey)
   }
 
-  /** Whether `given` is the expected token. */
-  matches(given: string | undefined): boolean {
-    // Digests have a fixed length, so the comparison does not reveal the length of the token.
-    return given !== undefined && timingSafeEqual(digestOfToken(given), this.#digest)
+  /** Returns the digest of the token that a request has presented as `given`. */
+  digestOf({ socket }: IncomingMessage, given: string): Uint8Array {
+    const text = Buffer.from(given)
+    const latest = this.#latest.get(socket)
+    if (latest?.text.length === text.length && timingSafeEqual(latest.text, text)) return latest.digest
+    const digest = digestOfToken(given, this.linkKey)
+    this.#latest.set(socket, { text, digest })
+    return digest
+  }
+
+  /** Whether this is the digest of the expected token. */
+  matches(digest: Uint8Array): boolean {
+    return timingSafeEqual(digest, this.#digest)
   }
 
   /** Throws a `Refusal` with status 401 unless the request carries the token. */
   check(request: IncomingMessage): void {
-    if (!this.matches(tokenOf(request)))
+    const given = tokenOf(request)
+    if (given === undefined || !this.matches(this.digestOf(request, given)))
       throw new HttpError(401, 'write requests need the cluster’s token: Authorization: Bearer TOKEN', {
         'www-authenticate': 'Bearer',
       })
@@ -82,11 +101,11 @@ function urlTokenOf(request: IncomingMessage): string | undefined {
  * other origins are rejected, unless a token in `access` lists the origin. Such a page is then
  * checked like a remote client, so it needs that token for reads too.
  */
-export function localAuthenticator(token: string, access?: TokenRegistry): Authenticator {
-  const clusterToken = new TokenCheck(token)
+export function localAuthenticator(token: string, linkKey: Uint8Array, access?: TokenRegistry): Authenticator {
+  const clusterToken = new TokenCheck(token, linkKey)
   const local: Authenticator = { check: checkOrigin, checkWrite: (request) => clusterToken.check(request) }
   if (!access) return local
-  const pages = remoteAuthenticator(token, access)
+  const pages = remoteAuthenticator(token, linkKey, access)
   const checksFor = ({ headers: { origin } }: IncomingMessage) =>
     origin !== undefined && access.allowsOrigin(origin) ? pages : local
   const isPermanent = ({ headers }: IncomingMessage) => headers.origin === undefined
@@ -117,7 +136,7 @@ const WRITABLE_RESOURCES: Readonly<Record<Role, readonly string[]>> = {
 }
 
 /** The rights of the cluster's token: every operation, with no rate limit. */
-const CLUSTER_TOKEN_RIGHTS: Pick<KnownToken, 'role' | 'origins' | 'perSecond'> = { role: 'operate' }
+const CLUSTER_TOKEN_RIGHTS: Omit<KnownToken, 'sha256'> = { name: '--token-file', role: 'operate' }
 
 /**
  * The CORS headers for an allowed origin: what a page may send and read, and how long the browser
@@ -133,26 +152,28 @@ const CORS_HEADERS = {
 
 /**
  * Returns the checks for an API that other machines reach over TLS. `token` is the cluster's token,
- * which may do everything, and `access` holds all other tokens.
+ * which may do everything, and `access` holds all other tokens. `linkKey` is this signer's.
  */
-export function remoteAuthenticator(token: string, access: TokenRegistry | undefined): Authenticator {
-  const clusterToken = new TokenCheck(token)
-  const rateLimiter = new RateLimiter()
+export function remoteAuthenticator(token: string, linkKey: Uint8Array, access?: TokenRegistry): Authenticator {
+  const clusterToken = new TokenCheck(token, linkKey)
+  const rateLimiter = new TokenRateLimiter()
+  const rightsOf = (request: IncomingMessage, given: string) => {
+    const digest = clusterToken.digestOf(request, given)
+    const known = clusterToken.matches(digest) ? CLUSTER_TOKEN_RIGHTS : access?.find(digest)
+    if (known && !isCredential(given)) access?.reportExposed(known)
+    return known
+  }
   const callerOf = (request: IncomingMessage) => {
     const inHeader = tokenOf(request)
     const given = inHeader ?? urlTokenOf(request)
-    const caller = clusterToken.matches(given) ? CLUSTER_TOKEN_RIGHTS : access?.find(given)
+    const caller = given === undefined ? undefined : rightsOf(request, given)
     if (caller && inHeader === undefined && caller.role !== 'read')
       throw new HttpError(
         403,
         `this token has the role “${caller.role}”, but URLs end up in logs, so access_token accepts only the role “read”`,
       )
     if (caller) return caller
-    const reason =
-      given === undefined ? 'a token is needed (Authorization: Bearer TOKEN)' : 'this token is unknown or was revoked'
-    throw new HttpError(401, `${reason}; this signer’s operator can create one with: musig access add NAME`, {
-      'www-authenticate': 'Bearer',
-    })
+    throw new HttpError(401, explainRefusal(given, linkKey), { 'www-authenticate': 'Bearer' })
   }
   /** Returns the caller, or undefined if the request needs no token. */
   const admit = (request: IncomingMessage) => {
@@ -192,7 +213,7 @@ export function remoteAuthenticator(token: string, access: TokenRegistry | undef
   return {
     check(request) {
       const caller = admit(request)
-      if (caller) rateLimiter.admit(caller)
+      if (caller) rateLimiter.admitRequest(caller)
     },
     checkWrite: (request, resource) => authorize(request, () => checkRole(request, resource)),
     checkExport: (request) => authorize(request, () => checkOperator(request)),
@@ -200,14 +221,21 @@ export function remoteAuthenticator(token: string, access: TokenRegistry | undef
       admit(request)
       authorizations.get(request)?.()
     },
-    // The request itself was already counted as one transaction.
-    count: (request, transactions) => rateLimiter.add(callerOf(request), transactions - 1),
+    count: (request, transactions) => rateLimiter.admitTransactions(callerOf(request), transactions),
     headersFor({ headers: { origin } }) {
       return origin !== undefined && access?.allowsOrigin(origin)
         ? { 'access-control-allow-origin': origin, ...CORS_HEADERS }
         : {}
     },
   }
+}
+
+function explainRefusal(given: string | undefined, linkKey: Uint8Array): string {
+  if (given !== undefined && isCredential(given) && !provedTokenKey(given, linkKey, nodeEd25519))
+    return 'this credential is not for this signer; check the order of the addresses, or run: musig access credentials'
+  const reason =
+    given === undefined ? 'a token is needed (Authorization: Bearer TOKEN)' : 'this token is unknown or was revoked'
+  return `${reason}; this signer’s operator can create one with: musig access add NAME`
 }
 
 /** Whether a request is for /healthz. A proxy may send the target as an absolute URL. */
@@ -228,37 +256,4 @@ function pageOriginOf({ headers: { origin, host, upgrade, authorization = '' } }
 /** Whether a request is a browser's CORS preflight request. */
 export function isCorsPreflight({ method, headers }: IncomingMessage): boolean {
   return method === 'OPTIONS' && headers.origin !== undefined
-}
-
-/** A token may use its allowance for this many milliseconds in a single burst. */
-const BURST_MS = 1000
-
-/**
- * Enforces the rate limit of each token. A token's count restarts when the token file is reloaded.
- */
-class RateLimiter {
-  /**
-   * For each token, the time at which its requests so far would be paid off at its allowed rate.
-   */
-  readonly #until = new WeakMap<object, number>()
-
-  /** Counts a request, or throws a `Refusal` with status 429 if the token is over its limit. */
-  admit(caller: Pick<KnownToken, 'perSecond'>): void {
-    const afterMs = (this.#until.get(caller) ?? 0) - performance.now() - BURST_MS
-    if (afterMs > 0)
-      throw new HttpError(
-        429,
-        `this token is limited to ${caller.perSecond} requests and transactions per second: wait ${Math.ceil(afterMs)} ms`,
-        { 'retry-after': String(Math.ceil(afterMs / 1000)) },
-        { code: 'BUSY', afterMs },
-      )
-    this.add(caller, 1)
-  }
-
-  /** Counts requests or transactions that were already admitted. */
-  add(caller: Pick<KnownToken, 'perSecond'>, count: number): void {
-    if (!caller.perSecond) return
-    const since = Math.max(performance.now(), this.#until.get(caller) ?? 0)
-    this.#until.set(caller, since + (1000 * count) / caller.perSecond)
-  }
 }

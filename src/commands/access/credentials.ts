@@ -1,0 +1,31 @@
+/** `musig access credentials`: derives a token's credential for each signer. */
+import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { fileFlag } from '../../lib/cli/path-flags.js'
+import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
+import { type CredentialFile, writeCredentials } from '../../lib/cluster/deployment/write-credentials.js'
+
+export default class AccessCredentials extends MusigCommand {
+  static override summary = 'Write a token’s credential for each signer, for curl or Prometheus.'
+  static override description =
+    'A credential is a fixed string for the header “Authorization: Bearer”. It has the rights of its token at one signer, which cannot use it at the others. The commands and the library derive credentials by themselves. This command contacts no signer.'
+  static override examples = ['<%= config.bin %> access credentials --token-file prometheus.token --cluster bank']
+  static override flags = {
+    'token-file': fileFlag({ description: 'The file with a token from “musig access add”.', required: true }),
+    out: fileFlag({
+      description: 'Write or replace PREFIX.0.credential and so on (default: the token file’s path without “.token”).',
+      helpValue: 'PREFIX',
+    }),
+    ...clusterFlag,
+  }
+
+  async run(): Promise<{ cluster: string; signers: CredentialFile[] }> {
+    const { flags } = await this.parse(AccessCredentials)
+    const folder = new ClusterFolder(this.home(flags), flags.cluster)
+    const signers = await writeCredentials(folder, flags['token-file'], flags.out)
+    this.table(
+      ['signer', 'name', 'address', 'credential'],
+      signers.map(({ index, name, url, file }) => [index, name, url, file]),
+    )
+    return { cluster: flags.cluster, signers }
+  }
+}

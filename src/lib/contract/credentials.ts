@@ -1,0 +1,64 @@
+/**
+ * Access tokens and their credentials (reference/tokens.md). A client that showed the same secret
+ * to all signers would let a Byzantine one use its role and spend its rate limit at the others. A
+ * token is therefore a secret key, and a signer gets only a credential: the token's public key, and
+ * its signature over that signer's link key. A text of any other form is a plain token.
+ */
+import { concat, fromHex, toHex, utf8 } from '../base/bytes.js'
+import { MusigError } from '../base/errors.js'
+import type { Ed25519 } from '../bls/backend.js'
+
+const TOKEN = /^musig_token1_([0-9a-f]{64})$/
+const CREDENTIAL = /^musig_cred1_([0-9a-f]{64})([0-9a-f]{128})$/
+
+/** Returns the token whose secret key is these 32 random bytes. */
+export function formatToken(secretKey: Uint8Array): string {
+  return `musig_token1_${toHex(secretKey)}`
+}
+
+/**
+ * Whether a token has no credentials, and must be sent as it is. Throws `BAD_INPUT` for a damaged
+ * token, such as one in quotes: a signer that received it could repair it.
+ */
+export function isPlainToken(token: string): boolean {
+  if (TOKEN.test(token) || CREDENTIAL.test(token)) return false
+  if (!/_(token|cred)1_[0-9a-f]{16}/i.test(token)) return true
+  throw new MusigError(
+    'BAD_INPUT',
+    'the token is damaged: it must be musig_token1_ and 64 lower-case hex digits (or musig_cred1_ and 192), with nothing around them; copy it again',
+  )
+}
+
+/**
+ * Returns the credential of a token for the signer with this link key. If `token` is itself a
+ * credential, only its own signer gets it.
+ */
+export function credentialFor(token: string, linkKey: Uint8Array, ed25519: Ed25519): string | undefined {
+  const secretKey = secretKeyOf(token)
+  if (!secretKey) return provedTokenKey(token, linkKey, ed25519) && token
+  return `musig_cred1_${toHex(ed25519.publicKey(secretKey))}${toHex(ed25519.sign(secretKey, statementFor(linkKey)))}`
+}
+
+/** Returns the public key of a token, if `given` is that token or its credential for `linkKey`. */
+export function provedTokenKey(given: string, linkKey: Uint8Array, ed25519: Ed25519): Uint8Array | undefined {
+  const secretKey = secretKeyOf(given)
+  if (secretKey) return ed25519.publicKey(secretKey)
+  const [, key, signature] = CREDENTIAL.exec(given) ?? []
+  if (key === undefined || signature === undefined) return undefined
+  const publicKey = fromHex(key)
+  return ed25519.verify(publicKey, statementFor(linkKey), fromHex(signature)) ? publicKey : undefined
+}
+
+/** Whether a text has the form of a credential, valid or not. */
+export function isCredential(given: string): boolean {
+  return CREDENTIAL.test(given)
+}
+
+function secretKeyOf(token: string): Uint8Array | undefined {
+  const digits = TOKEN.exec(token)?.[1]
+  return digits === undefined ? undefined : fromHex(digits)
+}
+
+function statementFor(linkKey: Uint8Array): Uint8Array {
+  return concat(utf8('musig_cred1_'), linkKey)
+}
