@@ -45,7 +45,7 @@ try {
 } catch (error) {
   if (!(error instanceof MusigError)) throw error
   // `code` identifies the error. If `definite` is false, the transaction may still be executed.
-  console.error(`${error.code}: ${error.message}${!error.definite ? ' (ask again with client.show)' : ''}`)
+  console.error(`${error.code}: ${error.message}`)
   process.exitCode = 1
 } finally {
   client.close()

@@ -217,7 +217,7 @@ export function testForgedResults(): void {
     await assertTrue(await cluster.connect().client.submit(transaction, { to: 0 }), transaction)
   })
 
-  test('an error is definite if the client can check it, or if enough signers agree', async () => {
+  test('an error is definite only if the client can check it, and keeps its code if enough signers agree', async () => {
     const outcomeOf = async (transaction: Transaction, options = {}) => {
       const { code, definite } = await failure(cluster.connect(options).client.submit(transaction, { to: 0 }))
       return [code, definite]
@@ -226,12 +226,12 @@ export function testForgedResults(): void {
     assert.equal(await outcomeOf({ ...put(), signature: new Uint8Array(64) }, alone), ['REJECTED', true])
     assert.equal(await outcomeOf({ ...put(), deps: ['b', 'a'] }, alone), ['BAD_ENCODING', true])
     const invalid = { ...put(), payload: utf8('nonsense'), client: null, signature: null }
-    assert.equal(await outcomeOf(invalid), ['REJECTED', true])
+    assert.equal(await outcomeOf(invalid), ['REJECTED', false])
     assert.equal(await outcomeOf(invalid, alone), ['TIMED_OUT', false])
-    assert.equal(await outcomeOf({ ...put(), expiry: 1, client: null, signature: null }), ['REJECTED', true])
-    assert.equal(await outcomeOf(put(), { token: 'wrong' }), ['BAD_INPUT', true])
+    assert.equal(await outcomeOf({ ...put(), expiry: 1, client: null, signature: null }), ['REJECTED', false])
+    assert.equal(await outcomeOf(put(), { token: 'wrong' }), ['BAD_INPUT', false])
     lie(refuse({ code: 'BUSY' }, false), [0, 1, 2])
-    assert.equal(await outcomeOf(put()), ['BUSY', true])
+    assert.equal(await outcomeOf(put()), ['BUSY', false])
   })
 
   test('the session token of one signer reaches no other, and does not break reads there', async () => {

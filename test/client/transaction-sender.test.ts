@@ -70,4 +70,22 @@ test('a call whose timeout ends before the retry time fails at once, without a f
   outbox.close()
 })
 
+test('the one error of a group is not definite if any of its transactions may have arrived', async () => {
+  const canCommit = async () => true
+  let requests = 0
+  const sender = new TransactionSender({
+    signers: () => [0],
+    selector: new SignerSelector(() => [0], canCommit),
+    failureDetector: new FailureDetector(canCommit),
+    post: () => Promise.reject(new MusigError(++requests === 1 ? 'BAD_INPUT' : 'STORE_FAILED', 'failed')),
+    checkSigner: () => {},
+    onExecuted: () => {},
+    describeSigners: () => 'a signer',
+  })
+  const twoRequests = Array(1024).fill(TRANSACTION)
+  const all = sender.submitAll(twoRequests, { to: 0, timeoutMs: 60_000, wait: 'executed', again: false })
+  assert.is(await all.catch(({ definite }) => definite), false)
+  sender.close()
+})
+
 test.run()

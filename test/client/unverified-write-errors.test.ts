@@ -3,6 +3,7 @@
 import { once as event } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
@@ -65,7 +66,11 @@ function answeredWith(...responses: [status: number, document: object][]): Post 
 }
 
 /** Submits these transactions together to signer 0, and returns the error of the first. */
-async function errorOf(transactions: Transaction[], post: TransactionSenderOptions['post']): Promise<MusigError> {
+async function errorOf(
+  transactions: Transaction[],
+  post: TransactionSenderOptions['post'],
+  changes = {},
+): Promise<MusigError> {
   const endpoints = SIGNERS.map(
     (node) => ({ node, name: `signer ${node}`, publicKey: `0${node}`, url: new URL(`mock:${node}`) }) as Endpoint,
   )
@@ -97,7 +102,7 @@ async function errorOf(transactions: Transaction[], post: TransactionSenderOptio
     onExecuted: () => {},
     describeSigners: () => 'a signer',
   })
-  const options = { to: 0, timeoutMs: 10_000, wait: 'executed', again: false } as const
+  const options = { to: 0, timeoutMs: 10_000, wait: 'executed', again: false, ...changes } as const
   const [error] = await Promise.all(
     transactions.map((one) => sender.submit(one, options).catch((thrown: unknown) => thrown)),
   )
@@ -130,8 +135,8 @@ test('an error is not definite if a signer may have admitted the transaction bef
   const firsts = [REFUSED, answeredWith(busy), RESET, answeredWith(busy, busy)]
   const errors = await Promise.all(firsts.map((once) => errorAfter(once, BUSY)))
   assert.equal(
-    errors.map(({ definite }) => definite),
-    [true, true, false, false],
+    errors.map(({ code, definite }) => [code, definite]),
+    ['BUSY', 'BUSY', 'TIMED_OUT', 'TIMED_OUT'].map((code) => [code, false]),
   )
 })
 
@@ -168,7 +173,7 @@ test('a rejection is not definite while the first signer may hold the transactio
   assert.equal(
     errors.map(({ code, definite }) => [code, definite]),
     [
-      ['REJECTED', true],
+      ['REJECTED', false],
       ['REJECTED', false],
       ['REJECTED', false],
     ],
@@ -179,6 +184,37 @@ test('a rejection is not definite while the first signer may hold the transactio
     const { status, verified } = await submitSigned(connection, TRANSACTION, { wait: 'executed', timeoutMs: 1 })
     assert.equal([status, verified], ['rejected', error.definite])
   }
+})
+
+test('a refusal by all signers keeps its code, is not definite, and says how to find out', async () => {
+  for (const code of ['REJECTED', 'BUSY', 'BAD_INPUT', 'BAD_ENCODING', 'UNREACHABLE', 'MACHINE_FAILED'] as const) {
+    const refuse = () => Promise.reject(new MusigError(code, 'no', { isMaybe: false }))
+    const error = await errorOf([TRANSACTION], refuse)
+    assert.equal([error.code, error.definite], [code, false])
+    assert.match(error.message, /may have happened.*show\('[0-9a-f]{12}'\).*again: true$/)
+  }
+})
+
+test('a wrong signature is definite only if no valid copy with the same id can exist', async () => {
+  const refuse = () => Promise.reject(new MusigError('REJECTED', 'no'))
+  const forged = { ...TRANSACTION, client: new Uint8Array(32).fill(9), signature: new Uint8Array(64) }
+  assert.is((await errorOf([forged], refuse)).definite, true)
+  assert.is((await errorOf([forged], refuse, { again: true })).definite, false)
+  assert.is((await errorOf([{ ...forged, client: null }], refuse)).definite, false)
+})
+
+test('a timeout states the time of the whole call, and that the outcome is unknown', async () => {
+  const stall = async (_: number, { timeoutMs }: SubmitRequest) => {
+    await sleep(timeoutMs)
+    throw new MusigError('TIMED_OUT', 'a signer did not respond within 1 ms')
+  }
+  assert.match((await errorOf([TRANSACTION], stall, { timeoutMs: 300 })).message, /within 300 ms; .*may have happened/)
+})
+
+test('a response that cannot be read is not definite', async () => {
+  const request = { body: Uint8Array.of(0), wait: 'executed', timeoutMs: 60_000, prove: false, onPart() {} } as const
+  const outcome = await answeredWith([500, []])(request).catch(({ code, definite }) => [code, definite])
+  assert.equal(outcome, ['BAD_ENCODING', false])
 })
 
 test.run()

@@ -147,11 +147,11 @@ test('a failed transaction exits with 1 and its receipt; a rejected transaction 
   const answer = jsonOf(rejected) as unknown as TxDocument
   assert.is(answer.status, 'rejected')
   assert.is(answer.batchId, null)
-  assert.is(answer.verified, true)
+  assert.is(answer.verified, false)
   assert.match(answer.reason ?? '', /not JSON/)
   assert.match(
     (await cluster.musig(['tx', 'submit', 'hello'])).stdout,
-    /^Rejected [0-9a-f]{64}\nstatus +invalid, so it was never ordered\nverified +yes\nreason +not JSON/,
+    /^Rejected [0-9a-f]{64}\nstatus +not definite, so it may still be executed\nverified +no.*\nreason +not JSON/,
   )
 })
 
@@ -253,7 +253,7 @@ test('--batch submits through all signers, and prints a line for each transactio
   assert.match(text.stdout, /3 sent in [\d.]+ s: 3 succeeded/)
 })
 
-test('--batch: errors come first with their line numbers, however many lines succeeded; --rest saves those lines unchanged', async () => {
+test('--batch: errors come first with their line numbers, however many lines succeeded; --rest saves those transactions', async () => {
   const lines = Array.from({ length: 50 }, (_, i) => `{"op":"open","account":"well${i}","amount":1}`)
   lines[44] = '{"op":"transfer","from":"alice","to":"bob","amount":77777}'
   lines[47] = '{"deps":["k"],"payload":"nonsense"}'
@@ -265,9 +265,10 @@ test('--batch: errors come first with their line numbers, however many lines suc
   assert.match(second ?? '', /^ *48 +3 +[0-9a-f]{8} .*not JSON/, outcome.stdout)
   assert.match(
     outcome.stdout,
-    /50 sent in [\d.]+ s: 48 succeeded, 1 failed \(ordered, but declined by the state machine\), 1 rejected \(invalid, never ordered\)\n/,
+    /50 sent in [\d.]+ s: 48 succeeded, 1 failed \(ordered, but declined by the state machine\), 1 rejected, but not definitely \(they may still be executed\)\n/,
   )
-  assert.is(readFileSync(rest, 'utf8'), `${lines[44]}\n${lines[47]}\n`)
+  const [failed, rejected = '', ...others] = readFileSync(rest, 'utf8').trimEnd().split('\n')
+  assert.equal([failed, Object.keys(JSON.parse(rejected)), others], [lines[44], ['transaction'], []])
   await cluster.refused(
     ['tx', 'submit', '--batch', file, '--rest', rest],
     2,

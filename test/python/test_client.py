@@ -71,10 +71,19 @@ class Online(unittest.TestCase):
         self.assertEqual(self.trusting.wait(result.id).transaction.sender, KEY.public_key)
         self.assertFalse(self.trusting.submit(payment(self.client, 'cy', 'dee', 999)).ok)
 
-    def test_refusals_are_definite(self):
+    def test_only_a_client_that_trusts_the_signers_takes_their_refusal_as_definite(self):
+        for verify in (True, False):
+            for kind, call in [
+                (Rejected, lambda: connect(verify=verify).submit(self.client.transaction(['k'], {'op': 'unknown'}))),
+                (Rejected, lambda: connect(verify=verify).submit(replace(opening(self.client, 'x'), signature=bytes(64)))),
+                (Unauthorized, lambda: connect(token='wrong', verify=verify).submit(opening(self.client, 'x'))),
+            ]:
+                with self.subTest(kind), self.assertRaises(kind) as caught: call()
+                self.assertEqual(caught.exception.definite, not verify)
+                self.assertEqual('again=True' in str(caught.exception), verify)
+
+    def test_refusals_of_reads_are_definite(self):
         for kind, call in [
-            (Rejected, lambda: self.client.submit(replace(opening(self.client, 'x'), signature=bytes(64)))),
-            (Unauthorized, lambda: connect(token='wrong').submit(opening(self.client, 'x'))),
             (NotFound, lambda: self.client.query('acct:nobody')),
             (CursorLost, lambda: self.client.subscribe(after='0-1~' + '0' * 32)),
         ]:

@@ -51,7 +51,7 @@ class Client:
         signers = [Signer(url, secret, lambda: verifier.manifest, tls, manifest.link_keys[i] if has_all else None)
                    for i, url in enumerate(urls)]
         if not signers: raise BadInput('a client needs the address of at least one signer')
-        self._failover = Failover(signers, lambda: verifier.manifest.threshold if verify else 1)
+        self._failover = Failover(signers, lambda: verifier.manifest.threshold if verify else 1, is_trusting=not verify)
         self._timeout = timeout
 
     @classmethod

@@ -16,16 +16,19 @@ log = logging.getLogger('musig_paxos')
 ATTEMPT_SHARE = 1 / 4
 MIN_ATTEMPT_SECONDS = 2.0
 PAUSE_SECONDS = 0.2
+UNKNOWN_OUTCOME = '; the transaction may still be executed, so submit the same one with again=True'
 
 T = TypeVar('T')
 
 
 class Failover:
-    """`needed` returns how many signers must report an error before the client believes it."""
+    """`needed` returns how many signers must report an error before the client believes it.
+    `is_trusting` says that the client believes a signer that claims to have dropped a transaction."""
 
-    def __init__(self, signers: list[Signer], needed: Callable[[], int]) -> None:
+    def __init__(self, signers: list[Signer], needed: Callable[[], int], is_trusting: bool = False) -> None:
         self.signers = signers
         self._needed = needed
+        self._is_trusting = is_trusting
 
     def avoid(self, signer: Signer) -> None:
         """Makes later requests try this signer last."""
@@ -57,7 +60,9 @@ class Failover:
                 errors[signer] = error
             agreed = self._agreed(errors)
             if agreed:
-                raise type(agreed)(str(agreed), code=agreed.code, definite=not (is_write and may_be_admitted))
+                # Even if all signers refuse a transaction, a Byzantine one can keep it and propose it later.
+                may_happen = is_write and (may_be_admitted or not self._is_trusting)
+                raise type(agreed)(f"{agreed}{UNKNOWN_OUTCOME if may_happen else ''}", code=agreed.code, definite=not may_happen)
             is_hopeless = sum(map(is_final, errors.values())) == len(self.signers)
             if is_hopeless or time.monotonic() + PAUSE_SECONDS >= deadline:
                 # A signer that has received a transaction can propose it, whatever it responded.
@@ -87,7 +92,7 @@ def summary(errors: dict[Signer, MusigError], is_hopeless: bool, definite: bool)
     addresses: dict[str, list[str]] = {}
     for signer, error in errors.items(): addresses.setdefault(str(error), []).append(signer.address)
     message = '; '.join(f"{first}{f' and {len(more)} more' if more else ''}: {reason}" for reason, (first, *more) in addresses.items())
-    if not definite: message += '; the transaction may still be executed, so submit the same one with again=True'
+    if not definite: message += UNKNOWN_OUTCOME
     if not is_hopeless:
         return Unavailable(f'no signer gave a usable response in time: {message}', definite=definite, code=None if definite else 'TIMED_OUT')
     kinds = [VerificationFailed if isinstance(error, WrongServer) else type(error) for error in errors.values()]

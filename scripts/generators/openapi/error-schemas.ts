@@ -7,7 +7,7 @@ const error = untypedComponent('ApiError', 'What failed.', {
   message: [text, 'One line for people. Its wording can change.'],
   definite: [
     boolean,
-    'If false, the request may have taken effect. Look the transaction up, or submit exactly the same one again.',
+    'If false, the request may have taken effect. Look the transaction up, or submit exactly the same one again. If true, it is only this node’s word about this request.',
   ],
   txId: optional(id, 'The submitted transaction that the error is about.'),
   afterMs: optional(count, 'With `BUSY`: how long to wait before the next attempt.'),

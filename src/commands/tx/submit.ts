@@ -43,7 +43,7 @@ Exit code 1 means that the transaction was rejected (it is invalid) or that it f
 
 With --batch, each line of a file, or each item of a JSON list, is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. By default, the transactions are sent concurrently to one signer, the same one that other clients use at that time; --to any spreads them over all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
 
---rest saves the transactions that did not succeed in a file that you can pass to --batch. A transaction whose outcome is unknown is saved with the same id, so it cannot be executed twice. Any other is saved as you wrote it. The file is written before anything is sent, and is deleted when no transaction remains.`
+--rest saves the transactions that did not succeed in a file that you can pass to --batch. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved as you wrote it. The file is written before anything is sent, and is deleted when no transaction remains.`
   static override examples = [
     `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":100}' --deps acct:alice`,
     `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps auto`,

@@ -249,7 +249,8 @@ export abstract class MusigCommand extends Command {
 
   protected override toErrorJson(error: unknown): unknown {
     const { code, message } = failureOf(error)
-    return { schema: JSON_SCHEMA, error: { code, message } }
+    const isUncertain = error instanceof MusigError && !error.definite
+    return { schema: JSON_SCHEMA, error: { code, message, ...(isUncertain && { definite: false }) } }
   }
 
   /** Warnings go to stderr, even with `--json`. */

@@ -21,7 +21,7 @@ import { NodeConnections, type NodeRef } from './node-connections.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
 import { ReadFailover, type StateRead, within } from './read-failover.js'
 import { ResultVerifier } from './result-verifier.js'
-import { clientClosedError, shouldTryAnotherNode } from './retry-policy.js'
+import { clientClosedError, reportWholeTimeout, shouldTryAnotherNode } from './retry-policy.js'
 import { SignerSelector } from './signer-selection.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
 import {
@@ -35,6 +35,7 @@ import {
 import { type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
 import { type SubscribeFilter, SubscriptionFilter } from './subscription-filter.js'
 import { TransactionSender, type TransactionSenderOptions } from './transaction-sender.js'
+import { asUncertain } from './unknown-outcome.js'
 import { VerifiedReads } from './verified-reads.js'
 import { lookUpVerified } from './verify-lookups.js'
 import type { ClientResult } from './verify-results.js'
@@ -93,8 +94,8 @@ export interface SubmitOptions {
    */
   wait?: 'executed' | 'none' | undefined
   /**
-   * Set this if the transaction was submitted before and its outcome is unknown. An error from a
-   * single signer is then not treated as proof that the transaction will never be executed.
+   * Set this if the transaction was submitted before and its outcome is unknown. An error of this
+   * call is then not treated as proof that the transaction will never be executed.
    */
   again?: boolean | undefined
 }
@@ -175,9 +176,10 @@ export class Client extends InspectionClient {
    * it, and `NO_QUORUM` or `TIMED_OUT` if it is not executed in time. It may still be executed
    * unless the error is `definite`; check with `show` or `wait`.
    *
-   * A client that verifies returns an executed result only if it is `verified`, and reports an
-   * error as `definite` only if it can check the error or enough signers agree. It turns to other
-   * signers, also with `to`, if a signer stalls or cannot prove what it says.
+   * A client that verifies returns an executed result only if it is `verified`. Once a signer
+   * has received the transaction, its error is `definite` only if the transaction is malformed or
+   * wrongly signed. It turns to other signers, also with `to`, if a signer stalls or cannot prove
+   * what it says.
    */
   submit(
     transaction: Transaction,
@@ -358,8 +360,9 @@ export class Client extends InspectionClient {
     { from, timeoutMs = DEFAULT_TIMEOUT_MS, fresh = false, verifyAge = false }: QueryOptions = {},
   ): Promise<ReadResponse> {
     const query = { path, from, timeoutMs }
-    if (this.#reads) return this.#reads.read({ ...query, fresh, verifyAge })
-    return fresh ? linearizableRead(this.#nodes, query) : plainRead(this.#nodes, this.#failover, query)
+    if (this.#reads) return reportWholeTimeout(timeoutMs, this.#reads.read({ ...query, fresh, verifyAge }))
+    const read = fresh ? linearizableRead(this.#nodes, query) : plainRead(this.#nodes, this.#failover, query)
+    return reportWholeTimeout(timeoutMs, read)
   }
 
   /**
@@ -462,11 +465,17 @@ export class Client extends InspectionClient {
     waits: boolean,
     { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
   ): Promise<ClientResult> {
-    const verifier = this.#verifier
-    if (verifier) return lookUpVerified({ nodes: this.#nodes, verifier }, { id, waits, from, timeoutMs })
+    const [nodes, verifier] = [this.#nodes, this.#verifier]
     const path = `/api/transactions/${encodeURIComponent(id)}${waits ? `?timeoutMs=${Math.round(timeoutMs)}` : ''}`
-    const result = (await this.#readState({ path, ...TRANSACTION_READ }, { from, timeoutMs })) as TransactionResult
-    return { ...result, verified: false }
+    try {
+      if (verifier)
+        return await reportWholeTimeout(timeoutMs, lookUpVerified({ nodes, verifier }, { id, waits, from, timeoutMs }))
+      const result = (await this.#readState({ path, ...TRANSACTION_READ }, { from, timeoutMs })) as TransactionResult
+      return { ...result, verified: false }
+    } catch (error) {
+      // A signer may hold a transaction that it denies knowing, or has rejected (CLIENT-19).
+      throw error instanceof MusigError && error.definite ? asUncertain(error) : error
+    }
   }
 
   /** Reads state that would be stale on a signer that is cut off, failing over if necessary. */
@@ -474,6 +483,6 @@ export class Client extends InspectionClient {
     read: Omit<StateRead, 'order' | 'timeoutMs'>,
     { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
   ): Promise<unknown> {
-    return this.#failover.read({ ...read, timeoutMs, order: this.#nodes.order(from) })
+    return reportWholeTimeout(timeoutMs, this.#failover.read({ ...read, timeoutMs, order: this.#nodes.order(from) }))
   }
 }

@@ -14,7 +14,7 @@ import type { Endpoint } from './endpoints.js'
 import type { NodeConnections } from './node-connections.js'
 import { within } from './read-failover.js'
 import type { ResultVerifier } from './result-verifier.js'
-import { clientClosedError, errorPriority, ignoreFailure } from './retry-policy.js'
+import { clientClosedError, errorPriority, ignoreFailure, withWholeTimeout } from './retry-policy.js'
 import type { ClientResult } from './verify-results.js'
 
 /** The keys that a signer has suggested, or why it has not. */
@@ -37,6 +37,7 @@ export class DepsFinder {
    * every error that this method throws is definite, because nothing is submitted.
    */
   async suggest(transaction: Transaction, timeoutMs: number): Promise<string[]> {
+    const startedAt = performance.now()
     const refusals = this.verifier?.replies()
     const tooOld: string[] = []
     let best: MusigError | undefined
@@ -49,7 +50,7 @@ export class DepsFinder {
       if (error instanceof Unsupported) tooOld.push(signer.name)
       else if (errorPriority(error) >= errorPriority(best)) best = error
     }
-    if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE')) throw notSubmitted(best)
+    if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE')) throw notSubmitted(withWholeTimeout(best, timeoutMs, startedAt))
     throw new Unsupported('auto-deps', tooOld.sort(), 'the keys must be listed until then')
   }
 

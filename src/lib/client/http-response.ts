@@ -60,6 +60,11 @@ export function timedOut({ url, name, timeoutMs }: CallOptions): MusigError {
   return new MusigError('TIMED_OUT', `${node} did not respond within ${Math.round(timeoutMs)} ms`)
 }
 
+/** A response that cannot be read, such as the error page of a proxy, may hide a success. */
+function unreadable(message: string): MusigError {
+  return new MusigError('BAD_ENCODING', message, { isMaybe: true })
+}
+
 /** Returns the JSON document of a response, or passes on its parts. Throws the node's error. */
 export async function readResponse(
   response: UnreadResponse,
@@ -71,7 +76,7 @@ export async function readResponse(
   let length = 0
   for await (const chunk of response.body) {
     length += chunk.length
-    if (length > maxBytes) throw new MusigError('BAD_ENCODING', `the node's response is larger than ${maxBytes} bytes`)
+    if (length > maxBytes) throw unreadable(`the node's response is larger than ${maxBytes} bytes`)
     chunks.push(chunk)
   }
   // Node.js itself sends 408 for a request that was not read in time, so the signer never saw it.
@@ -96,10 +101,7 @@ async function readParts(body: AsyncIterable<Uint8Array>, onPart: (part: object)
     if (start < chunk.length) rest.push(chunk.subarray(start))
     length += chunk.length - start
     if (length > MAX_RESPONSE_BYTES)
-      throw new MusigError(
-        'BAD_ENCODING',
-        `a part of the node's streamed response is larger than ${MAX_RESPONSE_BYTES} bytes`,
-      )
+      throw unreadable(`a part of the node's streamed response is larger than ${MAX_RESPONSE_BYTES} bytes`)
   }
   return undefined
 }
@@ -121,8 +123,7 @@ function documentOf(
     const status = `HTTP status ${statusCode} ${statusText}`.trim()
     // The proxy may have forwarded the request.
     if (GATEWAY_STATUSES.includes(statusCode)) throw new ConnectionFailed(`${status} from a proxy`, true)
-    throw new MusigError(
-      'BAD_ENCODING',
+    throw unreadable(
       `${host} responded with ${status} and without JSON; check that the address is that of a node's API`,
     )
   }
@@ -134,14 +135,12 @@ function parseDocument(chunks: Uint8Array[]): object {
   try {
     document = parseJson(decoder.decode(chunks.length === 1 ? chunks[0] : concatAll(chunks)))
   } catch {
-    throw new MusigError(
-      'BAD_ENCODING',
+    throw unreadable(
       'the response is not JSON; check that the address is that of a musig node with a compatible version',
     )
   }
   if (typeof document !== 'object' || document === null || Array.isArray(document))
-    throw new MusigError(
-      'BAD_ENCODING',
+    throw unreadable(
       'the response is not a JSON object; check that the address is that of a musig node with a compatible version',
     )
   return document

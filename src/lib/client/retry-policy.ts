@@ -5,6 +5,8 @@
 import { MusigError } from '../base/errors.js'
 import { listOf } from '../base/normalize-user-input.js'
 import { Unsupported } from '../contract/capabilities.js'
+import { isReconfiguration } from '../core/model/dependency-keys.js'
+import type { Transaction } from '../core/model/transaction.js'
 import { Unproved } from './culprits.js'
 import { ConnectionFailed, NO_RESPONSE, RequestUnread, Unauthorized } from './http-call.js'
 
@@ -49,6 +51,30 @@ export function errorForCaller(error: Error, mayBeSubmitted: boolean, isTimeDepe
   const code = error.code === 'REJECTED' && !isTimeDependent ? 'REJECTED' : 'TIMED_OUT'
   const message = `${error.message}; the transaction may have happened at a signer that was tried earlier`
   return new MusigError(code, message, { isMaybe: true })
+}
+
+/** Whether a rejection may only mean that the time or the epoch of a valid transaction has passed. */
+export function mayHaveLapsed({ deps, expiry }: Transaction, rejection: Error): boolean {
+  return isReconfiguration(deps) || (expiry !== null && rejection.message.includes('expiry'))
+}
+
+/**
+ * Makes the error of a call that has used up its timeout state that timeout. The error comes from
+ * the last attempt, which had only the remaining time, and would say “within 1 ms” after 10 s.
+ */
+export function withWholeTimeout<T>(error: T, timeoutMs: number, startedAt: number): T | MusigError {
+  // Calls whose deadlines are up to a tenth apart share a request.
+  if (!(error instanceof MusigError) || error.exitCode !== 3 || performance.now() - startedAt < 0.9 * timeoutMs)
+    return error
+  const message = error.message.replace(/\bwithin \d+ ms/g, `within ${Math.round(timeoutMs)} ms`)
+  if (message === error.message) return error
+  return new MusigError(error.code, message, { cause: error, isMaybe: !error.definite, afterMs: error.afterMs })
+}
+
+/** Applies `withWholeTimeout` to the error of a call that has just started. */
+export function reportWholeTimeout<T>(timeoutMs: number, call: Promise<T>): Promise<T> {
+  const startedAt = performance.now()
+  return call.catch((error: unknown) => Promise.reject(withWholeTimeout(error, timeoutMs, startedAt)))
 }
 
 /** The maximum number of different reasons that one error lists. */

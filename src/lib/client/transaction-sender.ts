@@ -6,10 +6,10 @@
  * decides which transactions share a request. With fair order, `copy-sender.ts` sends each request
  * to the other signers first.
  */
+import type { Id } from '../base/bytes.js'
 import { renewIfEmpty } from '../base/collections.js'
 import { MusigError } from '../base/errors.js'
 import { type PackedResults, unpackResults } from '../contract/packed-results.js'
-import { isReconfiguration } from '../core/model/dependency-keys.js'
 import { assertDecoded, type Transaction } from '../core/model/transaction.js'
 import type { CopySender } from './copy-sender.js'
 import { FalseResponse } from './culprits.js'
@@ -35,11 +35,14 @@ import {
   errorForCaller,
   errorPriority,
   isResponse,
+  mayHaveLapsed,
   mayHaveTakenEffect,
   shouldTryAnotherNode,
   unreachableError,
+  withWholeTimeout,
 } from './retry-policy.js'
 import type { SignerSelector } from './signer-selection.js'
+import { explainUnknownOutcome } from './unknown-outcome.js'
 
 type Outcomes = [PendingTransaction, Outcome][]
 
@@ -132,16 +135,15 @@ export class TransactionSender {
   submit(transaction: Transaction, options: SendOptions): Promise<SubmittedTransaction> {
     return new Promise((resolve, reject) => {
       this.#check(transaction, options)
-      // Ids are cached by object, and the caller may change this one and submit it again.
-      this.start({ ...transaction }, options, (outcome) =>
+      this.#submitOne(transaction, options, (outcome) =>
         outcome instanceof Error ? reject(outcome) : resolve(outcome),
       )
     })
   }
 
   /**
-   * Resolves with a result or an error for each transaction, in order. Rejects with the first error
-   * if no signer responded about any of the transactions.
+   * Resolves with a result or an error for each transaction, in order. Rejects with one of the
+   * errors if no signer responded about any of the transactions.
    */
   submitAll(transactions: readonly Transaction[], options: SendOptions): Promise<(SubmittedTransaction | Error)[]> {
     return new Promise((resolve, reject) => {
@@ -151,12 +153,13 @@ export class TransactionSender {
       let hasAnyResponse = false
       if (missing === 0) resolve(outcomes)
       transactions.forEach((transaction, index) => {
-        this.start({ ...transaction }, options, (outcome, hasResponse) => {
+        this.#submitOne(transaction, options, (outcome, hasResponse) => {
           outcomes[index] = outcome
           hasAnyResponse ||= hasResponse
           if (--missing > 0) return
           if (hasAnyResponse) resolve(outcomes)
-          else reject(outcomes[0])
+          // The caller takes this error for all transactions, so it is definite only if all are.
+          else reject(outcomes.find((one) => one instanceof Error && mayHaveTakenEffect(one)) ?? outcomes[0])
         })
       })
     })
@@ -165,6 +168,23 @@ export class TransactionSender {
   #check(transaction: Transaction, { to }: SendOptions): void {
     assertDecoded(transaction)
     if (typeof to === 'number') this.#options.checkSigner(to)
+  }
+
+  /** Every error passes through here on its way to the caller. */
+  #submitOne(given: Transaction, options: SendOptions, onSettled: OnSettled): void {
+    // Ids are cached by object, and the caller may change this one and submit it again.
+    const transaction = { ...given }
+    const startedAt = performance.now()
+    this.start(transaction, options, (outcome, hasResponse, signer) => {
+      if (!(outcome instanceof MusigError)) return onSettled(outcome, hasResponse, signer)
+      const error = withWholeTimeout(outcome, options.timeoutMs, startedAt)
+      onSettled(error.definite ? error : explainUnknownOutcome(error, this.idOf(transaction)), hasResponse, signer)
+    })
+  }
+
+  /** Undefined, because the id depends on the cluster, which only a trusted manifest identifies. */
+  protected idOf(_transaction: Transaction): Id | undefined {
+    return undefined
   }
 
   /** Submits one transaction of the caller. */
@@ -432,6 +452,7 @@ export class TransactionSender {
       // Otherwise a Byzantine signer could turn one request into two thousand.
       (!this.verifies || unsettled.some(({ transaction }) => encodingError(transaction)))
     if (isSplit) {
+      if (!error.definite) for (const pending of unsettled) pending.again = true
       const half = Math.ceil(unsettled.length / 2)
       for (const part of [unsettled.slice(0, half), unsettled.slice(half)]) void this.#send(at, part)
       return
@@ -443,11 +464,7 @@ export class TransactionSender {
       if (!shouldTryAnotherNode(error) && !(isLate && isTimeLeft)) {
         this.#settle(
           pending,
-          errorForCaller(
-            error,
-            pending.again,
-            pending.transaction.expiry !== null || isReconfiguration(pending.transaction.deps),
-          ),
+          errorForCaller(error, pending.again, mayHaveLapsed(pending.transaction, error)),
           hasResponse,
           at,
         )

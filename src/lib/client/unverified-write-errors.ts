@@ -1,27 +1,41 @@
 /**
  * Decides which error a verifying client reports for a transaction without a verified result. A
  * signer that has received a transaction can propose it, whatever it tells the client. An error is
- * therefore definite only if the client can check it, if no signer received the transaction, or if
- * more signers than may be Byzantine report it.
+ * therefore definite only if no signer received the transaction, or if the client sees for itself
+ * that it can never be valid (CLIENT-9). The agreement of signers decides only the error's code.
  */
 import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
-import { isReconfiguration } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { type Transaction, validateClientSignature } from '../core/model/transaction.js'
 import { Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import { encodingError, type Outcome, type PendingTransaction } from './pending-transaction.js'
-import { clientClosedError, errorForCaller, mayHaveTakenEffect } from './retry-policy.js'
+import { clientClosedError, errorForCaller, mayHaveLapsed, mayHaveTakenEffect } from './retry-policy.js'
 import { hasCode, type SignerPoll } from './signer-poll.js'
+import { asUncertain } from './unknown-outcome.js'
 import type { Verification } from './verify-results.js'
 
-/** Returns the error that every honest signer has for this transaction, if the client can tell. */
-export function ownObjection({ ed25519 }: Crypto, { clusterId }: Manifest, transaction: Transaction) {
-  const malformed = encodingError(transaction)
+/**
+ * Returns the error that every honest signer has for this transaction, if the client can tell.
+ * `isRepeat` means that an earlier call has submitted a transaction with the same id.
+ */
+export function ownObjection(
+  { ed25519 }: Crypto,
+  { clusterId }: Manifest,
+  transaction: Transaction,
+  isRepeat: boolean,
+) {
+  const malformed = encodingError({ ...transaction, signature: null })
   if (malformed) return malformed
+  // The id does not cover the signature. A signer can remove a needless one or cut off a padded
+  // one, and an earlier copy may have had the right one.
+  const misshapen = encodingError(transaction)
+  if (misshapen) return asUncertain(misshapen)
   const problem = validateClientSignature(ed25519, clusterId, transaction)
-  return problem === undefined ? undefined : new MusigError('REJECTED', `the transaction was rejected: ${problem}`)
+  if (problem === undefined) return undefined
+  const isMaybe = isRepeat || transaction.client === null
+  return new MusigError('REJECTED', `the transaction was rejected: ${problem}`, { isMaybe })
 }
 
 /**
@@ -42,10 +56,13 @@ export function errorWithoutResult(
   const wasReceived = sent.some((one) => one.wasReceived) || errors.some(([, error]) => error instanceof MusigError)
   const rejections = errors.filter(([, error]) => hasCode(error, 'REJECTED'))
   const rejection = commonest(rejections, ({ message }) => message)
-  if (rejection && poll.isRejected) {
-    const { expiry, deps } = first.transaction
-    return errorForCaller(rejection, mayBeAdmitted, expiry !== null || isReconfiguration(deps))
+  // Even a refusal by all signers settles nothing. One of them may keep the transaction, and propose
+  // it when the load has dropped, its expiry is near enough, or an upgrade has changed `check`.
+  const refusal = (error: Error, isTimeDependent: boolean) => {
+    const reported = errorForCaller(error, mayBeAdmitted, isTimeDependent)
+    return wasReceived && reported instanceof MusigError ? asUncertain(reported) : reported
   }
+  if (rejection && poll.isRejected) return refusal(rejection, mayHaveLapsed(first.transaction, rejection))
   if (nodes.isClosed) return clientClosedError(mayBeAdmitted || wasReceived)
   const lies = new Set([first.bestError, ...all].flatMap((error) => (error instanceof Unproved ? [error.message] : [])))
   const uncertain = (code: MusigError['code'], message: string) =>
@@ -65,8 +82,7 @@ export function errorWithoutResult(
   if (!error.definite)
     return lies.size > 0 ? uncertain(error instanceof Unproved ? 'TIMED_OUT' : error.code, error.message) : error
   const votes = verifier.replies()
-  if (!wasReceived || agreeing.some((signer) => votes.add(signer, '')))
-    return errorForCaller(error, mayBeAdmitted, true)
+  if (!wasReceived || agreeing.some((signer) => votes.add(signer, ''))) return refusal(error, true)
   const names = agreeing.map(({ name }) => name).join(', ') || 'one signer'
   const message = `${error.message}; only ${names} reported this, so ${MAYBE}`
   // The other codes would tell a script that its request was wrong, which is not established.

@@ -93,12 +93,7 @@ async function askNodes(
   }
   const path = `/api/transactions/${id}?prove${waits ? `&timeoutMs=${timeoutMs}` : ''}`
   const request = nodes.request({ method: 'GET', path, timeoutMs, order, tryOthersIfNotFound: true, accept, signal })
-  return (request as Promise<[Reply, Endpoint]>).catch((error: Error) => [doubtRejection(error), undefined])
-}
-
-/** A rejection is one node's word, and may be that of a copy with another signature (CLIENT-19). */
-function doubtRejection(error: Error): Error {
-  return hasCode(error, 'REJECTED') ? new MusigError('REJECTED', error.message, { cause: error, isMaybe: true }) : error
+  return (request as Promise<[Reply, Endpoint]>).catch((error: Error) => [error, undefined])
 }
 
 /** Returns or throws what is known about a transaction without a verified result. */

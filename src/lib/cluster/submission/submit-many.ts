@@ -6,6 +6,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
+import { explainUnknownOutcome } from '../../client/unknown-outcome.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from './find-current-machine.js'
@@ -16,6 +17,7 @@ import {
   type SubmitSettings,
   submitSigned,
   type TransactionInput,
+  withLookupHint,
 } from './submit-one.js'
 import { type RetryFile, toRetryLine } from './unfinished-transactions-file.js'
 
@@ -37,8 +39,7 @@ export interface SubmitOutcome {
   to: number
   result?: SubmitResult
   /**
-   * If the error is definite, no signer accepted the transaction; otherwise the transaction may
-   * have been executed.
+   * If the error is definite, the transaction will never be executed. Otherwise it may be.
    */
   error?: MusigError
 }
@@ -152,7 +153,7 @@ class RetryingSubmitter {
   async submit(transaction: Transaction, turn: number, isRepeat: boolean): Promise<Omit<SubmitOutcome, 'line'>> {
     const { wait, timeoutMs, signal } = this.#options
     const to = this.#signerAt(turn)
-    const { manifest } = this.#connection
+    const { manifest, folder } = this.#connection
     const txId = transactionId(manifest.clusterId, transaction)
     let last: MusigError | undefined
     for (
@@ -184,6 +185,8 @@ class RetryingSubmitter {
         )
     }
     const error = last ?? this.#stopReason
+    if (error?.definite && isRepeat)
+      return { txId, to, error: withLookupHint(explainUnknownOutcome(error, txId), txId, folder) }
     return error ? { txId, to, error } : { txId, to }
   }
 

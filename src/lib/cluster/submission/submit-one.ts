@@ -9,6 +9,7 @@ import { MusigError } from '../../base/errors.js'
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
 import type { SubmitOptions } from '../../client/client.js'
 import { canFindDeps, type Submission, SubmissionError } from '../../client/submit-new.js'
+import { rejectionReason, withoutAdvice } from '../../client/unknown-outcome.js'
 import type { ClientResult } from '../../client/verify-results.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
 import { defaultExpiry } from '../../core/model/retention.js'
@@ -34,7 +35,7 @@ export type TransactionInput = Pick<Transaction, 'deps' | 'payload'>
 /** Like `TransactionInput`, but a signer may have to find the keys. */
 export type OpenInput = Pick<Submission, 'payload'> & { deps: string[] | 'auto' }
 
-/** A rejection has `definite`, which is false if a signer may hold the transaction (CLIENT-10). */
+/** A rejection has `definite`, which is false if a signer may hold the transaction (CLIENT-9). */
 export type SubmitResult = ClientResult & { definite?: boolean }
 
 /** The keys that were found for a transaction, and how many transactions were submitted. */
@@ -203,17 +204,17 @@ function rejectionOrThrow(
 ): SubmitResult {
   const txId = transactionId(manifest.clusterId, transaction)
   if (error.code !== 'REJECTED') throw withLookupHint(error, txId, folder)
-  const reason = error.message.replace(/^the transaction was rejected: /, '')
+  const reason = rejectionReason(error)
   return { ...rejectedResult(txId, reason, client.verifies && error.definite), definite: error.definite }
 }
 
 /**
  * If the transaction may have been executed, adds the command that looks up its outcome to the
- * error. Replaces the similar hint from a signer, which does not know the cluster's name and
- * folder.
+ * error. Replaces the similar hint from a signer or the client, which do not know the cluster's
+ * name and folder.
  */
 export function withLookupHint(error: MusigError, txId: string, { name }: { name: string }): MusigError {
-  const what = error.message.replace(/: ask again with tx show .*$/, '')
+  const what = withoutAdvice(error.message)
   if (error.definite && what === error.message) return error
   return new MusigError(
     error.code,
