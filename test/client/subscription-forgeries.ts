@@ -288,6 +288,8 @@ function defineExceptionTests(): void {
   ] as const)
     test(`what only ${name} sends is not called verified, and its heights never decrease`, async () => {
       const { received, warnings, missed } = await subscribeWhile([...statuses], from)
+      await until('a transaction has arrived', () => received.length > 0)
+      if (from === undefined) assert.match(String(missed.shift()), /a single node sends them/)
       await until('the third batch is handled', () => received.length + warnings.length + missed.length > 3)
       assert.equal(
         received.map(({ position, verified, resultVerified }) => [position['doc:archived'], verified, resultVerified]),

@@ -87,8 +87,8 @@ for (const [when, isOld, isLast] of [
       verification,
     )
     afterTest(() => subscription.close())
-    await until('the subscription has restarted', () => gaps.length > 0, 10_000)
-    assert.match(gaps[0] ?? '', 'arrived after a later one')
+    await until('the subscription has restarted', () => gaps.length > 1, 10_000)
+    assert.match(gaps[1] ?? '', 'arrived after a later one')
     const filler = newBatch(2)
     for (const node of honest) node.execute(filler)
     await until('the batch in the gap has arrived', () => received.length > 1, 5_000)

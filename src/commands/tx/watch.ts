@@ -41,7 +41,7 @@ export default class TxWatch extends MusigCommand {
     }),
     'fail-on-gap': Flags.boolean({
       description:
-        'Fail if the nodes no longer have transactions that were not printed, instead of warning and continuing with new ones.',
+        'Fail if transactions may be missing, instead of warning and continuing. To rely on an archive node for what the other signers have pruned, name it with --from.',
     }),
     ...fromFlag,
     ...verifyFlag,

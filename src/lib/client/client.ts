@@ -20,7 +20,7 @@ import { InspectionClient } from './inspection-client.js'
 import { NodeConnections, type NodeRef } from './node-connections.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
 import { ReadFailover, type StateRead, within } from './read-failover.js'
-import { ResultVerifier } from './result-verifier.js'
+import { ResultVerifier, UnconfirmedManifest } from './result-verifier.js'
 import { clientClosedError, reportWholeTimeout, shouldTryAnotherNode } from './retry-policy.js'
 import { SignerSelector } from './signer-selection.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
@@ -366,9 +366,10 @@ export class Client extends InspectionClient {
   }
 
   /**
-   * Returns the cluster's manifest. A client that verifies returns only a manifest that follows
-   * from the trusted one. Otherwise, and always with `from`, the manifest is the report of one
-   * node, which must not be trusted.
+   * Returns the cluster's manifest. A client that verifies returns the trusted manifest, or one
+   * that follows from it and that more than half of the signers, or all that it knows, have reached.
+   * Otherwise, and always with `from`, the manifest is the report of one node, which must not be
+   * trusted.
    *
    * Without `from`, the manifest is fetched once and cached. A cached manifest is enough to create
    * transactions, because the `clusterId` never changes, but its signer set may be out of date.
@@ -397,7 +398,12 @@ export class Client extends InspectionClient {
     this.#manifest.catch(() => {
       this.#manifest = undefined
     })
-    return this.#manifest
+    if (!verifier) return this.#manifest
+    return this.#manifest.then(
+      // The node may have reported an old epoch, which a proof has since refuted.
+      (cached) => (cached.epoch > verifier.manifest.epoch ? cached : verifier.manifest),
+      (error: unknown) => (error instanceof UnconfirmedManifest ? verifier.manifest : Promise.reject(error)),
+    )
   }
 
   /**
@@ -415,6 +421,8 @@ export class Client extends InspectionClient {
    * node that forges, omits or reorders transactions. That needs more than half of the signers.
    * It goes on without them with `from`, or if they have pruned what an archive node sends. It then
    * calls `warning`, and `verified` is false wherever an earlier transaction may be missing.
+   * Unless `from` names the archive node, it also calls `missed`, and follows that node for at most
+   * ten minutes.
    *
    * `after: 'start'` begins with the cluster's first transaction. The client applies `keys` and
    * `prefixes` itself to the whole stream, so that a node cannot hide an omission behind a filter.

@@ -50,7 +50,8 @@ export class DepsFinder {
       if (error instanceof Unsupported) tooOld.push(signer.name)
       else if (errorPriority(error) >= errorPriority(best)) best = error
     }
-    if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE')) throw notSubmitted(withWholeTimeout(best, timeoutMs, startedAt))
+    if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE'))
+      throw notSubmitted(withWholeTimeout(best, timeoutMs, startedAt))
     throw new Unsupported('auto-deps', tooOld.sort(), 'the keys must be listed until then')
   }
 

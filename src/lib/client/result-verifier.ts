@@ -6,6 +6,7 @@ import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
 import { withVerificationCache } from '../bls/verification-cache.js'
 import { type Manifest, readManifest } from '../core/model/manifest.js'
+import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import { followChain } from '../core/model/reconfiguration-chain.js'
 import type { Fact } from '../protocols/results/facts.js'
 import { isLinkProof, readLinkProof, validateLinkProof } from '../protocols/results/link-proof.js'
@@ -15,6 +16,7 @@ import type { Endpoint } from './endpoints.js'
 import { MatchingReplies } from './matching-replies.js'
 import type { NodeConnections } from './node-connections.js'
 import { platform } from './platform/node.js'
+import { ignoreFailure } from './retry-policy.js'
 import { SeenHeights } from './seen-heights.js'
 import { SignerFinder } from './signer-finder.js'
 
@@ -22,6 +24,9 @@ import { SignerFinder } from './signer-finder.js'
 const CHAIN_TIMEOUT_MS = 2_000
 /** The pause after no signer had a chain to the cluster file's manifest, in milliseconds. */
 const CHAIN_PAUSE_MS = 2_000
+
+/** The error for a later manifest that too few signers have reached. */
+export class UnconfirmedManifest extends Unproved {}
 
 export class ResultVerifier {
   readonly heights = new SeenHeights()
@@ -121,7 +126,7 @@ export class ResultVerifier {
 
   /**
    * Returns the manifest that a node reports if it follows from the trusted one, and otherwise the
-   * trusted one. Throws `FalseResponse` if the two contradict each other.
+   * trusted one. Throws `FalseResponse` if the two contradict each other, or `UnconfirmedManifest`.
    */
   async checkManifest(sender: Endpoint, json: unknown, timeoutMs: number): Promise<Manifest> {
     const { clusterId, epoch, manifestId } = this.#parse(sender, () => readManifest(json))
@@ -131,7 +136,37 @@ export class ResultVerifier {
     const later = await this.#follow(sender, known, epoch, timeoutMs).catch((error: unknown) => {
       if (!(error instanceof Unproved)) throw error
     })
-    return later?.manifestId === manifestId ? later : known
+    if (later?.manifestId !== manifestId) return known
+    if (await this.#isReached(later, sender, Math.min(timeoutMs, CHAIN_TIMEOUT_MS))) return later
+    throw new UnconfirmedManifest(`too few signers confirm the epoch ${epoch} that ${sender.name} reports`)
+  }
+
+  /**
+   * Whether enough signers have reached a manifest (CLIENT-20). Its chain does not show that: under
+   * retention an empty chain leads to every future epoch, and an approved step may never be ordered.
+   */
+  async #isReached(later: Manifest, sender: Endpoint, timeoutMs: number): Promise<boolean> {
+    const signers = this.nodes.order()
+    const counts = [this.replies(), new MatchingReplies(() => later)]
+    const confirmed = new AbortController()
+    const { signal } = confirmed
+    const hasReached = async (signer: Endpoint): Promise<boolean> => {
+      if (signer !== sender) {
+        const json = await this.nodes.request({
+          method: 'GET',
+          path: '/api/manifest',
+          timeoutMs,
+          order: [signer],
+          signal,
+        })
+        const { epoch, manifestId } = readManifest(json)
+        if (manifestOfEpoch([later], epoch)?.manifestId !== manifestId) return false
+      }
+      if (counts.some((count) => count.add(signer, ''))) confirmed.abort()
+      return true
+    }
+    const replies = await Promise.all(signers.map((signer) => hasReached(signer).catch(ignoreFailure)))
+    return signal.aborted || replies.every(Boolean)
   }
 
   #parse<T>(sender: Endpoint, parse: () => T): T {

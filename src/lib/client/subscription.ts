@@ -5,14 +5,16 @@
  */
 import { MusigError } from '../base/errors.js'
 import { Unsupported } from '../contract/capabilities.js'
+import type { ExecutedWatermark } from '../core/model/executed-batches-watermark.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { OPT_OUT_ADVICE } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import { platform } from './platform/node.js'
 import { watchForHiddenBatches } from './subscription-hidden-batch-check.js'
 import { type ReceivedTransaction, SubscriptionProgress } from './subscription-progress.js'
+import { PrunedCursorWatch } from './subscription-pruned-cursor-watch.js'
 import { type Disconnection, SubscriptionSocket } from './subscription-socket.js'
-import { StallDetector } from './subscription-stall-detector.js'
+import { healthOf, StallDetector } from './subscription-stall-detector.js'
 import { type StreamVerification, VerifiedStream } from './verified-stream.js'
 
 export type { ReceivedTransaction }
@@ -28,6 +30,8 @@ const TIMING = {
   hiddenBatchCheckMs: 30_000,
   /** How long the other nodes are retried when only some say that they have pruned the cursor. */
   prunedPatienceMs: 5_000,
+  /** How long a node that alone serves a pruned cursor has to show that it is catching up. */
+  archivePeriodMs: 20_000,
   /** How long no node must accept the subscription before a process warning reports it. */
   outagePatienceMs: 5_000,
   /** How long other signers may take to confirm what a node has sent. */
@@ -37,6 +41,7 @@ const TIMING = {
 const FIRST_BATCH_MS = 30_000
 /** The maximum number of different reasons that one error lists. */
 const MAX_REASONS = 3
+const ARCHIVE_ADVICE = 'to rely on an archive node, name it with --from or the option from'
 
 /** How a node's connection ended. A stranded node has the batches, but too few can confirm them. */
 interface Attempt extends Disconnection {
@@ -51,10 +56,11 @@ export interface SubscribeOptions {
    */
   after?: string | undefined
   /**
-   * Called if transactions were missed: the nodes have pruned them, or the cursor belongs to
-   * another history because the cluster was restored from a backup or re-created. The subscription
-   * has then restarted at the present, so read the current state again. Without this callback,
-   * `subscribe` rejects such a cursor, and a running subscription reports to `warning`.
+   * Called if transactions may have been missed, so read the current state again. Either the
+   * subscription has restarted at the present, because the nodes have pruned them or the cursor
+   * belongs to another history, as after a restore from a backup. Or it has begun or ceased to rely
+   * on an archive node that `from` does not name. Without this callback, `subscribe` rejects a
+   * cursor that no node serves, and a running subscription reports to `warning`.
    */
   missed?: ((reason: MusigError) => void) | undefined
   /**
@@ -78,6 +84,10 @@ export class Subscription {
   readonly #timing: typeof TIMING
   #progress: SubscriptionProgress
   readonly #stalls: StallDetector
+  /** Undefined if the subscription believes its nodes, or the caller has named one. */
+  readonly #prunedCursor: PrunedCursorWatch | undefined
+  /** What the signers had executed when the subscription gave up its cursor (READ-31). */
+  #present: ExecutedWatermark[] = []
   #socket: SubscriptionSocket | undefined
   #timer: NodeJS.Timeout | undefined
   /** The nodes that may serve the subscription, in the order of the next attempts. */
@@ -127,6 +137,18 @@ export class Subscription {
       reached: () => this.#progress.cursor?.reached,
       cutOff: (problem) => this.#notify(options.warning ?? emitWarning, problem),
     })
+    if (verification && !verification.isPinned)
+      this.#prunedCursor = new PrunedCursorWatch({
+        verifier: verification.verifier,
+        cursor: () => this.#progress.cursor,
+        checkMs: this.#timing.stallCheckMs,
+        periodMs: this.#timing.archivePeriodMs,
+        gap: (reason) =>
+          this.#reportGap(
+            new MusigError('NOT_FOUND', `the subscription may have missed transactions: ${reason}; ${ARCHIVE_ADVICE}`),
+          ),
+        expired: (reason) => this.#abandonCursor(`${reason}; ${ARCHIVE_ADVICE}`),
+      })
     this.opened = new Promise((resolve, reject) => {
       this.#settle = { resolve, reject }
     })
@@ -137,6 +159,7 @@ export class Subscription {
   close(): void {
     this.#isClosed = true
     clearTimeout(this.#timer)
+    this.#prunedCursor?.stop()
     this.#socket?.close('the subscription was closed')
     this.#settle.reject(new MusigError('UNREACHABLE', 'the subscription was closed before a node accepted it'))
   }
@@ -216,6 +239,7 @@ export class Subscription {
         progress: this.#progress,
         patienceMs: this.#timing.witnessPatienceMs,
         allowUnverified: this.#allowUnverified,
+        present: this.#present,
         started,
         advanced: () => this.#stalls.progressed(),
         deliver: (result) => this.#deliver(result),
@@ -224,12 +248,7 @@ export class Subscription {
           this.#warn(
             new MusigError('CHECK_FAILED', `cannot verify that ${server.name} omits no transaction: ${reason}`),
           ),
-        missed: (reason) => {
-          this.#restart(reason)
-          // What the nodes said about the old cursor must not waive the check of a new one (READ-21).
-          this.#startRound()
-          this.#socket?.close(reason, 'unconfirmed')
-        },
+        missed: (reason) => this.#abandonCursor(reason),
         failed: (reason, type = 'unconfirmed') => this.#socket?.close(reason, type),
       })
     )
@@ -241,7 +260,7 @@ export class Subscription {
     this.#lastNode = endpoint
     if (!this.#isDoubtful) this.#endOutage()
     this.#settle.resolve()
-    if (gap) this.#notify(this.options.missed ?? this.options.warning ?? emitWarning, gap)
+    if (gap) this.#reportGap(gap)
     if (isUnverified)
       this.#warn(new Unsupported('subscribe-history', [endpoint.name], 'a restore from backup would go unnoticed'))
   }
@@ -268,6 +287,7 @@ export class Subscription {
   #deliver(result: ReceivedTransaction): void {
     if (this.#isDoubtful) this.#endOutage()
     this.#startRound()
+    this.#prunedCursor?.beforeDelivery(result.resultVerified !== undefined)
     this.#notify(this.onTransaction, result)
   }
 
@@ -287,6 +307,10 @@ export class Subscription {
       if (this.#lastNode && this.options.warning && isNews)
         this.#warn(new MusigError('CHECK_FAILED', `the subscription leaves ${endpoint.name}: ${disconnection.reason}`))
     }
+    // Each delivery starts a new round, so rounds alone would let a node keep the subscription for
+    // ever by sending transactions of its own.
+    const isRejected = disconnection.type === 'pruned' || disconnection.type === 'diverged'
+    if (isRejected && this.#lastNode && this.#progress.cursor) this.#prunedCursor?.start()
     this.#round.set(endpoint, disconnection)
     this.#refreshEndpoints()
     let pauseMs = disconnection.type === 'ended' ? this.#timing.firstPauseMs : 0
@@ -299,7 +323,17 @@ export class Subscription {
       pauseMs = this.#pauseMs
       this.#pauseMs = Math.min(this.#timing.lastPauseMs, 2 * pauseMs)
     }
-    if (!this.#isClosed) this.#timer = setTimeout(() => this.#connect(), pauseMs)
+    if (!this.#isClosed) this.#timer = setTimeout(() => void this.#reconnect(), pauseMs)
+  }
+
+  async #reconnect(): Promise<void> {
+    const verifier = this.verification?.isPinned ? undefined : this.verification?.verifier
+    if (this.#gap && verifier && this.#present.length < verifier.replies().needed) {
+      const ask = (signer: Endpoint) => healthOf(signer, '/healthz', this.#timing.stallCheckMs)
+      const reports = await Promise.all(verifier.signers.list().map(ask))
+      this.#present = reports.flatMap((report) => report?.watermark ?? [])
+    }
+    if (!this.#isClosed) this.#connect()
   }
 
   /** Decides what to do after every node was tried and none delivered a transaction. */
@@ -357,9 +391,19 @@ export class Subscription {
     return (signers ?? [...this.#round.keys()]).flatMap((node) => this.#round.get(node) ?? [])
   }
 
+  /** Restarts in the middle of a connection. */
+  #abandonCursor(reason: string): void {
+    this.#restart(reason)
+    // What the nodes said about the old cursor must not waive the check of a new one (READ-21).
+    this.#startRound()
+    this.#socket?.close(reason, 'unconfirmed')
+  }
+
   /** Gives up the cursor, so that the next connection starts at the present. */
   #restart(reason: string): void {
     this.#progress = new SubscriptionProgress()
+    this.#prunedCursor?.stop()
+    this.#present = []
     this.#prunedSince = undefined
     this.#gap ??= new MusigError(
       'NOT_FOUND',
@@ -372,6 +416,10 @@ export class Subscription {
     const rejectors = [...this.#round].filter(([, { type }]) => type === 'pruned' || type === 'diverged')
     const [next] = rejectors.find(([endpoint]) => endpoint !== this.#lastNode) ?? []
     if (next) this.#endpoints = [next, ...this.#endpoints.filter((other) => other !== next)]
+  }
+
+  #reportGap(gap: MusigError): void {
+    this.#notify(this.options.missed ?? this.options.warning ?? emitWarning, gap)
   }
 
   #warn(problem: MusigError): void {

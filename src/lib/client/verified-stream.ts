@@ -9,6 +9,7 @@ import { type Cursor, historyBits, historyText, readCursor } from '../contract/c
 import type { ProvedBatch } from '../contract/proofs.js'
 import { formatWatermark, parseWatermark } from '../contract/session-token.js'
 import { EPOCH_KEY } from '../core/model/dependency-keys.js'
+import type { ExecutedWatermark } from '../core/model/executed-batches-watermark.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { type Fact, isHashedExactly } from '../protocols/results/facts.js'
 import { confirmPrunedResult } from './confirm-pruned-result.js'
@@ -51,6 +52,8 @@ export interface StreamOptions extends StreamVerification {
   patienceMs: number
   /** Whether the first cursor may cover gaps that other signers track (READ-21). */
   allowUnverified: boolean
+  /** After a restart, the watermarks that the signers reported before this connection began. */
+  present?: readonly ExecutedWatermark[]
   /** Called once the subscription has a cursor that it can rely on. */
   started: () => void
   advanced: () => void
@@ -175,6 +178,8 @@ export class VerifiedStream {
     await this.options.verifier.signers.find()
     if (this.#isClosed) return
     if (!progress.cursor) {
+      if (this.#isOld(claim))
+        return this.options.failed('its cursor lacks batches that other signers had executed', 'unverified')
       const verdict = await this.#ask(() => this.#witnesses.confirmStart(claim))
       if (verdict.type !== 'confirmed' && !this.#mayTrust(verdict)) throw this.#errorFor(verdict, 'its cursor')
       const cursor = verdict.type === 'confirmed' ? verdict.value : claim
@@ -194,6 +199,17 @@ export class VerifiedStream {
     this.#hasStarted = true
     clearTimeout(this.#startTimer)
     started()
+  }
+
+  /**
+   * Whether a first cursor lies before the restart (READ-31). The subscriber would read the state,
+   * and then receive old transactions as new ones, even some that it has received before.
+   */
+  #isOld({ reached }: Cursor): boolean {
+    const { present = [], allowUnverified, verifier } = this.options
+    const own = parseWatermark(reached)
+    const ahead = present.filter((theirs) => !own.includes(theirs))
+    return !allowUnverified && ahead.length > verifier.manifest.n - verifier.replies().needed
   }
 
   async #process(batch: StreamedBatch): Promise<void> {
