@@ -2,7 +2,7 @@
  * The formats of timers (protocol/timers.md). A timer is a stored value under a reserved key, and a
  * *firing* is the transaction that asks for it to take effect.
  */
-import { compareText, shorten, utf8 } from '../base/bytes.js'
+import { compareText, equalBytes, shorten, utf8 } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { parseExactly } from '../base/json-depth.js'
 import { EPOCH_KEY } from '../core/model/dependency-keys.js'
@@ -86,7 +86,12 @@ export function firingOf({ name, deps }: Timer, nonce: Uint8Array, expiry: numbe
   return { deps: keys, payload: firingPayloadOf(name), client: null, nonce, expiry, signature: null }
 }
 
-export function firingPayloadOf(name: string): Uint8Array {
+/** Returns the key of the timer that a firing names, if it declares that key. */
+export function firedKeyOf({ deps, payload }: Transaction): string | undefined {
+  return deps.find((key) => isTimerKey(key) && equalBytes(payload, firingPayloadOf(key.slice(TIMER_PREFIX.length))))
+}
+
+function firingPayloadOf(name: string): Uint8Array {
   return utf8(JSON.stringify({ [FIRING_FIELD]: name }))
 }
 

@@ -2,7 +2,6 @@
  * Adds timers to a keyed state machine (protocol/timers.md): the state's methods for them, and the
  * execution of firings. The reasons in this file are in receipts, so they must never change.
  */
-import { equalBytes } from '../base/bytes.js'
 import { parseExactly } from '../base/json-depth.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
@@ -20,11 +19,10 @@ import type { Position } from './state-machine.js'
 import { toStoredText } from './stored-values.js'
 import {
   firingOf,
-  firingPayloadOf,
+  firedKeyOf,
   isFiring,
   isTimerKey,
   requireTimerIn,
-  TIMER_PREFIX,
   timerIn,
   timerKey,
   toTimer,
@@ -82,10 +80,8 @@ export function withTimers(
  * Byzantine signer could otherwise leave one out, and so use up the timer on a handler that fails.
  */
 function dueTimerOf(firing: Transaction, { timeMs }: Position, read: Read): Timer | undefined {
-  const { deps, payload, client, nonce } = firing
-  const key = deps.find(
-    (one) => isTimerKey(one) && equalBytes(payload, firingPayloadOf(one.slice(TIMER_PREFIX.length))),
-  )
+  const { deps, client, nonce } = firing
+  const key = firedKeyOf(firing)
   const timer = key === undefined ? undefined : timerIn(key, read(key))
   if (!timer || client !== null || timeMs === undefined || timeMs < timer.atMs) return undefined
   const expected = firingOf(timer, nonce, null).deps

@@ -4,7 +4,7 @@
  */
 
 /** A smaller jump can delay transactions only by its own size. */
-const MIN_JUMP_MS = 10_000
+export const MIN_JUMP_MS = 10_000
 /** How long operators have to correct the clocks before the signers trust them. */
 export const CLOCK_PROBATION_MS = 3_600_000
 

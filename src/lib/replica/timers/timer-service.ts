@@ -1,0 +1,132 @@
+/** Decides when a signer submits the firings of due timers (protocol/timers.md, *Submitting firings*). */
+import { MusigError } from '../../base/errors.js'
+import { ClockJumps, MIN_JUMP_MS } from '../../core/model/clock-jumps.js'
+import { MACHINE_FENCE_KEYS } from '../../core/model/dependency-keys.js'
+import type { Transaction } from '../../core/model/transaction.js'
+import type { StartedBatch } from '../../execution/started-batch.js'
+import type { CancelTimer } from '../../system/clock.js'
+import type { Reply } from '../driver.js'
+import type { Replica } from '../replica.js'
+import { DueTimers, type Firing } from './due-timers.js'
+
+const TICK_MS = 100
+const TURN_MS = 1000
+/** A signer submits nothing at the end of its turn, so that the next one knows its batches. */
+const HANDOVER_MS = 250
+const RESUBMIT_MS = 2000
+
+/** What the service needs from the role of a signer. */
+interface Submitter {
+  readonly signer: { readonly self: number }
+  readonly connected: ReadonlySet<number>
+  readonly lag: { readonly isLevel: boolean }
+  submit(transactions: readonly Transaction[]): Promise<Reply[]>
+}
+
+export class TimerService {
+  #timers: DueTimers | undefined
+  #jumps = new ClockJumps()
+  #lastReading: { timeMs: number; now: number } | undefined
+  #cancelTick: CancelTimer | undefined
+  #unsubscribe: (() => void) | undefined
+
+  constructor(
+    private readonly replica: Replica,
+    private readonly role: Submitter,
+    private readonly secret: Uint8Array,
+  ) {}
+
+  /** For how long the next timer to fire has been due. */
+  get overdueMs(): number {
+    return this.#timers?.overdueMs ?? 0
+  }
+
+  start(): void {
+    this.#unsubscribe = this.replica.executor.queue.onCommit((_, __, ___, batch) => this.#onCommit(batch))
+    this.#schedule()
+  }
+
+  stop(): void {
+    this.#unsubscribe?.()
+    this.#cancelTick?.()
+    this.#forgetTimers()
+  }
+
+  #onCommit(started: StartedBatch): void {
+    const { batch, timeMs = 0 } = started.executed
+    // Reading a value would end the store's replay, and a migration can add timers.
+    if (started.isReplay || (started.reconfiguration && batch.keys.length === MACHINE_FENCE_KEYS.length))
+      this.#forgetTimers()
+    this.#timers?.onCommit(started)
+    // The cluster has adopted the signer's time, so waiting would protect nothing.
+    if (this.#lastReading && timeMs > this.#lastReading.timeMs - MIN_JUMP_MS) this.#jumps = new ClockJumps()
+    this.#schedule()
+  }
+
+  #forgetTimers(): void {
+    this.#timers?.close()
+    this.#timers = undefined
+  }
+
+  #schedule(): void {
+    if (!this.replica.executor.runtime.hasTimers) return
+    const tick = () => {
+      this.#cancelTick = undefined
+      this.#schedule()
+      this.#tick().catch(this.#onError)
+    }
+    this.#cancelTick ??= this.replica.options.clock.setTimer(TICK_MS, tick, true)
+  }
+
+  /** A store or a protocol that fails has reported that itself, and the next tick tries again. */
+  readonly #onError = (error: unknown): void => {
+    if (error instanceof MusigError && error.code !== 'INTERNAL') return
+    if (this.replica.state !== 'stopped')
+      this.replica.options.failed(new MusigError('INTERNAL', String(error), { cause: error }))
+  }
+
+  async #tick(): Promise<void> {
+    const { executor, journal, options, state } = this.replica
+    const { runtime, machine } = executor
+    const now = options.clock.now()
+    const timeMs = this.#readTime(now)
+    if (state !== 'running' || runtime.pendingSteps || !runtime.hasTimers || !machine.values) return
+    if (journal.manifest.timeBoundMs === undefined) return
+    this.#timers ??= new DueTimers(executor, machine.values, this.secret)
+    const timers = this.#timers
+    machine.watch.onTransactionTimed = (txId, durationMs) => this.#timers?.onApplied(txId, durationMs)
+    timers.refill().catch((error: unknown) => {
+      this.#forgetTimers()
+      this.#onError(error)
+    })
+    // A signer also builds the firings out of turn, to learn how long their handlers take.
+    const firings = timers.firings(journal.manifest, timeMs)
+    // If all clocks jumped a year ahead by mistake, a year's timers would fire before anybody noticed.
+    if (firings.length === 0 || this.#jumps.isOnProbation(now)) return
+    if (this.role.lag.isLevel && this.#hasTurn(timeMs)) await this.#submit(timers, firings, now)
+  }
+
+  #readTime(now: number): number {
+    const { timeMs } = this.replica.role
+    const last = this.#lastReading
+    if (last) this.#jumps.note(timeMs - last.timeMs - (now - last.now), now)
+    this.#lastReading = { timeMs, now }
+    return timeMs
+  }
+
+  /** Signers need not agree on who is connected: each has its turns, and an overlap does no harm. */
+  #hasTurn(timeMs: number): boolean {
+    const { connected, signer } = this.role
+    const rank = [...connected].filter((other) => other < signer.self).length
+    return Math.floor(timeMs / TURN_MS) % (connected.size + 1) === rank && timeMs % TURN_MS < TURN_MS - HANDOVER_MS
+  }
+
+  async #submit(timers: DueTimers, firings: readonly Firing[], now: number): Promise<void> {
+    const unsent = firings.filter(({ submittedAt }) => submittedAt === undefined || now >= submittedAt + RESUBMIT_MS)
+    if (unsent.length === 0) return
+    for (const firing of unsent) firing.submittedAt = now
+    const replies = await this.role.submit(unsent.map(({ transaction }) => transaction))
+    // A firing may have expired while it waited, or the retention period may have changed.
+    for (const [i, { key }] of unsent.entries()) if (replies[i]?.status === 'rejected') timers.discard(key)
+  }
+}
