@@ -3,6 +3,7 @@ import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { isFence } from '../../src/lib/simulator/reference-ordering.js'
 import { replicaSweep } from '../../test/replica/simulation/run.js'
+import { timerSweep } from '../../test/replica/simulation/timer-sweep.js'
 import { coreSweep, type SweepPlan } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral } from './general/core-cluster.js'
@@ -116,4 +117,5 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
   results: coreSweep(results),
   general: coreSweep(general),
   replicas: replicaSweep,
+  timers: timerSweep,
 }

@@ -17,16 +17,7 @@ import type {
 } from './keyed-state-machine.js'
 import type { Position } from './state-machine.js'
 import { toStoredText } from './stored-values.js'
-import {
-  firingOf,
-  firedKeyOf,
-  isFiring,
-  isTimerKey,
-  requireTimerIn,
-  timerIn,
-  timerKey,
-  toTimer,
-} from './timers.js'
+import { firedKeyOf, firingOf, isFiring, isTimerKey, requireTimerIn, timerIn, timerKey, toTimer } from './timers.js'
 
 /** The reason of a firing that has changed nothing and has not called the application. */
 export const NO_TIMER_DUE = 'no such timer is due'

@@ -13,6 +13,7 @@ import { defaultKeysOf, startDefaultQuery } from '../../../src/lib/machines/defa
 import type { KeyedApplication } from '../../../src/lib/machines/keyed-application.js'
 import type { StoredEntry, StoredValue } from '../../../src/lib/machines/keyed-state-machine.js'
 import type { DurableValueStore } from '../../../src/lib/storage/value-store.js'
+import { addTimers, belongsToTimers } from './timer-application.js'
 
 /** Every second transaction on this key deletes it. */
 export const TOGGLED_KEY = 'toggled'
@@ -50,6 +51,7 @@ type DelayCommit = (commit: () => void) => void
 /** Lets batches overlap, as they do in a pool of workers. */
 class OverlappingRuntime extends InlineKeyedRuntime {
   delayCommit: DelayCommit | undefined
+  hasTimers = false
 
   protected override run(batch: BatchTasks): void {
     if (this.delayCommit && !batch.isReplay && batch.tasks.length > 0) {
@@ -73,17 +75,24 @@ export class InlineVersion implements RunningVersion {
   readonly #monitor: MachineMonitor
   #writing = Promise.resolve()
 
-  static async open(options: Omit<RuntimeOptions, 'file'>, delayCommit?: DelayCommit): Promise<InlineVersion> {
-    return new InlineVersion(await options.openValues(), options, delayCommit)
+  static async open(
+    options: Omit<RuntimeOptions, 'file'>,
+    delayCommit?: DelayCommit,
+    handlerMs?: number,
+  ): Promise<InlineVersion> {
+    return new InlineVersion(await options.openValues(), options, delayCommit, handlerMs)
   }
 
   private constructor(
     private readonly values: DurableValueStore,
     private readonly options: Omit<RuntimeOptions, 'file'>,
     private readonly delayCommit: DelayCommit | undefined,
+    private readonly handlerMs: number | undefined,
   ) {
     this.name = options.name
     this.#monitor = new MachineMonitor(options.name, undefined, options.log)
+    // Real durations would make the pace of timers differ between two runs of a seed.
+    if (handlerMs !== undefined) this.#monitor.applied = (txId) => this.#monitor.onTransactionTimed?.(txId, handlerMs)
     this.runtime = this.#newRuntime()
   }
 
@@ -112,8 +121,14 @@ export class InlineVersion implements RunningVersion {
 
   #newRuntime(): InlineKeyedRuntime {
     const failed = (error: unknown) => this.options.failed(error as MusigError)
-    const runtime = new OverlappingRuntime(applicationOf(versionOf(this.name)), this.values, this.#monitor, failed)
+    const runtime = new OverlappingRuntime(
+      addTimers(applicationOf(versionOf(this.name))),
+      this.values,
+      this.#monitor,
+      failed,
+    )
     runtime.delayCommit = this.delayCommit
+    runtime.hasTimers = this.handlerMs !== undefined
     return runtime
   }
 }
@@ -121,6 +136,7 @@ export class InlineVersion implements RunningVersion {
 async function* migrate(groups: AsyncIterable<readonly StoredEntry[]>): AsyncIterable<StoredEntry[]> {
   for await (const group of groups)
     yield group.map(([key, text]) => {
+      if (belongsToTimers(key)) return [key, text]
       const { ids, version } = JSON.parse(text)
       return [key, encodeList(ids, version + 1) as string]
     })

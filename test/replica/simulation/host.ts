@@ -149,7 +149,7 @@ export class Host<R extends Role = Role> {
     const { maxCommitDelayMs } = world.variation.moves
     const delayCommit = (commit: () => void) => clock.setTimer(this.#dice.upTo(maxCommitDelayMs), commit)
     const openVersion: typeof InlineVersion.open = (options) =>
-      InlineVersion.open(options, maxCommitDelayMs > 0 ? delayCommit : undefined)
+      InlineVersion.open(options, maxCommitDelayMs > 0 ? delayCommit : undefined, world.variation.handlerMs)
     const config = {
       ...{ manifest: world.genesis, store: `${folder}/store`, openVersion },
       ...{ machineFile: undefined, genesisFile: '', archive: this.isArchive, sinks: [] },

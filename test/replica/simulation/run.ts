@@ -48,7 +48,7 @@ export const replicaSweep: Sweep = {
   },
 }
 
-async function generalCourse(cluster: Cluster, client: Client): Promise<void> {
+export async function generalCourse(cluster: Cluster, client: Client): Promise<void> {
   const { isSynchronous, isFocused, hasSubscriber, hasLastChecks, attack } = cluster.variation
   const subscriber = hasSubscriber ? new Subscriber(cluster, client) : undefined
   const operator = new Operator(cluster)

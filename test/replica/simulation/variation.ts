@@ -61,6 +61,8 @@ export function variationOf(seed: number) {
     isFocused: false,
     /** `withLostStore` chooses this. */
     losesStore: false,
+    /** If set, the application has timers, and reports this duration for each call. */
+    handlerMs: undefined as number | undefined,
     /** Tables of the product, each with the entries that this run replaces. */
     overrides: [
       shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
