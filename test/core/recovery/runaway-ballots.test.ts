@@ -51,4 +51,28 @@ test('TIMEOUT-3: a Byzantine signer cannot keep one honest signer ahead of the o
   assert.equal(attack.committed(batch), ['', '', ''])
 })
 
+for (const [n, tolerance] of [
+  [4, '1/3'],
+  [6, '1/2'],
+] as const)
+  test(`TIMEOUT-3: one of ${n} signers repeats its request until a quorum has made it too`, () => {
+    const [liar, victim] = [n - 1, 0]
+    const attack = new Attack({ n, liars: [liar], tolerance })
+    const { cluster } = attack
+    const { manifest, keys } = cluster
+    const batch = attack.batch(liar, [1, 2])
+    const requestsAfter = (from: number, ballot: number) => {
+      const signature = FAKE.bls.sign(present(keys[from], 'keys').bls, timeoutDigest(manifest, batch.id, ballot))
+      cluster.inject(from, victim, { type: 'timeout', batchId: batch.id, ballot, signature })
+      cluster.run(40 * manifest.timing.recoveryTimeoutMs)
+      return [...new Set(cluster.sentOf('timeout').map(({ message }) => message.ballot))]
+    }
+    // The other signers request nothing by themselves, as if their timers were being restarted.
+    attack.isHeld = () => true
+    attack.arrive(batch, [victim])
+    assert.equal(requestsAfter(liar, 1000), [1])
+    for (let other = 1; other < manifest.quorum - 2; other++) assert.equal(requestsAfter(other, 1), [1])
+    assert.equal(requestsAfter(manifest.quorum - 2, 1), [1, 2])
+  })
+
 test.run()
