@@ -17,7 +17,7 @@ import {
   snapshotAfterStateSync,
   summarizeBatch,
 } from '../../src/lib/core/journal/snapshot.js'
-import { END_EPOCH } from '../../src/lib/core/membership/renewal-after-loss.js'
+import { END_EPOCH_AFTER_LOSS } from '../../src/lib/core/membership/renewal-after-loss.js'
 import { type Tree, treeOf } from '../../src/lib/core/model/aggregation-tree.js'
 import { ExecutedWatermark } from '../../src/lib/core/model/executed-batches-watermark.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
@@ -464,7 +464,8 @@ export class SmallCluster {
       )
     if (effect.type !== 'send') return
     const { to, message } = effect
-    if (message.type === 'renewal-request' && message.time === END_EPOCH && !this.#options.entersEpochs) return
+    if (message.type === 'renewal-request' && message.time >= END_EPOCH_AFTER_LOSS && !this.#options.entersEpochs)
+      return
     const sent = { at: this.now, from: signer, to, message }
     this.sent.push(sent)
     const delay = this.signers[to] && !this.#cut.has(linkOf(signer, to)) ? this.delay(sent) : undefined

@@ -6,7 +6,7 @@ import type { Codec } from '../../../src/lib/base/codec.js'
 import { present } from '../../../src/lib/base/errors.js'
 import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
 import type { Journal } from '../../../src/lib/core/journal/journal.js'
-import { END_EPOCH } from '../../../src/lib/core/membership/renewal-after-loss.js'
+import { END_EPOCH_AFTER_LOSS } from '../../../src/lib/core/membership/renewal-after-loss.js'
 import { rankOf } from '../../../src/lib/core/model/certificate.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
@@ -158,7 +158,8 @@ class CoreCluster implements Cluster {
   inject(from: number, to: number, message: Message): void {
     const { clients, hosts, recorder } = this.world
     // Nobody can check a claimed loss, so honest signers may start an epoch for it (LOSS-33).
-    if (message.type === 'renewal-request' && message.time === END_EPOCH) recorder.signersWithStateLoss.add(from)
+    if (message.type === 'renewal-request' && message.time >= END_EPOCH_AFTER_LOSS)
+      recorder.signersWithStateLoss.add(from)
     if ('batch' in message)
       for (const txId of message.batch.txIds)
         if (!clients.transactions.has(txId)) clients.track(txId, message.batch.keys)

@@ -5,11 +5,13 @@
  */
 import { toHex } from '../../base/bytes.js'
 import { present } from '../../base/errors.js'
-import { RenewalAllowance } from '../model/renewal-allowance.js'
+import { RenewalAllowance, type RenewalReason } from '../model/renewal-allowance.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /** In RENEWAL-REQUEST, this time asks the receiver to end the epoch. No signer approves it. */
 export const END_EPOCH = 2 ** 40
+/** The same request from a signer that has lost its records. Earlier releases ignore it. */
+export const END_EPOCH_AFTER_LOSS = END_EPOCH - 1
 /** A wish lapses unless it is repeated within this many times `hopTimeoutMs`. */
 const WISH_HOPS = 8
 
@@ -42,16 +44,17 @@ export class RenewalAfterLoss {
 
   /** Asks the others to end the epoch, if this signer needs that and a quorum could do it. */
   ask(): void {
-    const { manifest, connected, isNonVoting } = this.ctx
+    const { journal, manifest, connected, isNonVoting } = this.ctx
     if (!this.#needsNextEpoch || connected.size + Number(!isNonVoting) < manifest.quorum) return
+    const times = journal.needsNextEpoch ? [END_EPOCH_AFTER_LOSS, END_EPOCH] : [END_EPOCH]
     for (const signer of connected)
-      this.ctx.send(signer, { type: 'renewal-request', epoch: manifest.epoch, time: END_EPOCH })
+      for (const time of times) this.ctx.send(signer, { type: 'renewal-request', epoch: manifest.epoch, time })
   }
 
-  onAsked(from: number): void {
+  onAsked(from: number, reason: RenewalReason): void {
     const { journal, manifest, now } = this.ctx
     const { publicKey } = present(manifest.signers[from], 'the signer that asks for the next epoch')
-    if (this.#allowance.grant(toHex(publicKey), manifest.epoch, now, journal.epochs.renewedAt))
+    if (this.#allowance.grant(toHex(publicKey), reason, manifest.epoch, now, journal.epochs.renewedAt))
       this.#wishes.set(from, now + WISH_HOPS * manifest.timing.hopTimeoutMs)
   }
 }

@@ -12,9 +12,10 @@ import { isReconfiguration } from '../model/dependency-keys.js'
 import { validateSignatures } from '../model/manifest.js'
 import type { MessageOf } from '../model/message.js'
 import { approvalDigest, makeReconfigurationTransaction, manifestAfter } from '../model/reconfiguration.js'
+import type { RenewalReason } from '../model/renewal-allowance.js'
 import { clockMarginSeconds, cutOffAt, renewalDueAt } from '../model/retention.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import { END_EPOCH, RenewalAfterLoss } from './renewal-after-loss.js'
+import { END_EPOCH, END_EPOCH_AFTER_LOSS, RenewalAfterLoss } from './renewal-after-loss.js'
 
 /** A reconfiguration is identified by its epoch, so it needs no random nonce. */
 const NONCE = Uint8Array.of(0)
@@ -90,7 +91,8 @@ export class AutomaticRenewal {
   onRequest(from: number, { epoch, time }: MessageOf<'renewal-request'>): void {
     const { manifest, journal, isNonVoting, self, now } = this.ctx
     if (epoch !== manifest.epoch) return
-    if (time === END_EPOCH) return this.#onAskedAfterLoss(from)
+    if (time === END_EPOCH) return this.#onAskedToEnd(from, 'any')
+    if (time === END_EPOCH_AFTER_LOSS) return this.#onAskedToEnd(from, 'loss')
     const isAfterLoss = time === journal.epochs.renewedAt && this.#afterLoss.isWanted
     const isEarly = !isAfterLoss && !this.#isAcceptable(time)
     // Approvals contradict nothing, so the signer that waits for the epoch gives one too.
@@ -107,9 +109,9 @@ export class AutomaticRenewal {
     this.#attempt = undefined
   }
 
-  #onAskedAfterLoss(from: number): void {
+  #onAskedToEnd(from: number, reason: RenewalReason): void {
     const wasWanted = this.#afterLoss.isWanted
-    this.#afterLoss.onAsked(from)
+    this.#afterLoss.onAsked(from, reason)
     if (!wasWanted && this.#afterLoss.isWanted) this.poll()
   }
 
