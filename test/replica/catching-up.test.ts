@@ -1,10 +1,13 @@
 // runs in CI
 /** A signer that has missed much is level only once it has caught up, and takes the cheaper way there. */
+import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Message } from '../../src/lib/core/model/message.js'
 import { THRESHOLDS } from '../../src/lib/core/model/thresholds.js'
+import type { ConfirmedSnapshot } from '../../src/lib/replica/snapshots/snapshot-fetcher.js'
 import { REPLAY_LIMITS } from '../../src/lib/replica/voting/replay-cost.js'
+import { Voting } from '../../src/lib/replica/voting/voting.js'
 import { type Scenario, scenario } from './simulation/scenario.js'
 import type { Variation } from './simulation/variation.js'
 
@@ -353,5 +356,42 @@ test('a repair must cover the batches of a snapshot, even if the signer had seen
     await s.expectState(4, 'running')
     assert.is([...s.replica(4).store.batchIdsOfBase()].length, MISSED)
   }))
+
+test('a signer replays after it has discarded one snapshot', () =>
+  scenario({ ...CHEAP_SNAPSHOTS, n: 4, tolerance: '1/3' }, async (s) => {
+    await missBatches(s, 3)
+    const { installSnapshot } = Voting.prototype
+    const installs = mock.method(
+      Voting.prototype,
+      'installSnapshot',
+      function (this: Voting, snapshot: ConfirmedSnapshot) {
+        return installSnapshot.call(this, { ...snapshot, batches: () => [] })
+      },
+    )
+    s.cluster.cleanUps.push(() => mock.restoreAll())
+    await s.start(3)
+    await s.expect('signer 3 is level', () => isLevel(s, 3))
+    assert.equal([installs.mock.callCount(), tookSnapshot(s, 3)], [1, false])
+  }))
+
+for (const moment of ['record batch', 'record certificate', 'epoch'])
+  test(`a signer that freezes at the moment “${moment}” of a reconfiguration is level only once it has caught up`, () =>
+    scenario({ n: 4, tolerance: '1/3' }, async (s) => {
+      await s.commit(3)
+      await s.expectCaughtUp()
+      const watcher = (host: unknown, reached: string) => {
+        if (host === s.host(3) && reached === moment && s.cluster.watchers.delete(watcher)) s.freeze(3)
+      }
+      s.cluster.watchers.add(watcher)
+      await s.reconfigure('upgrade')
+      await commitMany(s, 3)
+      await s.advance(20_000)
+      tamper(s, (_, to, message) => (to === 'signer 3' && message.type === 'have' ? undefined : message))
+      s.thaw(3)
+      await s.advance(500)
+      assert.not.ok(await s.cluster.within(3_000, () => isLevel(s, 3)))
+      tamper(s, (_from, _to, message) => message)
+      await s.expect('signer 3 is level', () => isLevel(s, 3))
+    }))
 
 test.run()

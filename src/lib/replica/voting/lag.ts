@@ -46,6 +46,11 @@ export class Lag {
   /** Since when the signer has applied what it missed, and only lacks later batches. */
   #closeSince: number | undefined
   #isLevel = false
+  /** Since when the end of an epoch has left the signer without a quorum of reports. */
+  #relinkingSince: number | undefined
+  #lastStepAt = Number.POSITIVE_INFINITY
+  /** When the signer last continued after its process had stood still. */
+  #resumedAt = Number.NEGATIVE_INFINITY
 
   constructor(private readonly options: LagOptions) {}
 
@@ -61,14 +66,18 @@ export class Lag {
 
   get isLevel(): boolean {
     this.#update()
-    return this.#isLevel
+    return this.#isLevel && !this.#hasStoodStill && !this.#isRelinkingOverdue
   }
 
   /** Call this after every step of the signer. */
   onStep(event: Event): void {
     // Higher link indexes belong to peers.
     const { n } = this.options.sources()
+    if (this.#hasStoodStill) this.#resumedAt = event.now
+    this.#lastStepAt = event.now
+    if (this.#isRelinkingOverdue) this.#onCutOff()
     if (event.type === 'start') {
+      if (this.#hasQuorum) this.#onEpochEnding()
       for (const signers of [this.#reports, this.#awaited]) signers.clear()
       this.#onReportsChanged()
     }
@@ -87,6 +96,31 @@ export class Lag {
     return this.#reports.size + 1 >= this.options.sources().quorum
   }
 
+  /** A running signer takes a step at least once in each `syncIntervalMs`. */
+  get #hasStoodStill(): boolean {
+    return this.options.now() - this.#lastStepAt > BEHIND_MS + this.options.sources().timing.syncIntervalMs
+  }
+
+  get #isRelinkingOverdue(): boolean {
+    return this.#relinkingSince !== undefined && this.options.now() - this.#relinkingSince > BEHIND_MS
+  }
+
+  /**
+   * Every signer closes its links at the end of an epoch, and stays level while it opens them
+   * again. A signer that was frozen, however, reads of that end long after the others have gone on.
+   */
+  #onEpochEnding(): void {
+    const now = this.options.now()
+    if (now - this.#resumedAt <= BEHIND_MS) this.#onCutOff()
+    else this.#relinkingSince ??= now
+  }
+
+  #onCutOff(): void {
+    this.#isInformed = this.#isLevel = false
+    this.#closeSince = this.#relinkingSince = undefined
+    this.#marks = []
+  }
+
   #onReport(signer: number, executed: number | undefined): void {
     this.#awaited.delete(signer)
     this.#reports.set(signer, executed)
@@ -98,11 +132,9 @@ export class Lag {
     this.#awaited.delete(signer)
     if (!this.#reports.delete(signer)) return
     const { fences, closingReconfiguration } = this.options.journal()
-    // Every signer closes its links at the end of an epoch.
-    if (hadQuorum && !this.#hasQuorum && fences.length === 0 && closingReconfiguration === undefined) {
-      this.#isInformed = this.#isLevel = false
-      this.#closeSince = undefined
-      this.#marks = []
+    if (hadQuorum && !this.#hasQuorum) {
+      if (fences.length > 0 || closingReconfiguration !== undefined) this.#onEpochEnding()
+      else this.#onCutOff()
     }
     this.#onReportsChanged()
   }
@@ -116,9 +148,10 @@ export class Lag {
     this.#target = target
     if (target === undefined) return
     // Nobody tells how long ago the others executed the batches that this signer has missed.
-    const at = this.#isInformed ? this.options.now() : Number.NEGATIVE_INFINITY
+    const at = this.#isInformed ? (this.#relinkingSince ?? this.options.now()) : Number.NEGATIVE_INFINITY
     const last = this.#marks.at(-1)
     this.#isInformed = true
+    this.#relinkingSince = undefined
     if (last && this.#marks.length >= MAX_MARKS) last.target = Math.max(last.target, target)
     else if (target > (last?.target ?? 0)) this.#marks.push({ target, at })
     this.#update()

@@ -22,8 +22,8 @@ export type SteppedSigner = Pick<Signer, 'step' | 'wakeAt' | 'restore' | 'connec
 export interface Findings {
   /** The epoch that evicted the signer, if it has learned that from the signers of a later one. */
   evictedIn?: number
-  /** Whether a snapshot has failed to arrive in time, so that the signer replays until it is level. */
-  gotNoSnapshot?: boolean
+  /** Whether the signer has stopped for a snapshot since it was last level, so that it now replays. */
+  hasTriedSnapshot?: boolean
 }
 
 export interface VotingOptions {

@@ -46,7 +46,7 @@ export class SnapshotShortcut {
     const { lag, signer } = this.role
     if (this.isTaken) return
     if (lag.isLevel) {
-      this.findings.gotNoSnapshot = false
+      this.findings.hasTriedSnapshot = false
       return this.#cost.onLevel()
     }
     for (const effect of effects) if (effect.type === 'execute') this.#cost.onReplayed(effect.executed.batch)
@@ -63,7 +63,7 @@ export class SnapshotShortcut {
   get #isAllowed(): boolean {
     const { maySkipEpochs, options, state } = this.replica
     const { hasLostRecords, isStateDisposable, isVerifyingLog } = this.role.signer
-    if (!maySkipEpochs || options.config.sinks.length > 0 || this.findings.gotNoSnapshot) return false
+    if (!maySkipEpochs || options.config.sinks.length > 0 || this.findings.hasTriedSnapshot) return false
     if (isVerifyingLog || state === 'evicted' || state === 'stopped') return false
     return hasLostRecords ? isStateDisposable : this.#looksIntact
   }
@@ -72,12 +72,14 @@ export class SnapshotShortcut {
     const { epochs, stateSync, options } = this.replica
     const { clock, log, restart, failed } = options
     log.info({ missing }, 'a snapshot is much cheaper than executing the batches that this signer has missed')
+    // Even a confirmed snapshot may be too old to use. A Byzantine signer can keep such snapshots
+    // in the caches of the others and confirm them first, and would cause one restart after another.
+    this.findings.hasTriedSnapshot = true
     this.#cancelWait = clock.setTimer(waitMs, () => {
       log.warn(
         { waitedMs: Math.round(waitMs) },
         'no snapshot was confirmed in time, so this signer executes the batches',
       )
-      this.findings.gotNoSnapshot = true
       restart()
     })
     stateSync.schedule(0)
