@@ -19,6 +19,8 @@ export interface Links extends Transport {
 }
 
 export interface Network {
+  /** Returns the signers that a peer follows, if its operator has limited it to some of them. */
+  chosenSigners?(manifest: Manifest): number[] | undefined
   /** Rereads the addresses of the signers, for the links that are created afterwards. */
   refresh(): Promise<void>
   /** Creates the links under the node's own key. Idle links connect to nobody. */

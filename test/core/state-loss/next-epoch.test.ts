@@ -409,4 +409,26 @@ test('a signer that has resumed at a risk asks for the end of the epoch even aft
   assert.ok(repaired(cluster, late, 2).needsNextEpoch)
 })
 
+test('one signer and one that lags cannot confirm an epoch that tolerates no Byzantine signer', () => {
+  const cluster = start({ n: 5, fanout: 4 })
+  const responders = new Set([0, 2])
+  cluster.delay = ({ from, message }) => (message.type === 'recalled' && !responders.has(from) ? undefined : HOP_MS)
+  lose(cluster)
+  cluster.run(20_000)
+  assert.is(stageOf(cluster), 'epoch-check')
+  responders.add(3)
+  assert.ok(cluster.runUntil(() => stageOf(cluster) === undefined, 20_000))
+})
+
+test('a signer that has used up its requests after repairs still gets an epoch after a loss', () => {
+  const cluster = start()
+  for (let second = 0; second < 20; second++) {
+    askForEpoch(cluster, LOST)
+    cluster.run(1000)
+  }
+  assert.is(epochAt(cluster, 0), 2)
+  lose(cluster)
+  assert.ok(cluster.runUntil(() => stageOf(cluster) === undefined, 20_000))
+})
+
 test.run()

@@ -17,8 +17,8 @@ import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
 import { FAKE } from '../../core/small-cluster.js'
 
 /** A cluster with the synchrony guard, and the chain that evicts its signer 0. */
-function evictionIn(n: number, approvers = n) {
-  const { manifest, keys } = getSigners(FAKE, { n, tolerance: '1/2', deltaMs: 50, fanout: 2, regions: [], timing: {} })
+function evictionIn(n: number, approvers = n, deltaMs = 50) {
+  const { manifest, keys } = getSigners(FAKE, { n, tolerance: '1/2', deltaMs, fanout: 2, regions: [], timing: {} })
   const step: ReconfigurationStep = { type: 'evict', publicKey: manifest.signers[0]?.publicKey ?? new Uint8Array() }
   const approvals = new Map(
     keys.slice(0, approvers).map(({ bls }, index) => [index, approve(fake, manifest, step, bls)]),
@@ -31,9 +31,10 @@ function evictionIn(n: number, approvers = n) {
 test('only distinct signers of the later epoch count, and more of them than can be Byzantine', () => {
   const { manifest, chain, linkKey } = evictionIn(6)
   const witnesses = new EpochWitnesses(FAKE, manifest)
-  // The evicted signer, a stranger, and two of the five remaining signers, one of them twice.
-  for (const index of [0, 99, 1, 2, 2]) assert.is(witnesses.report(linkKey(index), chain), undefined)
-  assert.is(witnesses.report(linkKey(3), chain)?.epoch, 1)
+  // The evicted signer, a stranger, and three of the five remaining signers, one of them twice.
+  // Three exceed the bound of five signers, but the eviction may never have been executed.
+  for (const index of [0, 99, 1, 2, 3, 3]) assert.is(witnesses.report(linkKey(index), chain), undefined)
+  assert.is(witnesses.report(linkKey(4), chain)?.epoch, 1)
 })
 
 test('a signer of the later epoch needs at most all the other signers, and a peer needs more', () => {
@@ -60,7 +61,7 @@ test('a chain without the approval of a quorum is invalid, and an empty chain sh
 test('a signer learns of its eviction from a chain, or from more refusals than can be Byzantine', () => {
   const { manifest, chain, linkKey } = evictionIn(6)
   const witnesses = new EpochWitnesses(FAKE, manifest)
-  const later = present([1, 2, 3].map((index) => witnesses.report(linkKey(index), chain)).at(-1), 'the later epoch')
+  const later = present([1, 2, 3, 4].map((index) => witnesses.report(linkKey(index), chain)).at(-1), 'the later epoch')
   assert.equal(
     manifest.signers.slice(0, 2).map(({ publicKey }) => witnesses.evictionOf(publicKey, later)),
     [1, undefined],
@@ -97,6 +98,21 @@ test('under retention, one signer cannot move an eviction to another epoch', () 
       return later ? [witnesses.evictionOf(publicKey, later)] : []
     })
     assert.equal(new Set(epochs), new Set([2]))
+  }
+})
+
+test('one signer proves neither an epoch nor an eviction, even if the manifests tolerate no fault', () => {
+  for (const n of [3, 6]) {
+    const { manifest, chain, linkKey } = evictionIn(n, n, 0)
+    const witnesses = new EpochWitnesses(FAKE, manifest, linkKey(0))
+    assert.equal(
+      [1, 2].map((index) => witnesses.report(linkKey(index), chain)?.epoch),
+      [undefined, 1],
+    )
+    assert.equal(
+      [1, 2].map((index) => witnesses.reportEviction(linkKey(index), 1)),
+      [false, true],
+    )
   }
 })
 

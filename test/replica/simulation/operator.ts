@@ -114,7 +114,8 @@ export class Operator {
           : role.mayBeEvicted
         : replica.pruningReports.suggestRetention ||
           (hasUnknownSigners && !replica.laterEpoch && links <= byzantineBoundOf(journal.manifest))
-    const witnesses = new EpochWitnesses(FAKE, journal.manifest)
+    const ownLinkKey = manifest.signers[signerIndexOf(manifest, identity.publicKey)]?.linkKey
+    const witnesses = new EpochWitnesses(FAKE, journal.manifest, ownLinkKey)
     const isLastWitness = (other: Host): boolean => {
       const epochs = other.replica?.journal.epochs
       const entry = manifest.signers[signerIndexOf(manifest, other.identity.publicKey)]

@@ -2,7 +2,7 @@
  * Until an epoch has executed a batch, only a quorum of the previous signers is known to hold the
  * state (protocol/waiting.md, *After a change of the signers*).
  */
-import { byzantineBoundOf, exceedsByzantineBound } from '../model/witnesses.js'
+import { byzantineBoundOf, countWitnesses } from '../model/witnesses.js'
 import type { Journal } from './journal.js'
 
 /**
@@ -14,5 +14,5 @@ export function canVouchForHandover(journal: Journal, signers: readonly number[]
   const previous = epochs.manifests.at(-2)
   if (!previous || byzantineBoundOf(previous) >= byzantineBoundOf(manifest)) return false
   const linkKeys = signers.flatMap((signer) => manifest.signers[signer]?.linkKey ?? [])
-  return logs.count === epochStartPosition && exceedsByzantineBound(previous, linkKeys)
+  return logs.count === epochStartPosition && countWitnesses(previous, linkKeys) > byzantineBoundOf(previous)
 }

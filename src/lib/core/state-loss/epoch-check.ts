@@ -9,6 +9,7 @@ import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
 import type { Batch } from '../model/transaction.js'
+import { witnessesNeeded } from '../model/witnesses.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { LogSync } from '../sync/log-sync.js'
 import { MAX_LISTED_BATCHES, POLL_INTERVAL_MS, RETRY_HOPS, type StateRecoveryProgress } from './state-recovery.js'
@@ -86,11 +87,13 @@ export class EpochCheck {
 
   /** Repeats the requests that are due, and returns whether enough signers confirm the epoch. */
   #poll(): boolean {
-    const { manifest, journal, connected, isVerifyingLog, byzantineBound } = this.ctx
+    const { manifest, journal, connected, isVerifyingLog } = this.ctx
     if (isVerifyingLog || journal.closingReconfiguration !== undefined) return false
     for (const signer of connected) this.#retryIfDue(signer)
-    // These signers and any quorum have an honest signer in common (LOSS-30).
-    const needed = manifest.n - manifest.quorum + byzantineBound + 1
+    // These signers and any quorum have an honest signer in common (LOSS-30). If this epoch is an
+    // old one that tolerated no fault, its own bound would let one Byzantine signer confirm it.
+    const witnesses = witnessesNeeded(manifest, journal.epochs.manifests, true)
+    const needed = Math.min(manifest.crashBound + witnesses, manifest.quorum)
     const confirming = this.#others().filter((signer) => this.#confirms(signer))
     return confirming.length >= needed && this.logSync.unobtainableBatch === undefined
   }

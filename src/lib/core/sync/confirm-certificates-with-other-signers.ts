@@ -14,6 +14,7 @@ import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { THRESHOLDS } from '../model/thresholds.js'
 import type { Batch } from '../model/transaction.js'
+import { witnessesNeeded } from '../model/witnesses.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /** The maximum number of open attestation queries, and of cached digests. */
@@ -53,11 +54,11 @@ export class CertificateAttestations {
    * that are not connected yet, as after a restart, are asked when they connect.
    */
   requestAttestations(ids: readonly Id[]): void {
-    const { connected, byzantineBound: witnessBound, manifest, self } = this.ctx
+    const { connected, manifest, self } = this.ctx
     const others = manifest.signers.flatMap((_, signer) =>
       signer === self || this.#unresponsive.has(signer) ? [] : signer,
     )
-    if (ids.length < THRESHOLDS.attestedBatches || others.length <= witnessBound) return
+    if (ids.length < THRESHOLDS.attestedBatches || others.length < this.#needed) return
     for (const part of inChunks(ids, LIMITS.idsPerFetch)) {
       for (const batchId of part) {
         this.#queries.set(batchId, {
@@ -175,15 +176,20 @@ export class CertificateAttestations {
     return query.isRepeated ? false : undefined
   }
 
+  /** A signer may be replaying an epoch that tolerated fewer faults than the cluster does now. */
+  get #needed(): number {
+    return witnessesNeeded(this.ctx.manifest, this.ctx.journal.epochs.manifests, true)
+  }
+
   #hasAttestations(certificate: Certificate): boolean {
     const holders = this.#queries.get(certificate.batchId)?.holders.get(certificateDigest(certificate))
-    return (holders?.size ?? 0) > this.ctx.byzantineBound
+    return (holders?.size ?? 0) >= this.#needed
   }
 
   /** Whether the outstanding responses can no longer change the result. */
   #isSettled({ awaited, holders }: AttestationQuery): boolean {
     const maxHolders = Math.max(0, ...[...holders.values()].map((signers) => signers.size))
-    return maxHolders > this.ctx.byzantineBound || maxHolders + awaited.size <= this.ctx.byzantineBound
+    return maxHolders >= this.#needed || maxHolders + awaited.size < this.#needed
   }
 
   #retry(batchId: Id): void {

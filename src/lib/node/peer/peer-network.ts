@@ -46,15 +46,20 @@ export class PeerNetwork implements Network {
     return this.temporary.transport
   }
 
+  chosenSigners(manifest: Manifest): number[] | undefined {
+    const { config } = this.options
+    const chosen = config.manifest.signers
+      .filter((_, signer) => config.follow.includes(signer))
+      .map(({ publicKey }) => signerIndexOf(manifest, publicKey))
+    return chosen.length < config.manifest.n && !chosen.includes(-1) ? chosen : undefined
+  }
+
   /** A peer follows the configured signers or, if one has left, all with a known address. */
   #linkOptions(manifest: Manifest): PeerTransportOptions {
     const { config, crypto, log } = this.options
     const addresses = manifest.signers.map(({ publicKey }) => this.#addresses.get(toHex(publicKey)) ?? '')
-    const chosen = config.manifest.signers
-      .filter((_, signer) => config.follow.includes(signer))
-      .map(({ publicKey }) => signerIndexOf(manifest, publicKey))
-    const isChosen = chosen.length < config.manifest.n && !chosen.includes(-1)
-    const follow = [...addresses.keys()].filter((signer) => (isChosen ? chosen.includes(signer) : addresses[signer]))
+    const chosen = this.chosenSigners(manifest)
+    const follow = [...addresses.keys()].filter((signer) => (chosen ? chosen.includes(signer) : addresses[signer]))
     return { manifest, crypto, log, addresses, follow, linkSecretKey: config.key.linkSecretKey }
   }
 }

@@ -21,7 +21,7 @@ import {
   validateReconfiguration,
 } from '../../core/model/reconfiguration.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
-import { exceedsByzantineBound } from '../../core/model/witnesses.js'
+import { countWitnesses, witnessesNeeded } from '../../core/model/witnesses.js'
 
 const ERROR_PATH = 'changes'
 const ID_BYTES = 32
@@ -31,8 +31,8 @@ export class ReconfigurationChain {
   manifest: Manifest
   /** Whether `matchWithHistory` has found every reconfiguration in the history. */
   isListed = false
-  /** The manifest before the last of them, if there is one. */
-  #previous: Manifest | undefined
+  /** The manifest before each of them. */
+  #earlier: readonly Manifest[] = []
   readonly #first: Manifest
   #transactions: readonly Transaction[] = []
 
@@ -45,20 +45,21 @@ export class ReconfigurationChain {
   /** Verifies the reconfigurations in order. Throws `BAD_ENCODING` if one is invalid. */
   verify(crypto: Crypto, { changes: reconfigurations }: Pick<MessageOf<'changes'>, 'changes'>): void {
     let manifest = this.#first
-    let before: Manifest | undefined
+    const earlier: Manifest[] = []
     const later: Transaction[] = []
     for (const transaction of reconfigurations) {
       if (!isReconfiguration(transaction.deps)) rejectValue(ERROR_PATH, 'no change of the signers')
       const reconfiguration = decodeReconfiguration(transaction)
       if (later.length === 0 && reconfiguration.epoch <= manifest.epoch) continue
-      before = manifestBefore(manifest, reconfiguration)
+      const before = manifestBefore(manifest, reconfiguration)
       const problem = validateReconfiguration(crypto, before, transaction)
       if (problem !== undefined) rejectValue(ERROR_PATH, problem)
       manifest = manifestAfter(before, reconfiguration.step)
+      earlier.push(before)
       later.push(transaction)
     }
     this.manifest = manifest
-    this.#previous = before
+    this.#earlier = earlier
     this.#transactions = later
   }
 
@@ -78,9 +79,17 @@ export class ReconfigurationChain {
     })?.epoch
   }
 
-  /** Whether these signers exceed the Byzantine bound of the last epoch, or of the one before. */
-  includesHonestSigner(linkKeys: readonly Uint8Array[]): boolean {
-    return [this.manifest, this.#previous].some((manifest) => manifest && exceedsByzantineBound(manifest, linkKeys))
+  /** How many signers of the last epoch must confirm a claim. `own` has the node's own manifests. */
+  witnessesNeeded(isMember: boolean, own: readonly Manifest[] = []): number {
+    return witnessesNeeded(this.manifest, [...own, ...this.#earlier], isMember)
+  }
+
+  /** Whether these signers are enough witnesses in the last epoch, or in the one before. */
+  includesHonestSigner(linkKeys: readonly Uint8Array[], isMember: boolean, own: readonly Manifest[] = []): boolean {
+    const known = [...own, ...this.#earlier]
+    return [this.manifest, ...this.#earlier.slice(-1)].some(
+      (manifest) => countWitnesses(manifest, linkKeys) >= witnessesNeeded(manifest, known, isMember),
+    )
   }
 
   /**

@@ -9,7 +9,7 @@ import type { Crypto } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { MessageOf } from '../../core/model/message.js'
 import { transactionId } from '../../core/model/transaction.js'
-import { exceedsByzantineBound } from '../../core/model/witnesses.js'
+import { countWitnesses, witnessesNeeded } from '../../core/model/witnesses.js'
 import { ReconfigurationChain } from './chain-verification.js'
 
 /** Whether a signer of the manifest has this link key, and this public key if one is given. */
@@ -57,8 +57,9 @@ export class EpochWitnesses {
     // Under retention, neither the approvals nor the manifest fix the epoch of an earlier removal.
     const witnesses = getOrAdd(this.#witnesses, [manifest.manifestId, ...verified.removalEpochs].join(), () => [])
     if (!witnesses.some((key) => equalBytes(key, linkKey))) witnesses.push(linkKey)
-    const others = ownLinkKey && isSignerOf(manifest, ownLinkKey) ? manifest.n - 1 : manifest.n
-    if (!verified.includesHonestSigner(witnesses) && witnesses.length < others) return undefined
+    const isMember = ownLinkKey !== undefined && isSignerOf(manifest, ownLinkKey)
+    const others = manifest.n - Number(isMember)
+    if (!verified.includesHonestSigner(witnesses, isMember) && witnesses.length < others) return undefined
     this.#confirmed.set(manifest.manifestId, verified)
     return manifest
   }
@@ -72,7 +73,9 @@ export class EpochWitnesses {
     if (!isSignerOf(this.trusted, linkKey, publicKey)) return false
     const witnesses = getOrAdd(this.#evictionWitnesses, epoch, () => [])
     witnesses.push(linkKey)
-    return epoch > this.trusted.epoch && exceedsByzantineBound(this.trusted, witnesses)
+    return (
+      epoch > this.trusted.epoch && countWitnesses(this.trusted, witnesses) >= witnessesNeeded(this.trusted, [], true)
+    )
   }
 
   /** Returns the epoch in which a signer was evicted on the way to a manifest that `report` gave. */

@@ -127,6 +127,9 @@ export class SnapshotParser {
   #addHorizonEntry(entry: HistoryEntry & { type: 'keys' | 'restart' | 'renewal' | 'before' }): void {
     if (this.#renewal || this.#batches > 0) rejectValue(ERROR_PATH, `an entry of kind “${entry.type}” behind batches`)
     this.#isRenewed = true
+    // The count includes the reconfiguration. With 0, a snapshot of any epoch would pass for the
+    // genesis state, which needs fewer confirmations and does not make a signer suspect a loss.
+    if (entry.type === 'renewal' && entry.executed === 0) rejectValue(ERROR_PATH, 'a renewal after 0 batches')
     if (entry.type === 'renewal') this.#renewal = entry
     if (entry.type !== 'keys') return
     const { keys, heights, heads } = entry

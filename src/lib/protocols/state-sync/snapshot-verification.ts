@@ -46,6 +46,8 @@ export interface SnapshotVerificationOptions {
   needed: number
   /** How many the node's operator requires, even where fewer than `needed` would do. */
   confirm: number
+  /** Whether these signers are enough witnesses in the snapshot's epoch, or in the one before. */
+  includesHonestSigner: (signers: readonly number[]) => boolean
   /** Whether the history lists every reconfiguration of the chain, as it normally does. */
   isChainListed: boolean
   /** How many signers must have executed a batch before the trial does. */
@@ -234,9 +236,11 @@ export class SnapshotVerification {
 
   /** SNAP-18 and SNAP-28. */
   #areEnough(signers: readonly number[]): boolean {
-    const { needed, confirm, trial } = this.#options
+    const { needed, confirm, trial, includesHonestSigner } = this.#options
     if (signers.length >= needed) return true
-    return signers.length >= confirm && canVouchForHandover(trial.learner.journal, signers)
+    return (
+      signers.length >= confirm && canVouchForHandover(trial.learner.journal, signers) && includesHonestSigner(signers)
+    )
   }
 
   disconnected(signer: number): void {

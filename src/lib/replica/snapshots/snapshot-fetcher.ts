@@ -27,6 +27,8 @@ export interface SnapshotFetcherOptions
     Pick<RoleSettings, 'isSigner' | 'publicKey' | 'firstSource' | 'confirm'> {
   /** Returns the latest manifest that the node knows. */
   sources: () => Manifest
+  /** Returns the manifests of the epochs that the node has passed through, if it has a journal. */
+  ownManifests?: () => readonly Manifest[]
   /** Whether the node still needs a snapshot. */
   isNeeded: () => boolean
   /** Called when enough signers have confirmed the snapshot. */
@@ -203,6 +205,8 @@ export class SnapshotFetcher {
     const protocol = new StateSync({
       ...{ manifest, links, crypto, isSigner, self, confirm, lacksMachine, newFile, cache: this.#cache },
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
+      ownManifests: this.#options.ownManifests?.(),
+      chosenSigners: network.chosenSigners?.(links)?.length,
       first,
       continuesTurn: signerIndexOf(links, this.#reporter) === first,
       firstWaitMs: this.#reported && RELINK_MS,
