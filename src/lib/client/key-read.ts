@@ -5,6 +5,7 @@
  */
 import { excerpt } from '../base/normalize-user-input.js'
 import type { KeyValue } from '../contract/proofs.js'
+import { keyedBuiltIn } from '../machines/built-in-machines.js'
 import type { Endpoint } from './endpoints.js'
 import { answerOf } from './key-of-path.js'
 import { readMajorityValue } from './majority-read.js'
@@ -17,6 +18,8 @@ import { isBefore } from './seen-heights.js'
 export interface AgreedKey {
   stored: KeyValue
   queries: string
+  /** Whether `queries` holds only for this path, because the state machine's `keysOf` decides. */
+  isPerPath: boolean
   /** The answer to the path at the times of these signers. Absent if the path has no value. */
   value?: unknown
   /** The age that each of these signers reported. */
@@ -45,15 +48,19 @@ export async function readKeyFromSigners(
 ): Promise<AgreedKey> {
   /** The first reply of each signer already includes everything that the read must include. */
   const firstReplies = new Map<Endpoint, KeyReply>()
-  const latest = new Map<Endpoint, KeyValue>()
+  const latest = new Map<Endpoint, KeyReply>()
   const proved: KeyValue[] = []
-  const readFrom = async (endpoint: Endpoint, leftMs: number): Promise<Omit<AgreedKey, 'ages' | 'executed'>> => {
+  const asPath = path === key && !keyedBuiltIn(verifier.manifest.machine)
+  const readFrom = async (
+    endpoint: Endpoint,
+    leftMs: number,
+  ): Promise<Pick<AgreedKey, 'stored' | 'queries' | 'value'>> => {
     const first = firstReplies.get(endpoint)
     const prove = first !== undefined && firstReplies.size >= needed
-    const request = { key, fresh, prove, isMatched: verifyAge, timeoutMs: leftMs }
+    const request = { key, fresh, prove, isMatched: verifyAge, asPath, timeoutMs: leftMs }
     const reply = await requestKey(nodes, verifier, endpoint, request)
     if (!first) firstReplies.set(endpoint, reply)
-    latest.set(endpoint, reply.stored)
+    latest.set(endpoint, reply)
     if (reply.isProved) proved.push(reply.stored)
     // The signer's meaning of the path holds only in its own epoch.
     const isUsable = (one: KeyValue) => one.epoch === reply.stored.epoch && !isBefore(one, (first ?? reply).stored)
@@ -71,8 +78,14 @@ export async function readKeyFromSigners(
     if (stored.epoch === epoch && stored.height === height && stored.text !== text)
       nodes.culprits.report(endpoint, `${needed} signers have another value of “${excerpt(key)}” at height ${height}`)
   // If a proof stood in for the honest signer's reply, that signer's token lacks the value (CLIENT-13).
-  if ([...latest].some(([endpoint, stored]) => ages.has(endpoint) && isBefore(stored, agreed.stored)))
+  if ([...latest].some(([endpoint, { stored }]) => ages.has(endpoint) && isBefore(stored, agreed.stored)))
     nodes.session.recordUncovered()
   const [agreeing] = ages.keys()
-  return { ...agreed, ages, executed: agreeing && firstReplies.get(agreeing)?.executed }
+  const executed = agreeing && firstReplies.get(agreeing)?.executed
+  // These are counted apart from the values, or signers too old to report them would match no others.
+  const opinions = [...latest.values()].map((reply) => (reply.stored.epoch === epoch ? reply.isDefaultPath : undefined))
+  const isPerPath = agreed.queries === 'own' && opinions.some((opinion) => opinion !== undefined)
+  const isDefault = isPerPath && opinions.filter(Boolean).length >= needed
+  const meaning = isDefault && { queries: 'default', value: answerOf('default', path, text) }
+  return { ...agreed, ...meaning, isPerPath, ages, executed }
 }

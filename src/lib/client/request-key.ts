@@ -19,6 +19,8 @@ export interface KeyReply {
   isProved: boolean
   /** Which code gives paths their meaning (`key-of-path.ts`). */
   queries: string
+  /** Whether the state machine's `keysOf` leaves the key to the default queries, if the node says. */
+  isDefaultPath: boolean | undefined
   /** The node's cluster time, if it has one. */
   timeMs: number | undefined
   ageMs: number | null
@@ -32,6 +34,8 @@ export interface KeyRequest {
   prove: boolean
   /** Whether the value must also include what no token covers (CLIENT-13). */
   isMatched?: boolean
+  /** Whether to ask for `isDefaultPath`. */
+  asPath?: boolean
   timeoutMs: number
 }
 
@@ -48,9 +52,9 @@ export async function requestKey(
   nodes: NodeConnections,
   verifier: ResultVerifier,
   endpoint: Endpoint,
-  { key, fresh, prove, isMatched = false, timeoutMs }: KeyRequest,
+  { key, fresh, prove, isMatched = false, asPath = false, timeoutMs }: KeyRequest,
 ): Promise<KeyReply> {
-  const parameters = `${prove ? '&prove' : ''}${fresh ? '&fresh' : ''}&timeoutMs=${Math.ceil(timeoutMs)}`
+  const parameters = `${prove ? '&prove' : ''}${fresh ? '&fresh' : ''}${asPath ? '&asPath' : ''}&timeoutMs=${Math.ceil(timeoutMs)}`
   const response = (await nodes.request({
     method: 'GET',
     path: `/api/values?key=${encodeURIComponent(key)}${parameters}`,
@@ -60,7 +64,7 @@ export async function requestKey(
     timeoutMs,
     order: [endpoint],
   })) as Record<string, unknown>
-  const { values, proof, queries, timeMs } = response
+  const { values, proof, queries, isDefaultPath, timeMs } = response
   const stored = Array.isArray(values) && values.length === 1 ? readKeyValue(values[0], key) : undefined
   if (!stored) throw nodes.culprits.report(endpoint, `it is not a value of the key “${excerpt(key)}”`)
   let isProved = prove && proof !== undefined && proof !== null
@@ -74,6 +78,7 @@ export async function requestKey(
     stored,
     isProved,
     queries: typeof queries === 'string' ? queries : 'own',
+    isDefaultPath: typeof isDefaultPath === 'boolean' ? isDefaultPath : undefined,
     timeMs: Number.isFinite(timeMs) ? Number(timeMs) : undefined,
     ageMs: fresh ? 0 : ageIn(response),
     executed: executedIn(response),

@@ -13,6 +13,7 @@ import { answerOf, dependsOnTime, keyOfPath } from './key-of-path.js'
 import { type AgreedKey, readKeyFromSigners } from './key-read.js'
 import { readMajorityValue } from './majority-read.js'
 import type { NodeConnections } from './node-connections.js'
+import { PathMeanings } from './path-meanings.js'
 import { type ReadFailover, within } from './read-failover.js'
 import { type KeyReply, olderValueError, requestKey } from './request-key.js'
 import type { ResultVerifier } from './result-verifier.js'
@@ -32,11 +33,6 @@ import {
 
 /** How long one signer may take to prove a value before the others are asked, in milliseconds. */
 const PROOF_PATIENCE_MS = 500
-/**
- * How long no values are requested after the signers turned out to be too old for that, or to have
- * a state machine with queries of its own, in milliseconds.
- */
-const ONLY_QUERIES_MS = 10_000
 /** How long a pinned read waits for the signers to confirm a limit or what paths mean, in milliseconds. */
 const SIGNERS_PATIENCE_MS = 1_000
 /** The most proved values that are confirmed one by one. Beyond that, a read barrier covers them all. */
@@ -62,16 +58,8 @@ interface KeyRead extends Read {
 /** `isReplay` is set if the value is older than one that was seen, even after a read barrier. */
 type ProofReply = KeyReply & { isReplay: boolean }
 
-/** The code that gives paths their meaning in an epoch (`key-of-path.ts`). */
-interface Meaning {
-  epoch: number
-  queries: string
-}
-
 export class VerifiedReads {
-  /** The latest meaning that enough signers have confirmed. */
-  #confirmed: (Meaning & { clusterId: string }) | undefined
-  #onlyQueriesUntil = 0
+  readonly #meanings = new PathMeanings(() => this.verifier.manifest)
   #responsive: ReadonlySet<Endpoint> = new Set()
   /**
    * The latest reads, by key, in which one node proved a new value. That node may have withheld its
@@ -123,23 +111,10 @@ export class VerifiedReads {
     for (const one of proved) if (this.#unconfirmed.get(one.key) === one) this.#unconfirmed.delete(one.key)
   }
 
-  /**
-   * The meaning of paths from an epoch on. A proof verifies only under the manifest of the latest
-   * step of the operators, so it cannot hide an upgrade. Only signers can tell whether a user's
-   * state machine has queries of its own. Until they have, `default` is a guess that fits no value.
-   */
-  get #meaning(): Meaning {
-    const { clusterId, epoch, machine } = this.verifier.manifest
-    if (this.#confirmed?.clusterId === clusterId && this.#confirmed.epoch >= epoch) return this.#confirmed
-    return machine.endsWith('/keyed')
-      ? { epoch: Number.POSITIVE_INFINITY, queries: 'default' }
-      : { epoch, queries: machine }
-  }
-
   async #readAnywhere(read: Read): Promise<ReadResponse> {
     const keyRead = this.#keyReadOf(read)
     const [first] = this.nodes.order()
-    const triesProof = keyRead && first && !read.fresh && !read.verifyAge
+    const triesProof = keyRead && first && !read.fresh && !read.verifyAge && !this.#meanings.needsSigners(read.path)
     const reply = triesProof ? await this.#tryProof(first, keyRead) : undefined
     const proved = keyRead && reply && this.#answerFrom(reply, keyRead)
     if (proved && isRecent(proved.ageMs)) return proved
@@ -169,7 +144,7 @@ export class VerifiedReads {
       if (reply.isProved && isBelow(reply.stored, keyRead.floor)) {
         // No proof shows that the node ran the barrier, so a majority must make the shared limit exact.
         if (await this.#readKey({ ...brief, fresh: true }).catch(ignoreFailure)) return this.#readPinned(read, endpoint)
-      } else if (reply.isProved && !Number.isFinite(this.#meaning.epoch))
+      } else if (reply.isProved && !Number.isFinite(this.#meanings.of(read.path).epoch))
         await this.#askSigners(brief).catch(ignoreFailure)
       const proved = this.#answerFrom(reply, keyRead)
       if (proved) return proved
@@ -179,7 +154,7 @@ export class VerifiedReads {
   }
 
   #keyReadOf(read: Read): KeyRead | undefined {
-    const key = performance.now() < this.#onlyQueriesUntil ? undefined : keyOfPath(this.#meaning.queries, read.path)
+    const key = this.#meanings.keyOf(read.path)
     return key === undefined ? undefined : { ...read, key, floor: this.verifier.heights.floorOf(key) }
   }
 
@@ -203,7 +178,7 @@ export class VerifiedReads {
   /** Returns the answer that follows from one node's reply alone, or undefined if none does. */
   #answerFrom({ stored, isProved, ageMs, executed }: KeyReply, read: KeyRead): ReadResponse | undefined {
     const { path, key, floor } = read
-    const { epoch, queries } = this.#meaning
+    const { epoch, queries } = this.#meanings.of(path)
     if (!isProved || isBelow(stored, floor) || stored.epoch < epoch || keyOfPath(queries, path) !== key)
       return undefined
     // No proof covers the time, so one node must not decide whether a document has expired.
@@ -226,8 +201,7 @@ export class VerifiedReads {
       this.verifier.heights.recordLatest(read.key, agreed.stored)
       return { ...agreed, ageMs: this.#recordAges(agreed.ages) }
     } catch (error) {
-      if (error instanceof MusigError && error.code === 'UNSUPPORTED')
-        this.#onlyQueriesUntil = performance.now() + ONLY_QUERIES_MS
+      if (error instanceof MusigError && error.code === 'UNSUPPORTED') this.#meanings.useOnlyQueries()
       return unlessUnsupported(error)
     }
   }
@@ -236,9 +210,7 @@ export class VerifiedReads {
     const { clusterId } = this.verifier.manifest
     const read = { path, key, fresh, verifyAge, ...(await this.#quorum()), timeoutMs: leftMs() }
     const agreed = await readKeyFromSigners(this.nodes, this.verifier, read)
-    const { stored, queries } = agreed
-    this.#confirmed = queries === 'own' ? undefined : { clusterId, epoch: stored.epoch, queries }
-    if (queries === 'own') this.#onlyQueriesUntil = performance.now() + ONLY_QUERIES_MS
+    this.#meanings.record(clusterId, path, agreed)
     return agreed
   }
 

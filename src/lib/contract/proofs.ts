@@ -75,6 +75,11 @@ export interface ValuesResponse extends Partial<ProofFields> {
    * `default`, or `own` for that of a user's state machine.
    */
   queries: string
+  /**
+   * With `asPath`, if the state machine has `keysOf`: whether a query whose path is the first key
+   * has the default meaning.
+   */
+  isDefaultPath?: boolean
   /** The time at which the node would judge an expiry, in Unix milliseconds. @schema number */
   timeMs: number
 }

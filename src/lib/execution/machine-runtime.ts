@@ -129,6 +129,8 @@ export interface MachineRuntime {
    * receipt cannot show that, because an application may return the same reason.
    */
   usedUndeclaredKey?(txId: Id): boolean
+  /** Whether a user's `keysOf` leaves a path to the default queries. Undefined without `keysOf`. */
+  isDefaultPath?(path: string, signal?: AbortSignal): Promise<boolean | undefined>
   /** Returns what a query path reads, or undefined if it may read any key. */
   keysOf(path: string, signal?: AbortSignal): Promise<readonly string[] | KeyRange | undefined>
   /**

@@ -15,7 +15,7 @@ export type Call =
   | { type: 'apply'; transaction: Transaction; position: Position; maxLength: number }
   | { type: 'dryRun'; transaction: Transaction; position: Position; entries: readonly StoredEntry[] }
   | { type: 'check'; transaction: Transaction }
-  | { type: 'keysOf'; path: string }
+  | { type: 'keysOf' | 'isDefaultPath'; path: string }
   | { type: 'query'; path: string; entries: readonly StoredEntry[] }
 
 /** The result of `apply`. A write without a value deletes its key. */
@@ -91,6 +91,10 @@ export class CallGroupBuilder {
     this.#fields.push('keysOf', path)
   }
 
+  addIsDefaultPath(path: string): void {
+    this.#fields.push('isDefaultPath', path)
+  }
+
   addQuery(path: string, entries: readonly StoredEntry[]): void {
     this.#fields.push('query', path)
     this.#addEntries(entries)
@@ -122,7 +126,7 @@ export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<st
   const next = <Field>() => group.fields[field++] as Field
   while (field < group.fields.length) {
     const type = next<Call['type']>()
-    if (type === 'keysOf') calls.push({ type, path: next() })
+    if (type === 'keysOf' || type === 'isDefaultPath') calls.push({ type, path: next() })
     else if (type === 'query') calls.push({ type, path: next(), entries: next() })
     else {
       const transaction = transactions[transactionIndex++] as Transaction

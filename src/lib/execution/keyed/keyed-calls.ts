@@ -69,7 +69,7 @@ async function runGroup(
   const read = (key: string) => values.get(key)
   for (const [index, call] of calls.entries()) {
     if (!progress.begin(index)) break
-    host.begin(call.type === 'dryRun' ? 'apply' : call.type, index)
+    host.begin(call.type === 'dryRun' ? 'apply' : call.type === 'isDefaultPath' ? 'keysOf' : call.type, index)
     const startedAt = performance.now()
     const pending = startCall(functions, call, read)
     // A module's functions are synchronous, and need not pay for a promise.
@@ -92,6 +92,8 @@ function startCall(functions: DryRunnable, call: Call, read: (key: string) => St
       return functions.check(call.transaction)
     case 'keysOf':
       return functions.keysOf(call.path)
+    case 'isDefaultPath':
+      return functions.isDefaultPath(call.path)
     case 'query':
       return runQuery(functions, call.path, call.entries)
     default:

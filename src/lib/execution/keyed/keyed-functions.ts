@@ -22,6 +22,7 @@ import { MAX_SANDBOXED_RECEIPT_BYTES } from '../../machines/receipt-validation.j
 import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
 import type { Position, Receipt } from '../../machines/state-machine.js'
 import { CALLS_TO_JSON, QUICKJS3_RULES, SYNCHRONOUS_RULES } from '../../machines/state-machine-versions.js'
+import { requireSynchronous } from '../../machines/untrusted-calls.js'
 import { withTimers } from '../../machines/with-timers.js'
 import type { MachineHost } from '../threads/machine-host.js'
 import type { Program } from '../threads/program.js'
@@ -51,6 +52,8 @@ export interface KeyedFunctions {
   check(transaction: Transaction): Eventually<string | undefined>
   apply(transaction: Transaction, position: Position, read: (key: string) => StoredValue): Eventually<KeyedResult>
   keysOf(path: string): Eventually<QueryReads>
+  /** Whether the state machine's `keysOf`, which must exist, leaves a path to the default queries. */
+  isDefaultPath(path: string): Eventually<boolean>
   query(path: string, entries: readonly StoredEntry[]): Eventually<unknown>
   migrate(key: string, value: string): Eventually<StoredEntry[] | undefined>
   migrateSnapshot(snapshot: Uint8Array): Eventually<Iterable<StoredEntry> | undefined>
@@ -116,9 +119,19 @@ function moduleFunctions(
     check: application.check,
     apply: application.apply,
     keysOf: application.keysOf,
+    isDefaultPath: (path) => returnsNothing(() => (exports as unknown as KeyedStateMachine).keysOf?.(path)),
     query: (path, entries) => readEntries(application.startQuery(path), entries),
     migrate: (key, value) => application.migrate?.(key, value),
     migrateSnapshot: (snapshot) => application.migrateSnapshot?.(snapshot),
+  }
+}
+
+/** If `keysOf` fails, the query of the same path reports that. */
+function returnsNothing(keysOf: () => unknown): boolean {
+  try {
+    return (requireSynchronous(keysOf()) ?? null) === null
+  } catch {
+    return false
   }
 }
 
@@ -162,6 +175,10 @@ class ProgramFunctions implements KeyedFunctions {
 
   async keysOf(path: string): Promise<QueryReads> {
     return this.#guard({ keysOf: await this.#callIfProvided('keysOf', () => ({ path })) }).keysOf(path)
+  }
+
+  async isDefaultPath(path: string): Promise<boolean> {
+    return returnsNothing(await this.#call('keysOf', { path }))
   }
 
   async query(path: string, entries: readonly StoredEntry[]): Promise<unknown> {

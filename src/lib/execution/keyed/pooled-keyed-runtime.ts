@@ -104,6 +104,11 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     return this.hasDefaultQueries ? defaultKeysOf(path) : unpagedKeysOf(path)
   }
 
+  async isDefaultPath(path: string, signal?: AbortSignal): Promise<boolean | undefined> {
+    if (!this.pool.provides('keysOf')) return undefined
+    return this.#callForQuery((group) => group.addIsDefaultPath(path), signal)
+  }
+
   get hasDefaultQueries(): boolean {
     return !this.pool.provides('keysOf') && !this.pool.provides('query')
   }

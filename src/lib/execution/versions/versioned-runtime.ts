@@ -354,6 +354,14 @@ export class VersionedRuntime implements MachineRuntime {
     return this.version.runtime.usedUndeclaredKey?.(txId) === true
   }
 
+  /** Only the version that runs at the call may answer, because a client ties the answer to an epoch. */
+  async isDefaultPath(path: string, signal?: AbortSignal): Promise<boolean | undefined> {
+    const { runtime, name } = this.version
+    const isSettled = () => this.#steps.size === 0 && this.version.name === name
+    const isDefault = isSettled() ? await runtime.isDefaultPath?.(path, signal) : undefined
+    return isSettled() ? isDefault : undefined
+  }
+
   /** While a step is pending, the path may come to read other keys. */
   async keysOf(path: string, signal?: AbortSignal): ReturnType<MachineRuntime['keysOf']> {
     const { runtime } = this.version
