@@ -1,4 +1,5 @@
 /** `musig query`: reads from the state machine. */
+import { once } from 'node:events'
 import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../lib/base/errors.js'
 import { excerpt, typedText } from '../lib/base/normalize-user-input.js'
@@ -7,8 +8,10 @@ import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../lib/cli/transaction-flags.js'
 import type { Client, NodeRef, ReadResponse } from '../lib/client/client.js'
+import type { WatchedValue } from '../lib/client/watched-values.js'
 import { type ClusterConnection, withCluster } from '../lib/cluster/open-cluster-client.js'
 import { proveQuery } from '../lib/cluster/prove-query.js'
+import { watchQuery } from '../lib/cluster/watch-query.js'
 import { proofFileText } from '../lib/protocols/results/proof-file.js'
 
 /** Without `--fresh`, how long a linearizable read is tried before falling back to a plain read. */
@@ -24,6 +27,7 @@ export default class Query extends MusigCommand {
     '<%= config.bin %> query acct:alice',
     '<%= config.bin %> query accounts --json',
     '<%= config.bin %> query acct:alice --fresh',
+    '<%= config.bin %> query acct:alice --watch',
     '<%= config.bin %> query doc:1 --from 3',
     '<%= config.bin %> query docs:order.',
     '<%= config.bin %> query acct:alice --proof proof.json && <%= config.bin %> verify proof proof.json',
@@ -40,16 +44,22 @@ export default class Query extends MusigCommand {
       description:
         'Write a proof of the value to this file, - for stdout. It needs a keyed state machine, and a path that reads named keys; for your own state machine, give the key itself. If the key has no value, the file proves that.',
     }),
+    watch: Flags.boolean({
+      description:
+        'Print the current value, and then each newer one, until Ctrl-C. Each is one line of JSON, or null if there is no value; with --json, the line also has its position and proof. Values in between may be skipped. The path must read one key; for your own state machine, give the key itself.',
+      exclusive: ['proof'],
+    }),
     ...fromFlag,
     ...verifyFlag,
     ...clusterFlag,
   }
 
-  async run(): Promise<object> {
+  async run(): Promise<object | undefined> {
     const { args, flags } = await this.parse(Query)
     const { cluster, from, fresh } = flags
     if (args.path === '') throw new MusigError('BAD_INPUT', 'the path is empty; give one, as in acct:alice')
     const location = { home: this.home(flags), cluster, ...verifySettingsOf(flags) }
+    if (flags.watch) return withCluster(location, (connection) => this.#watch(connection, args.path, from))
     const { proof: file } = flags
     if (file !== undefined) return withCluster(location, (connection) => this.#prove(connection, args.path, file, from))
     const { path, value, ageMs, verified, verifiedBy, at } = await withCluster(location, ({ client }) =>
@@ -78,6 +88,18 @@ export default class Query extends MusigCommand {
     if (file !== '-') this.#print(value)
     const ageMs = from === undefined ? 0 : null
     return { path, value, ageMs, verified: true, verifiedBy: 'proof', ...(file === '-' && { proof }) }
+  }
+
+  async #watch(connection: ClusterConnection, typed: string, from: NodeRef | undefined): Promise<undefined> {
+    const path = typedText(typed, 'the path')
+    const print = ({ value = null, verified, key, epoch, height, text, proof }: WatchedValue) => {
+      if (this.jsonEnabled()) this.logJsonLine({ path, value, verified, at: { key, epoch, height }, text, proof })
+      else this.draw(() => jsonText(value))
+    }
+    const warning = ({ message }: MusigError) => this.warn(message)
+    await this.interruptible((signal) =>
+      Promise.race([watchQuery(connection, path, print, { from, warning }), once(signal, 'abort')]),
+    )
   }
 
   #print(value: unknown): void {

@@ -59,6 +59,10 @@ export class LyingProxy {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`
   }
 
+  get connections(): number {
+    return this.#sockets.size
+  }
+
   /** Ends all connections, and stops lying. */
   reset(): void {
     this.lies = {}

@@ -46,6 +46,7 @@ import type {
   Suspicion,
 } from '../../../src/lib/contract/status.js'
 import type { TransactionPage, TransactionResult } from '../../../src/lib/contract/transactions.js'
+import type { ProvedValue } from '../../../src/lib/contract/watch.js'
 import type { EvidenceKind } from '../../../src/lib/core/model/evidence.js'
 import type {
   BatchStatus,
@@ -119,6 +120,8 @@ export interface ResponseTypes {
   KeyValue: KeyValue
   /** The [stored values of keys](docs/api.md#proofs-of-values). */
   ValuesResponse: ValuesResponse
+  /** A value in a [watch](docs/watching.md#over-http). */
+  ProvedValue: ProvedValue
   /** The digest of a recent state. */
   StateDigest: StateDigestResponse
   /** What a transaction would do. */

@@ -1,8 +1,8 @@
-/** The schemas of the messages that only subscriptions have (api.md, *Subscriptions*). */
+/** The schemas of the messages that only subscriptions and watches have (api.md, *Subscriptions*). */
 
 import type { EndReason } from '../../../src/lib/node/api/subscriber-channel.js'
 import { derived } from './derived-schemas.js'
-import { anyOf, component, named, oneOf, text, untypedComponent } from './schema.js'
+import { anyOf, boolean, component, named, oneOf, text, untypedComponent } from './schema.js'
 
 const cursor = untypedComponent('Cursor', 'A point from which a subscription can resume, at any node.', {
   reached: [text, 'The value of `after` with which to resume.'],
@@ -13,6 +13,17 @@ const streamEnd = component<{ reason: EndReason; message: string }>('StreamEnd',
   reason: [oneOf('unavailable', 'revoked', 'pruned'), 'With `revoked`, get a new token. Otherwise try another node.'],
   message: [text, 'One line for people.'],
 })
+
+const heartbeat = untypedComponent('Heartbeat', 'Tells a watcher that the node keeps up with the cluster.', {
+  current: [boolean, 'Always true.'],
+})
+
+/** The data of one event of a watch. */
+export const watchEvent = named<unknown>(
+  'WatchEvent',
+  'The `data` of one event. An event without a name is a `ProvedValue`, `heartbeat` is a `Heartbeat`, and `end` is a `StreamEnd`.',
+  anyOf(derived('ProvedValue'), heartbeat, streamEnd),
+)
 
 /** The data of one Server-Sent Event. */
 export const subscriptionEvent = named<unknown>(

@@ -6,6 +6,7 @@
 import type { Id } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import type { TransactionPage, TransactionResult } from '../contract/transactions.js'
+import { checkWatchedKeys } from '../contract/watch.js'
 import { type Manifest, type ManifestArgument, readManifest, withThresholds } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
@@ -40,6 +41,8 @@ import { VerifiedReads } from './verified-reads.js'
 import { lookUpVerified } from './verify-lookups.js'
 import type { ClientResult } from './verify-results.js'
 import { VerifyingSender } from './verifying-sender.js'
+import { Watch, type WatchOptions } from './watch.js'
+import type { WatchedValue } from './watched-values.js'
 
 export type { ClientOptions, NodeRef, ReadOptions, ReadResponse }
 
@@ -123,7 +126,7 @@ const TRANSACTION_READ = {
  */
 export class Client extends InspectionClient {
   readonly #nodes: NodeConnections
-  /** The functions that end the running subscriptions. */
+  /** The functions that end the running subscriptions and watches. */
   readonly #subscriptions = new Set<() => void>()
   readonly #selector: SignerSelector
   readonly #sender: TransactionSender
@@ -457,7 +460,41 @@ export class Client extends InspectionClient {
   }
 
   /**
-   * Ends all subscriptions, connections and waits. Transactions that were already submitted may
+   * Watches the stored values of 1 to 64 keys of a keyed state machine. Calls `onValue` with the
+   * current value of each key, then resolves with a function that ends the watch, and from then on
+   * calls `onValue` when a value has changed. A watch may skip values, but never goes back. The
+   * values of different keys need not be from one state.
+   *
+   * A client that verifies checks the proof of each value, and listens to so many signers that one
+   * is honest. It replaces those that fail or withhold a change.
+   *
+   * Throws `BAD_INPUT` if a key or the token is invalid, `UNSUPPORTED` if the state machine is not
+   * keyed or the signers are too old, `CHECK_FAILED` if the client knows too few signers, and
+   * `UNREACHABLE` or `TIMED_OUT` if too few of them serve the watch.
+   *
+   * @example
+   * const stop = await client.watch(['acct:alice'], ({ key, value }) => console.log(key, value))
+   */
+  async watch<T = unknown>(
+    keys: readonly string[],
+    onValue: (value: WatchedValue<T>) => void,
+    options: WatchOptions = {},
+  ): Promise<() => void> {
+    if (this.#nodes.isClosed) throw clientClosedError(false)
+    checkWatchedKeys(keys)
+    const watch = new Watch(this.#nodes, this.#verifier, [...keys], onValue as (value: WatchedValue) => void, options)
+    const end = () => {
+      this.#subscriptions.delete(end)
+      watch.close()
+    }
+    this.#subscriptions.add(end)
+    watch.started.catch(end)
+    await watch.started
+    return end
+  }
+
+  /**
+   * Ends all subscriptions, watches, connections and waits. Transactions that were already submitted may
    * still be executed. The client cannot be used afterwards.
    */
   close(): void {

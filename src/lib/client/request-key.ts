@@ -40,7 +40,7 @@ export interface KeyRequest {
 }
 
 /** Returns the fact that a proof of a stored value must cover. */
-function valueFact({ epoch, key, height, text }: KeyValue): ValueFact {
+export function valueFact({ epoch, key, height, text }: KeyValue): ValueFact {
   return { type: 'value', epoch, key, height, valueHash: text === null ? null : valueHash(key, text) }
 }
 
@@ -85,7 +85,8 @@ export async function requestKey(
   }
 }
 
-function readKeyValue(json: unknown, requested: string): KeyValue | undefined {
+/** Returns undefined unless this is a well-formed value of the requested key. */
+export function readKeyValue(json: unknown, requested: string): KeyValue | undefined {
   const { key, epoch, height, text } = (json ?? {}) as Record<string, unknown>
   if (key !== requested || !isCount(epoch) || !isCount(height)) return undefined
   // Half a surrogate pair has the same UTF-8 form, and so the same hash, as U+FFFD.

@@ -126,7 +126,7 @@ export class SubscriptionSocket {
 }
 
 /** Reads why a handshake was rejected. Older nodes and proxies send only a status. */
-async function readRejection(status: number, body: AsyncIterable<Uint8Array>): Promise<Disconnection> {
+export async function readRejection(status: number, body: AsyncIterable<Uint8Array>): Promise<Disconnection> {
   const { message, reason } = await readError(body)
   const text = typeof message === 'string' ? message : (STATUS_REASONS[status] ?? 'the subscription was rejected')
   const rejection = (type: Disconnection['type']) => ({ type, reason: `${text} (HTTP ${status})` })

@@ -40,6 +40,18 @@ export const API_LIMITS = {
   filteredCursorMs: 1_000,
   /** How long a node that has not reached a subscriber's cursor tries to catch up. */
   resumeMs: 3_000,
+  watchers: 1_024,
+  /** The shortest time between two values of a watched key. */
+  watchPauseMs: 250,
+  /** The most values that a node sends to all its watchers. */
+  watchMessagesPerSecond: 1_000,
+  /** The most bytes of large values that are buffered for all watchers. */
+  watchBytes: 32 * 1024 * 1024,
+  watchHeartbeatMs: 5_000,
+  /** The time between two pings to a watcher, which must respond before the next one. */
+  watchPingMs: 30_000,
+  /** How long a node may fail to catch up, or to prove values, before it ends its watches. */
+  watchLagMs: 10_000,
   /** The number of state exports that a node serves at once. */
   exports: 2,
   /** How long a node tries to catch up before an export. */

@@ -25,6 +25,7 @@ export const CAPABILITIES = {
   'cluster-time': 'measuring clocks',
   'list-search': 'searching transactions by sender or key prefix',
   'subscribe-filter': 'filtering a subscription by key',
+  watch: 'watching the values of keys',
   'health-reads': 'a health check for reads',
   'unicode-15-keys': 'keys in the NFC of Unicode 15.0',
   'dry-run': 'dry runs of transactions',

@@ -2,6 +2,7 @@
  * The WebSocket of a subscription in a browser. A page cannot see the response to a handshake, send
  * pings or stop reading, so HTTP requests and a limit stand in for these.
  */
+import { WATCH_PATH } from '../../contract/watch.js'
 import { chunksOf, fetchFromNode, headersOf, UNEXPLAINED } from './browser-http.js'
 import type { Socket, SocketEvents, SocketTarget } from './platform.js'
 
@@ -32,8 +33,10 @@ export function openSocket({ url, token, maxMessageBytes }: SocketTarget, events
   }
   // The node rejects the same subscription as Server-Sent Events for the same reason.
   const explainRejection = async () => {
-    const response = await fetchFromNode(new URL(`/api/events${url.search}`, url), token, { signal })
-    if (response.ok || response.status === 404) events.closed('the node responds, but accepts no WebSocket')
+    const isWatch = url.pathname === WATCH_PATH
+    const response = await fetchFromNode(isWatch ? url : new URL(`/api/events${url.search}`, url), token, { signal })
+    if (response.ok || (response.status === 404 && !isWatch))
+      events.closed('the node responds, but accepts no WebSocket')
     else events.rejected(response.status, chunksOf(response))
   }
   const connect = async () => {

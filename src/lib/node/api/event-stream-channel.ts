@@ -8,7 +8,7 @@ const RETRY_MS = 1_000
 
 /** Whether a request asks for Server-Sent Events by its path. */
 export function isEventsRequest({ url = '' }: IncomingMessage): boolean {
-  return /^(https?:\/\/[\w.:[\]-]+)?\/api\/events(\?|$)/.test(url)
+  return /^(https?:\/\/[\w.:[\]-]+)?\/api\/(events|watch)(\?|$)/.test(url)
 }
 
 /** Returns the id of the last event that a reconnecting subscriber has received. */
@@ -62,7 +62,7 @@ export class EventStreamChannel implements SubscriberChannel {
   }
 
   send({ type, text, cursor }: SubscriberMessage, flushed?: () => void): void {
-    const name = type === 'transaction' ? '' : `event: ${type}\n`
+    const name = type === 'transaction' || type === 'value' ? '' : `event: ${type}\n`
     this.#write(`${name}${cursor ? `id: ${cursor()}\n` : ''}data: ${text}\n\n`, flushed)
   }
 

@@ -112,6 +112,14 @@ export const ROUTES: readonly Route[] = [
   },
   {
     method: 'GET',
+    path: '/api/watch',
+    summary: 'Receive the proved values of keys whenever they change.',
+    handler: ({ watchers }) => ({ send: (response) => watchers.sendEvents(response) }),
+    servesResults: true,
+    needsCurrentState: true,
+  },
+  {
+    method: 'GET',
     path: '/api/state',
     summary: 'Export the whole state of the state machine.',
     handler: ({ exports, request }) => exports.respondTo(request),

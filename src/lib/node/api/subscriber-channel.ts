@@ -1,5 +1,5 @@
 /**
- * What a subscription needs from its transport. `websocket-channel.ts` and
+ * What a subscription or a watch needs from its transport. `websocket-channel.ts` and
  * `event-stream-channel.ts` implement it.
  */
 
@@ -8,12 +8,15 @@ export type EndReason = 'unavailable' | 'revoked' | 'pruned'
 
 /** A message of a subscription. */
 export interface SubscriberMessage {
-  type: 'transaction' | 'cursor' | 'proof'
+  type: 'transaction' | 'cursor' | 'proof' | 'value' | 'heartbeat'
   /** One line of JSON. */
   text: string
   /** Returns the cursor after this message. Absent if the last cursor still applies. */
   cursor?: (() => string) | undefined
 }
+
+/** Starts to serve an admitted request. Returns the function to call when the channel has closed. */
+export type StartStream = (channel: SubscriberChannel) => () => void
 
 /** The connection to one subscriber. */
 export interface SubscriberChannel {

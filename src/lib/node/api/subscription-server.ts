@@ -17,7 +17,7 @@ import { BatchProofs } from './prove-batches-for-subscribers.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
-import type { SubscriberChannel } from './subscriber-channel.js'
+import type { StartStream, SubscriberChannel } from './subscriber-channel.js'
 import { ResultLines, SubscriberConnection, type SubscriberOptions } from './subscriber-connection.js'
 import { findResumePoint, type ResumePoint } from './subscription-resume-point.js'
 import type { Revocations } from './token-revocation.js'
@@ -38,6 +38,8 @@ export interface SubscriptionServerOptions {
   headers: Readonly<Record<string, string>>
   /** Throws if this caller may not open a WebSocket now. */
   check: (request: IncomingMessage) => void
+  /** Admits a WebSocket that is no subscription. Returns undefined for a subscription. */
+  admitOther?: (request: IncomingMessage) => Promise<StartStream> | undefined
   /** Called with internal errors, which the client did not cause. */
   failed: (error: unknown) => void
   /** The time between two pings; `API_LIMITS.subscriberPingMs` by default. */
@@ -124,10 +126,15 @@ export class SubscriptionServer {
 
   async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
     this.options.check(request)
-    const admitted = await this.#admit(request, cursorIn(urlOf(request)))
+    const start = await (this.options.admitOther?.(request) ?? this.#admitWebSocket(request))
     this.#webSockets.handleUpgrade(request, socket, head, (webSocket) =>
-      webSocket.once('close', this.#add(request, new WebSocketChannel(webSocket), admitted)),
+      webSocket.once('close', start(new WebSocketChannel(webSocket))),
     )
+  }
+
+  async #admitWebSocket(request: IncomingMessage): Promise<StartStream> {
+    const admitted = await this.#admit(request, cursorIn(urlOf(request)))
+    return (channel) => this.#add(request, channel, admitted)
   }
 
   /** `after` is empty for a start at the present, and undefined if no cursors are wanted. */

@@ -1,0 +1,175 @@
+/**
+ * Sends the proved values of watched keys when they change (protocol/reads.md, *Watches*). The feed
+ * works in rounds. A round needs one result certificate, and one message for each key, however many
+ * watchers it has. Only the names of keys are queued, so a slow watcher skips values.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { getOrAdd } from '../../base/collections.js'
+import { API_LIMITS } from '../../contract/api-constants.js'
+import type { KeyValue } from '../../contract/proofs.js'
+import type { ProvedValue } from '../../contract/watch.js'
+import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
+import { MAX_SUBJECTS } from '../../core/model/result-messages.js'
+import type { StartedBatch } from '../../execution/started-batch.js'
+import { awaitTurn } from '../../system/shared-turns.js'
+import type { NodeStatusSource } from './node-status.js'
+
+/** A message counts as one more for each this many characters. */
+const LENGTH_OF_MESSAGE = 16 * 1024
+/** After this many messages, the node's other work gets a turn. */
+const MESSAGES_PER_TURN = 64
+
+/** The receiver of the values of some keys. */
+export interface Watcher {
+  readonly keys: readonly string[]
+  /** Whether earlier messages fill its buffer. */
+  readonly isBusy: boolean
+  /** Returns false if there is no room for the message now. */
+  offer(text: string): boolean
+}
+
+interface Delivery {
+  value: KeyValue
+  watchers: Watcher[]
+}
+
+export class ValueFeed {
+  /** Why the latest round has sent nothing, and when the rounds began to fail. */
+  failure: { reason: string; since: number } | undefined
+  readonly #watchers = new Map<string, Set<Watcher>>()
+  /** The watchers that lack the latest value of each key. The key that has waited longest is first. */
+  readonly #due = new Map<string, Set<Watcher>>()
+  #isRunning = false
+  readonly #unsubscribe: () => void
+
+  constructor(
+    private readonly state: Pick<NodeStatusSource, 'executor' | 'results'>,
+    private readonly failed: (error: unknown) => void,
+  ) {
+    this.#unsubscribe = state.executor.queue.onCommit((_batch, _outcomes, _isReplay, started) =>
+      this.#onCommit(started),
+    )
+  }
+
+  /** Sends a watcher the present values of its keys, and then their changes. */
+  add(watcher: Watcher): void {
+    for (const key of watcher.keys) {
+      getOrAdd(this.#watchers, key, () => new Set()).add(watcher)
+      this.#queue(key, watcher)
+    }
+    void this.#run()
+  }
+
+  remove(watcher: Watcher): void {
+    for (const byKey of [this.#watchers, this.#due])
+      for (const key of watcher.keys) {
+        byKey.get(key)?.delete(watcher)
+        if (byKey.get(key)?.size === 0) byKey.delete(key)
+      }
+  }
+
+  close(): void {
+    this.#unsubscribe()
+    this.#watchers.clear()
+    this.#due.clear()
+  }
+
+  /**
+   * A key stays due even if a later batch restores the value that was sent last. Another signer may
+   * have sent the client the value in between, and could then withhold the restored one (WATCH-2).
+   */
+  #onCommit(started: StartedBatch): void {
+    if (this.#watchers.size === 0) return
+    for (const key of changedKeys(started) ?? this.#watchers.keys()) {
+      // Sharing the set keeps the work of a commit independent of the number of watchers.
+      const all = this.#watchers.get(key)
+      if (all) this.#due.set(key, all)
+    }
+    if (this.#due.size > 0) void this.#run()
+  }
+
+  #queue(key: string, watcher: Watcher): void {
+    if (this.#watchers.get(key)?.has(watcher)) getOrAdd(this.#due, key, () => new Set()).add(watcher)
+  }
+
+  async #run(): Promise<void> {
+    if (this.#isRunning) return
+    this.#isRunning = true
+    try {
+      await awaitTurn()
+      while (this.#due.size > 0) {
+        const messages = await this.#sendRound()
+        const pauseMs = Math.max(API_LIMITS.watchPauseMs, (1000 * messages) / API_LIMITS.watchMessagesPerSecond)
+        await sleep(pauseMs, undefined, { ref: false })
+      }
+    } catch (error) {
+      this.failed(error)
+    }
+    this.failure = undefined
+    this.#isRunning = false
+  }
+
+  /** Returns how many messages the round counts as. */
+  async #sendRound(): Promise<number> {
+    const round = this.#takeRound()
+    if (!round) return this.#retry([], 'it is upgrading or restoring its state')
+    if (round.length === 0) {
+      this.failure = undefined
+      return 0
+    }
+    const certificate = await this.state.results.certify(round.map(({ value }) => subjectOf(value)))
+    if (typeof certificate === 'string') return this.#retry(round, certificate)
+    this.failure = undefined
+    let [messages, nextTurnAt] = [0, MESSAGES_PER_TURN]
+    for (const { value, watchers } of round) {
+      const text = JSON.stringify({ ...value, proof: certificate.prove([subjectOf(value)]) } satisfies ProvedValue)
+      for (const watcher of watchers) {
+        if (watcher.offer(text)) messages += weightOf(text)
+        else this.#queue(value.key, watcher)
+        if (messages < nextTurnAt) continue
+        nextTurnAt = messages + MESSAGES_PER_TURN
+        await awaitTurn()
+      }
+    }
+    return messages
+  }
+
+  /** Reads the keys that have waited longest. Returns undefined if the state cannot be read now. */
+  #takeRound(): Delivery[] | undefined {
+    const { executor, results } = this.state
+    const round: Delivery[] = []
+    let room: number = API_LIMITS.watchMessagesPerSecond
+    for (const [key, due] of [...this.#due]) {
+      if (round.length === MAX_SUBJECTS || room <= 0) break
+      const ready = [...due].filter(({ isBusy }) => !isBusy)
+      if (ready.length === 0) continue
+      const [value] = results.values.read([key], executor.executedBatches) ?? []
+      if (!value) return round.length > 0 ? round : undefined
+      this.#due.delete(key)
+      for (const watcher of due) if (watcher.isBusy) this.#queue(key, watcher)
+      round.push({ value, watchers: ready })
+      room -= ready.length * weightOf(value.text ?? '')
+    }
+    return round
+  }
+
+  #retry(round: readonly Delivery[], reason: string): 0 {
+    for (const { value, watchers } of round) for (const watcher of watchers) this.#queue(value.key, watcher)
+    this.failure = { reason, since: this.failure?.since ?? performance.now() }
+    return 0
+  }
+}
+
+/** Returns undefined if any key may have changed, as in the migration of an upgrade. */
+function changedKeys({ reconfiguration, values }: StartedBatch): string[] | undefined {
+  if (reconfiguration) return decodeReconfiguration(reconfiguration.transaction).step.type === 'renew' ? [] : undefined
+  return values?.changes?.filter(([, before, after]) => before !== after).map(([key]) => key)
+}
+
+function subjectOf({ epoch, key, height }: KeyValue) {
+  return { type: 'value' as const, epoch, key, height }
+}
+
+function weightOf({ length }: string): number {
+  return 1 + Math.floor(length / LENGTH_OF_MESSAGE)
+}

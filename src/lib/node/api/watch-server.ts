@@ -1,0 +1,138 @@
+/**
+ * Admits the watchers of both transports, and tells them that this node keeps up with the cluster
+ * (protocol/reads.md, *Watches*). `value-feed.ts` sends the values.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { inChunks } from '../../base/collections.js'
+import { MusigError } from '../../base/errors.js'
+import { checkWatchedKeys } from '../../contract/watch.js'
+import { ByteBudget } from '../../system/byte-budget.js'
+import { sharesOf } from '../../system/process-limits.js'
+import { awaitTurn } from '../../system/shared-turns.js'
+import { EventStreamChannel } from './event-stream-channel.js'
+import type { NodeStatusSource } from './node-status.js'
+import type { AwaitCaughtUp } from './read-consistency.js'
+import { API_LIMITS, HttpError } from './request-validation.js'
+import type { StartStream, SubscriberChannel } from './subscriber-channel.js'
+import type { Revocations } from './token-revocation.js'
+import { urlOf } from './url-parameters.js'
+import { ValueFeed } from './value-feed.js'
+import { WatcherConnection } from './watcher-connection.js'
+
+const STOPPING = 'the node is stopping'
+const NOT_CURRENT = 'this node cannot confirm that its state is current: it lags, or too few signers respond to it'
+const HEARTBEATS_PER_TURN = 64
+
+export interface WatchServerOptions {
+  state: Pick<NodeStatusSource, 'executor' | 'results'>
+  /** A read barrier that ends when the batches are committed. */
+  awaitCaughtUp: AwaitCaughtUp
+  revocations: Revocations
+  /** Called with internal errors, which the client did not cause. */
+  failed: (error: unknown) => void
+  heartbeatMs?: number
+}
+
+export class WatchServer {
+  readonly #watchers = new Set<WatcherConnection>()
+  /** The number of requests that wait for their read barrier. They count as watchers. */
+  #pending = 0
+  #isClosed = false
+  #isConfirming = false
+  readonly #feed: ValueFeed
+  readonly #unsent = new ByteBudget(API_LIMITS.watchBytes, 'watched values')
+  readonly #timers: NodeJS.Timeout[]
+
+  constructor(private readonly options: WatchServerOptions) {
+    const { state, heartbeatMs = API_LIMITS.watchHeartbeatMs } = options
+    const failed = (error: unknown) => {
+      options.failed(error)
+      this.end('this node has failed to read or prove a value')
+    }
+    const ping = () => {
+      for (const watcher of this.#watchers) watcher.ping()
+    }
+    this.#feed = new ValueFeed(state, failed)
+    this.#timers = [
+      setInterval(() => this.#confirmCurrent().catch(failed), heartbeatMs).unref(),
+      setInterval(ping, API_LIMITS.watchPingMs).unref(),
+    ]
+  }
+
+  /** Ends all current watches. */
+  end(reason: string): void {
+    for (const watcher of this.#watchers) {
+      this.#feed.remove(watcher)
+      watcher.channel.close('unavailable', reason)
+    }
+  }
+
+  /** Ends all watches and accepts no more. */
+  close(): void {
+    this.#isClosed = true
+    for (const timer of this.#timers) clearInterval(timer)
+    this.end(STOPPING)
+    this.#feed.close()
+  }
+
+  /** Responds to an authenticated request with Server-Sent Events, and resolves when they end. */
+  async sendEvents(response: ServerResponse): Promise<void> {
+    const start = await this.admit(response.req)
+    if (response.headersSent || response.destroyed) return
+    const channel = new EventStreamChannel(response)
+    if (response.req.method === 'HEAD') return void response.end()
+    response.once('close', start(channel))
+    await channel.ended
+  }
+
+  /** Throws unless this node can serve an authenticated request with current values (WATCH-1). */
+  async admit(request: IncomingMessage): Promise<StartStream> {
+    const { state, awaitCaughtUp } = this.options
+    const keys = urlOf(request).searchParams.getAll('key')
+    checkWatchedKeys(keys)
+    const limit = Math.min(API_LIMITS.watchers, Math.floor(sharesOf().apiConnections / 4))
+    if (this.#watchers.size + this.#pending >= limit)
+      throw new HttpError(503, `this node has reached its limit of ${limit} watchers; use another node`)
+    this.#pending++
+    const isCurrent = await awaitCaughtUp(keys, API_LIMITS.watchLagMs).finally(() => this.#pending--)
+    if (this.#isClosed || !isCurrent) throw new HttpError(503, this.#isClosed ? STOPPING : NOT_CURRENT)
+    if (!state.executor.machine.values)
+      throw new MusigError('UNSUPPORTED', 'only a keyed state machine has values to watch; use a subscription instead')
+    return (channel) => this.#add(request, channel, keys)
+  }
+
+  #add(request: IncomingMessage, channel: SubscriberChannel, keys: readonly string[]): () => void {
+    const lease = this.#unsent.lease()
+    const watcher = new WatcherConnection(keys, channel, lease)
+    this.#watchers.add(watcher)
+    this.#feed.add(watcher)
+    const unwatch = this.options.revocations.watch(request, ({ message }) => channel.close('revoked', message))
+    return () => {
+      this.#watchers.delete(watcher)
+      this.#feed.remove(watcher)
+      lease.end()
+      unwatch()
+    }
+  }
+
+  /**
+   * To a watcher, a node that is cut off looks like one whose keys are quiet. One read barrier for
+   * all watchers tells the two apart (WATCH-3).
+   */
+  async #confirmCurrent(): Promise<void> {
+    if (this.#watchers.size === 0 || this.#isConfirming) return
+    this.#isConfirming = true
+    const isCurrent = await this.options.awaitCaughtUp(null, API_LIMITS.watchLagMs).finally(() => {
+      this.#isConfirming = false
+    })
+    if (!isCurrent) return this.end(NOT_CURRENT)
+    const { failure } = this.#feed
+    if (failure && performance.now() - failure.since > API_LIMITS.watchLagMs)
+      this.end(`this node cannot prove values: ${failure.reason}`)
+    if (failure) return
+    for (const some of inChunks([...this.#watchers], HEARTBEATS_PER_TURN)) {
+      for (const watcher of some) watcher.sendHeartbeat()
+      await awaitTurn()
+    }
+  }
+}

@@ -1,0 +1,60 @@
+/** Bounds what a node buffers for one watcher, and drops a watcher that has stopped reading. */
+import { MusigError } from '../../base/errors.js'
+import { HEARTBEAT } from '../../contract/watch.js'
+import type { Lease } from '../../system/byte-budget.js'
+import type { SubscriberChannel } from './subscriber-channel.js'
+import type { Watcher } from './value-feed.js'
+
+/** A watcher gets no further value while more bytes than this wait for it. */
+const MAX_BUFFERED_BYTES = 64 * 1024
+
+export class WatcherConnection implements Watcher {
+  #hasResponded = true
+  /** Whether other watchers have left no room for a value, so that a heartbeat would mislead. */
+  #wasPassedOver = false
+
+  constructor(
+    readonly keys: readonly string[],
+    readonly channel: SubscriberChannel,
+    private readonly lease: Lease,
+  ) {
+    // A client that sends pongs without reading could otherwise hold its buffer for ever.
+    channel.onAlive(() => {
+      this.#hasResponded ||= channel.bufferedBytes === 0
+    })
+  }
+
+  get isBusy(): boolean {
+    return !this.channel.isOpen || this.channel.bufferedBytes > MAX_BUFFERED_BYTES
+  }
+
+  offer(text: string): boolean {
+    if (this.isBusy) return false
+    const bytes = Buffer.byteLength(text)
+    try {
+      this.lease.take(bytes)
+    } catch (error) {
+      if (!(error instanceof MusigError)) throw error
+      this.#wasPassedOver = true
+      return false
+    }
+    this.channel.send({ type: 'value', text }, () => {
+      this.lease.giveBack(bytes)
+      // On a slow link, pings queue behind the values.
+      this.#hasResponded = true
+    })
+    return true
+  }
+
+  sendHeartbeat(): void {
+    if (!this.isBusy && !this.#wasPassedOver) this.channel.send({ type: 'heartbeat', text: HEARTBEAT })
+    this.#wasPassedOver = false
+  }
+
+  /** Pings the watcher, or drops it if it has not responded to the previous ping. */
+  ping(): void {
+    if (!this.#hasResponded) return this.channel.terminate()
+    this.#hasResponded = false
+    this.channel.ping()
+  }
+}

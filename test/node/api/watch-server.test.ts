@@ -1,0 +1,147 @@
+/** The node's side of watches, over a state and channels that the test controls. */
+import type { IncomingMessage } from 'node:http'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { SubscriberChannel } from '../../../src/lib/node/api/subscriber-channel.js'
+import { Revocations } from '../../../src/lib/node/api/token-revocation.js'
+import { WatchServer, type WatchServerOptions } from '../../../src/lib/node/api/watch-server.js'
+import { WatcherConnection } from '../../../src/lib/node/api/watcher-connection.js'
+import { ByteBudget } from '../../../src/lib/system/byte-budget.js'
+import { until } from '../../until.js'
+
+class Channel implements SubscriberChannel {
+  isOpen = true
+  bufferedBytes = 0
+  values: string[] = []
+  heartbeats = 0
+  end = ''
+  pong = () => {}
+  send: SubscriberChannel['send'] = ({ type, text }, flushed) => {
+    const value = JSON.parse(text)
+    if (type === 'heartbeat') this.heartbeats++
+    else this.values.push(`${value.key}=${value.text}@${value.height}`)
+    flushed?.()
+  }
+  ping() {}
+  onAlive(listener: () => void) {
+    this.pong = listener
+  }
+  close(reason: string, message = '') {
+    this.isOpen = false
+    this.end ||= `${reason} ${message}`
+  }
+  terminate() {
+    this.close('terminated')
+  }
+}
+
+const stops: (() => void)[] = []
+test.after.each(() => {
+  for (const stop of stops.splice(0)) stop()
+})
+
+function startNode() {
+  const node = { isCurrent: true, isRevoked: false, canProve: true, certificates: 0 }
+  const stored = new Map<string, { height: number; text: string | null }>()
+  const read = (key: string) => ({ key, epoch: 0, height: 0, text: null, ...stored.get(key) })
+  let onCommit = (..._: unknown[]) => {}
+  const listen = (listener: typeof onCommit) => {
+    onCommit = listener
+    return () => {}
+  }
+  const certify = async () => {
+    node.certificates++
+    return node.canProve ? { prove: () => ({}) } : 'too few signers'
+  }
+  const state = {
+    executor: { machine: { values: {} }, queue: { onCommit: listen } },
+    results: { certify, values: { read: (keys: string[]) => keys.map(read) } },
+  } as unknown as WatchServerOptions['state']
+  const revocations = new Revocations(() => assert.not(node.isRevoked), 10)
+  const awaitCaughtUp = async () => node.isCurrent
+  const server = new WatchServer({ state, revocations, awaitCaughtUp, failed: console.error, heartbeatMs: 10 })
+  stops.push(
+    () => server.close(),
+    () => revocations.close(),
+  )
+  return Object.assign(node, {
+    write(key: string, text: string) {
+      const before = read(key)
+      stored.set(key, { height: before.height + 1, text })
+      onCommit({}, [], false, { values: { changes: [[key, before.text, text]] } })
+    },
+    async watch(query: string) {
+      const channel = new Channel()
+      const start = await server.admit({ url: `/api/watch?${query}`, headers: {} } as IncomingMessage)
+      return Object.assign(channel, { disconnect: start(channel) })
+    },
+  })
+}
+
+const sees = ({ values }: Channel, value: string) => until(`${value} arrives`, () => values.includes(value))
+
+test('watchers share certificates, up to a limit that a disconnect makes room in', async () => {
+  const node = startNode()
+  const outcomes = await Promise.allSettled(Array.from({ length: 1025 }, (_, i) => node.watch(`key=k${i % 10}`)))
+  const watchers = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []))
+  assert.match(await node.watch('key=a').then(String, String), `limit of ${watchers.length} watchers`)
+  await until('all have a value', () => watchers.every(({ values }) => values.length === 1))
+  assert.is(node.certificates, 1)
+  watchers[0]?.disconnect()
+  await node.watch('key=a')
+})
+
+test('a key is sent after a change that was undone, but not after a write of the same value', async () => {
+  const node = startNode()
+  for (const key of ['same', 'undone']) node.write(key, '1')
+  const watcher = await node.watch('key=same&key=undone')
+  await sees(watcher, 'undone=1@1')
+  node.write('same', '1')
+  for (const text of ['2', '1']) node.write('undone', text)
+  await sees(watcher, 'undone=1@3')
+  assert.equal(watcher.values, ['same=1@1', 'undone=1@1', 'undone=1@3'])
+})
+
+test('a slow watcher skips values, and a failed proof is requested again', async () => {
+  const node = startNode()
+  node.canProve = false
+  const [slow, fast] = [await node.watch('key=a'), await node.watch('key=a')]
+  slow.bufferedBytes = 1_000_000
+  await until('a proof has failed', () => node.certificates > 0)
+  node.canProve = true
+  await sees(fast, 'a=null@0')
+  node.write('a', '1')
+  await sees(fast, 'a=1@1')
+  slow.bufferedBytes = 0
+  await sees(slow, 'a=1@1')
+  assert.is(slow.values.length, 1)
+})
+
+test('a node that is cut off ends its watches and admits none', async () => {
+  const node = startNode()
+  const watcher = await node.watch('key=a')
+  await until('a heartbeat arrives', () => watcher.heartbeats > 0)
+  node.isCurrent = false
+  assert.match(await node.watch('key=a').then(String, String), /cannot confirm/)
+  await until('the watch ends', () => watcher.end.startsWith('unavailable'))
+})
+
+test('a watch ends with its token', async () => {
+  const node = startNode()
+  const watcher = await node.watch('key=a')
+  node.isRevoked = true
+  await until('the watch ends', () => watcher.end.startsWith('revoked'))
+})
+
+test('a watcher that sends pongs without reading is dropped', () => {
+  for (const bufferedBytes of [0, 1]) {
+    const channel = Object.assign(new Channel(), { bufferedBytes })
+    const watcher = new WatcherConnection(['a'], channel, new ByteBudget(0, 'values').lease())
+    watcher.ping()
+    channel.pong()
+    watcher.ping()
+    assert.is(channel.isOpen, bufferedBytes === 0)
+  }
+})
+
+test.run()
