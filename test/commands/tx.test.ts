@@ -384,6 +384,14 @@ test('show says what a transaction was, and watch filters from the start or fail
   assert.match(gap.stdout + gap.stderr, /may have missed transactions/)
 })
 
+test('query --watch prints what query prints until Ctrl-C, and takes no listing', async () => {
+  const path = ['query', 'acct:filtered']
+  const { code, stdout } = await cluster.process([...path, '--watch', '--json'], { stopAt: /"proof"/, stopAfterMs: 0 })
+  const { value, verified } = JSON.parse(stdout)
+  assert.equal([code, value, verified], [0, JSON.parse((await cluster.good(path)).stdout), true])
+  await cluster.refused(['query', 'accounts', '--watch'], 2, 'BAD_INPUT', /follows one key/)
+})
+
 test('ids that are too short, not hex, unknown or ambiguous give errors', async () => {
   await cluster.refused(['tx', 'show', 'abcde'], 2, 'BAD_INPUT', /“abcde” is too short.*6/)
   await cluster.refused(['tx', 'show', 'alice!'], 2, 'BAD_INPUT', /not a transaction id/)

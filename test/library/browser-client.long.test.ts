@@ -69,6 +69,7 @@ async function submitsAndReads(page: Page): Promise<void> {
 async function explainsRefusals(page: Page): Promise<void> {
   const failure = (work: string) => run<string>(page, `return failure(${work})`)
   assert.match(await failure(`connect({ token: 'wrong' }).subscribe(() => {})`), /token is unknown.*HTTP 401/)
+  assert.match(await failure(`connect({ token: 'wrong' }).watch(['a'], () => {})`), /^BAD_INPUT.*HTTP 401/)
   const unsendable = await failure(`connect({ token: 'se/cret' }).subscribe(() => {})`)
   assert.match(unsendable, /characters that a browser cannot send/)
   assert.not.match(unsendable, /se\/cret/)
@@ -119,6 +120,7 @@ async function rejectsForgeries(page: Page): Promise<void> {
 
 async function failsOver(page: Page): Promise<void> {
   await run(page, `stop(); seen.length = 0; await connect().subscribe((one) => seen.push(one), { keys: ['acct:ann'] })`)
+  await run(page, `await connect().watch(['acct:ann'], (one) => { globalThis.watched = one }, patient)`)
   await cluster.good(['cluster', 'kill', '0'])
   const ids = await run<string[]>(
     page,
@@ -127,6 +129,7 @@ async function failsOver(page: Page): Promise<void> {
     return ids`,
   )
   await seenAtLeast(page, 3)
+  await until('the watch has the balance', () => run(page, 'return watched.verified && watched.value.balance === 96'))
   assert.equal(
     await run(page, 'return seen.map(({ txId, verified }) => [txId, verified])'),
     ids.map((id) => [id, true]),

@@ -1,7 +1,7 @@
 /**
- * Keeps a watch connected to so many signers that one of them is honest (protocol/reads.md,
- * *Watches*). Whichever proves a change first delivers it, so withholding one delays nothing, and
- * the client never has to poll.
+ * Keeps a watch connected to so many signers that one of them is honest (protocol/watches.md).
+ * Whichever proves a change first delivers it, so withholding one delays nothing, and the client
+ * never has to poll.
  */
 import { MusigError } from '../base/errors.js'
 import { API_LIMITS } from '../contract/api-constants.js'
@@ -188,9 +188,10 @@ export class Watch {
   /** Describes the nodes that do not serve the watch. If they all fail alike, it has their code. */
   #problem(summary: string, code?: 'TIMED_OUT'): MusigError {
     const lagging = new MusigError('UNREACHABLE', 'it is silent, or has not sent the latest values')
+    const hasWaited = !this.#starting || code === 'TIMED_OUT'
     const problems = this.#candidates().flatMap((endpoint) => {
       const stream = this.#streams.get(endpoint)
-      const error = this.#failures.get(endpoint)?.error ?? (stream && !this.#serves(stream) && lagging)
+      const error = this.#failures.get(endpoint)?.error ?? (hasWaited && stream && !this.#serves(stream) && lagging)
       return error ? [{ code: error.code, text: `${endpoint.name}: ${error.message}` }] : []
     })
     const [shared = 'UNREACHABLE', ...others] = new Set(problems.map((problem) => problem.code))

@@ -1,5 +1,5 @@
 /**
- * Sends the proved values of watched keys when they change (protocol/reads.md, *Watches*). The feed
+ * Sends the proved values of watched keys when they change (protocol/watches.md). The feed
  * works in rounds. A round needs one result certificate, and one message for each key, however many
  * watchers it has. Only the names of keys are queued, so a slow watcher skips values.
  */

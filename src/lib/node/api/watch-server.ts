@@ -1,6 +1,6 @@
 /**
  * Admits the watchers of both transports, and tells them that this node keeps up with the cluster
- * (protocol/reads.md, *Watches*). `value-feed.ts` sends the values.
+ * (protocol/watches.md). `value-feed.ts` sends the values.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { inChunks } from '../../base/collections.js'
