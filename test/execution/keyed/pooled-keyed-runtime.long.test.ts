@@ -35,7 +35,7 @@ function newGate(): { waitFor: string[]; open(): void } {
 }
 
 test('a slow task delays only the tasks and queries that depend on it, even in its own group', async () => {
-  const bench = await newBench({ workers: 2 })
+  const bench = await newBench({ workers: 2, spareCores: () => 0 })
   const { runtime } = bench
   const { waitFor, open } = newGate()
   assert.is(runtime.workers, 1)
@@ -56,7 +56,7 @@ test('a slow task delays only the tasks and queries that depend on it, even in i
 })
 
 test('slow tasks on different keys run at the same time, on no more workers than allowed', async () => {
-  const bench = await newBench({ workers: 4 })
+  const bench = await newBench({ workers: 4, spareCores: () => 0 })
   const folder = newFolder()
   const waitFor = [...'abcd'].map((key) => join(folder, key))
   bench.start([...'abcdef'].map((key) => on(key, { create: join(folder, key), waitFor })))

@@ -22,9 +22,9 @@ import { committedKeyedMachine } from './committed-keyed-machine.js'
 import { KeyedRuntime } from './keyed-runtime.js'
 import { type ReadLimits, readConsistentEntries } from './read-consistent-entries.js'
 import { TaskScheduler } from './task-scheduler.js'
-import { WorkerPool } from './worker-pool.js'
+import { WorkerPool, type WorkerPoolOptions } from './worker-pool.js'
 
-export interface PooledRuntimeOptions {
+export interface PooledRuntimeOptions extends Pick<WorkerPoolOptions, 'spareCores'> {
   code: MachineCode
   values: DurableValueStore
   monitor: MachineMonitor
@@ -41,10 +41,10 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
 
   /** Throws `BAD_INPUT` or `MACHINE_FAILED` if the code does not load. */
   static async start(options: PooledRuntimeOptions): Promise<PooledKeyedRuntime> {
-    const { code, monitor, log, limits, workers = defaultWorkers(code) } = options
+    const { code, monitor, log, limits, spareCores, workers = defaultWorkers(code) } = options
     const onFailure = monitor.failed.bind(monitor)
     return new PooledKeyedRuntime(
-      await WorkerPool.start(code, { maxWorkers: workers, log, limits, onFailure }),
+      await WorkerPool.start(code, { maxWorkers: workers, log, limits, spareCores, onFailure }),
       options,
     )
   }
