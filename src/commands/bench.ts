@@ -13,16 +13,21 @@ import { benchSvg } from '../lib/bench/latency-chart-svg.js'
 import { type RampResult, ramp } from '../lib/bench/saturation-benchmark.js'
 import { rampSvg } from '../lib/bench/saturation-chart-svg.js'
 import { withTemporaryCluster } from '../lib/bench/temporary-cluster.js'
+import { importWorkload } from '../lib/bench/workload-module.js'
 import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
 import { shareFlag } from '../lib/cli/flags-from-settings.js'
+import { initialValuesOf } from '../lib/cli/initial-values-flag.js'
 import { orderFlag } from '../lib/cli/order-flag.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
+import { retentionFlag } from '../lib/cli/retention-flag.js'
+import { machineOf } from '../lib/cli/state-machine-flag.js'
 import { toleranceFlag } from '../lib/cli/tolerance-flag.js'
 import { verifyFlag } from '../lib/cli/transaction-flags.js'
 import { writeOutput } from '../lib/cli/write-output-file.js'
 import { ClusterFolder } from '../lib/cluster/cluster-folder.js'
 import { refuseRunningCopy } from '../lib/cluster/local/running-copy.js'
 import { DEFAULTS } from '../lib/cluster/local/start-cluster.js'
+import { publicKeyFinder, withInitialValues } from '../lib/cluster/state-export/initial-values.js'
 import { LIMITS } from '../lib/core/model/protocol-limits.js'
 import { MACHINE_NAMES } from '../lib/machines/built-in-machines.js'
 
@@ -47,6 +52,7 @@ export default class Bench extends MusigCommand {
     'Measures the named cluster, which keeps the benchmark’s transactions. With -n, it measures a temporary cluster and removes it afterwards. The benchmark warms up, measures, and also reports the hardware limits of this machine, whose cores the clients and signers share. It names the signers that do not respond at its start, and measures without them.'
   static override examples = [
     '<%= config.bin %> bench -n 4',
+    '<%= config.bin %> bench -n 4 --machine dist/machine.js --workload workload.js',
     '<%= config.bin %> bench -n 7 --clients 256 --group 16 --conflicts 0.1',
     '<%= config.bin %> bench --cluster default --rate 200 --svg latency.svg',
     '<%= config.bin %> bench -n 4 --machine documents --seconds 30 --json',
@@ -64,11 +70,24 @@ export default class Bench extends MusigCommand {
       helpValue: 'N',
       exclusive: ['cluster'],
     }),
-    machine: Flags.option({
-      description: `The state machine of the temporary cluster (default: ${DEFAULTS.machine}).`,
-      options: MACHINE_NAMES,
+    machine: Flags.string({
+      description: `The state machine of the temporary cluster: a built-in one, or the file of your own (default: ${DEFAULTS.machine}).`,
+      helpValue: `${MACHINE_NAMES.join('|')}|FILE`,
       dependsOn: ['count'],
-    })(),
+    }),
+    workload: fileFlag({
+      description:
+        'A JavaScript module that produces the transactions. It exports “transaction(index)”, which returns { payload, deps, secretKey }, and optionally “setup(client)”. It runs outside the sandbox.',
+      exclusive: ['payload', 'keys', 'conflicts', 'hot-keys', 'zipf', 'seed'],
+    }),
+    'initial-values': fileFlag({
+      description: 'The values with which the temporary cluster starts, as in “cluster up”.',
+      dependsOn: ['count'],
+    }),
+    retention: retentionFlag({
+      description: 'How long the temporary cluster keeps history, as in “cluster up” (default: off).',
+      dependsOn: ['count'],
+    }),
     pack: Flags.integer({
       description:
         'Signers per process in the temporary cluster (default: 1 for up to 8 signers; larger clusters get one process per core).',
@@ -190,6 +209,12 @@ export default class Bench extends MusigCommand {
     const { flags } = await this.parse(Bench)
     const requestedSettings = settingsFrom(flags)
     if (flags.count === undefined) await refuseRunningCopy(new ClusterFolder(this.home(flags), flags.cluster))
+    // A mistake in a file is reported before a cluster starts.
+    if (flags.workload !== undefined) await importWorkload(flags.workload)
+    const values = await initialValuesOf(
+      flags['initial-values'],
+      publicKeyFinder(() => this.home(flags)),
+    )
     const result = await this.interruptible((signal) => {
       const measure = (home: string, cluster: string) =>
         this.measure(
@@ -201,17 +226,20 @@ export default class Bench extends MusigCommand {
       if (flags.count === undefined) return measure(this.home(flags), flags.cluster)
       const temporaryCluster = {
         n: flags.count,
-        machine: flags.machine,
+        ...machineOf(flags.machine),
+        retentionSeconds: flags.retention,
         pack: flags.pack,
         order: flags.order,
         tolerance: flags.tolerance,
         deltaMs: flags.delta,
         batchSize: flags['batch-size'],
       }
-      return withTemporaryCluster(
-        temporaryCluster,
-        { signal, show: (steps) => this.steps(steps), warn: (line) => this.warn(line) },
-        measure,
+      return withInitialValues(values, temporaryCluster, (genesisFile) =>
+        withTemporaryCluster(
+          { ...temporaryCluster, genesisFile },
+          { signal, show: (steps) => this.steps(steps), warn: (line) => this.warn(line) },
+          measure,
+        ),
       )
     })
     if (flags.svg !== undefined) this.save(flags.svg, 'steps' in result ? rampSvg(result) : benchSvg(result))
@@ -272,5 +300,6 @@ function settingsFrom(flags: Interfaces.InferredFlags<typeof Bench.flags>): Requ
   return {
     ...{ seconds, clients, rate, group, payload, keys, conflicts, zipf, seed, entries },
     ...{ warmUp: flags['warm-up'], hotKeys: flags['hot-keys'], inTurn: entries !== undefined },
+    ...(flags.workload !== undefined && { workload: flags.workload }),
   }
 }

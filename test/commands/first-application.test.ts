@@ -47,4 +47,12 @@ test('six commands are enough, and only the administrator may set a counter', ()
   assert.match(shell(`${up} other.yaml`).stderr, 'already exists, and was not created from other.yaml;')
 })
 
+test('the project measures its own state machine', () => {
+  const { status, stdout, stderr } = shell('cd counters; npm run -s bench -- --seconds 0.2 --warm-up 0 --json')
+  assert.is(status, 0, stdout + stderr)
+  const { machine, executed, refused, errors } = JSON.parse(stdout)
+  assert.match(machine, /^sha256:/)
+  assert.equal([executed > 0, refused, errors], [true, 0, {}])
+})
+
 test.run()

@@ -91,6 +91,7 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
     'src/sandbox.d.ts',
     'tsconfig.json',
     'tsconfig.test.json',
+    'workload.js',
   ])
   assert.match(next.join(' '), /npm install .* npx musig cluster up --cluster counters --machine dist\/machine.js/)
   const folder = join(project.folder, 'counters')

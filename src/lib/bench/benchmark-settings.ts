@@ -27,6 +27,8 @@ export interface BenchSettings {
    */
   inTurn: boolean
   seed: string
+  /** The module that produces the transactions. It replaces the settings of payloads and keys. */
+  workload?: string
 }
 
 /**

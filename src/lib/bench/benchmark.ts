@@ -12,11 +12,11 @@ import { ClusterFolder, type ClusterRecord } from '../cluster/cluster-folder.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { parseMachineName } from '../machines/state-machine-versions.js'
 import type { BenchSettings } from './benchmark-settings.js'
-import { BenchWorkload } from './benchmark-workload.js'
 import { LoadGenerator, type LoadResult } from './load-generator.js'
 import { type HardwareBaselines, measureBaselines } from './measure-hardware-speed.js'
 import { type ProbedSigners, probeSigners } from './probe-signers.js'
 import { type DistinctVotes, readUsage, type Usage, usedBetween } from './resource-usage.js'
+import { openWorkload } from './workload-module.js'
 
 /**
  * The maximum number of requests in flight to one signer. This is half of what a signer accepts.
@@ -55,6 +55,8 @@ export interface BenchResult {
   executed: number
   refused: number
   errors: Record<string, number>
+  /** The reason of the first transaction that failed or ended with an error, if there is one. */
+  firstFailure?: string | undefined
   perSecond: number
   latencyMs: { p50: number; p90: number; p99: number; p999: number; max: number }
   /** The fraction of transactions that were decided on the fast path. */
@@ -142,7 +144,9 @@ export async function bench(
     const endpoints = createEndpoints(addresses, 'signer', { linkKeys, token, connections: 1 })
     const signers = endpoints.filter((_, signer) => running.includes(signer))
     const floors = await measureBaselines(folder)
-    const drive = new LoadGenerator(client, new BenchWorkload(manifest, settings), { ...settings, running })
+    onProgress('preparing the workload')
+    const workload = await openWorkload(client, manifest, settings, signal)
+    const drive = new LoadGenerator(client, workload, { ...settings, running })
     await drive.prepare(onProgress)
     onProgress(`warming up, ${settings.warmUp} s`)
     await drive.run(settings.warmUp * 1000, signal)
@@ -222,6 +226,7 @@ export function resultOf({
     executed,
     refused,
     errors,
+    firstFailure: loadResult.firstFailure,
     perSecond: round(executed / seconds),
     latencyMs: { p50: at(50), p90: at(90), p99: at(99), p999: at(99.9), max: round(latencies.maxValue / 1000) },
     fastShare: ratio(loadResult.fast, executed),

@@ -17,6 +17,7 @@ export function benchRows(result: BenchResult): [what: string, figure: string][]
     ['executed', `${countText(result.executed)}, ${countText(result.perSecond)} per second`],
     ['failed (ordered, but declined)', countText(result.refused)],
     ['request errors', errors.length > 0 ? errors.join(', ') : '0'],
+    ...(result.firstFailure ? [['first failure', result.firstFailure] as [string, string]] : []),
     [
       'latency',
       `p50 ${msText(l.p50)} · p90 ${msText(l.p90)} · p99 ${msText(l.p99)} · p99.9 ${msText(l.p999)} · max ${msText(l.max)}`,

@@ -24,9 +24,12 @@ export function rampRows({ steps, knee, loaded }: RampResult): (string | number)
 /** Describes the saturation point, and the latencies at a load below it. */
 export function rampSentences({ steps, knee, saturated, loaded, interrupted, down }: RampResult): string[] {
   if (interrupted && !knee) return [`Interrupted after ${steps.length} steps, while throughput was still growing.`]
-  if (!knee) return []
+  const reason = [...steps, loaded].find((step) => step?.firstFailure)?.firstFailure
+  const failures = reason ? [`Some transactions failed, the first with: ${reason}`] : []
+  if (!knee) return failures
   const where = `${countText(knee.perSecond)} transactions per second with ${knee.clients} clients`
   return [
+    ...failures,
     ...(down.length > 0 ? [`Signers that were down: ${down.join(', ')}.`] : []),
     saturated ? `Saturated at ${where}.` : `Not saturated at the client limit: ${where}.`,
     ...(loaded

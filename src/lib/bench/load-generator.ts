@@ -8,8 +8,8 @@ import { build, type Histogram } from 'hdr-histogram-js'
 import { MusigError } from '../base/errors.js'
 import type { Client } from '../client/client.js'
 import type { TransactionResult } from '../contract/transactions.js'
+import type { Transaction } from '../core/model/transaction.js'
 import type { BenchSettings } from './benchmark-settings.js'
-import type { BenchWorkload } from './benchmark-workload.js'
 
 const TIMEOUT_MS = 30_000
 /** The longest latency that is recorded, in microseconds. */
@@ -19,6 +19,27 @@ const MAX_LATENCY_US = 60_000_000
  * errors.
  */
 const MAX_IN_FLIGHT = 8192
+const TOO_MANY_IN_FLIGHT = new MusigError('BUSY', `${MAX_IN_FLIGHT} requests were in flight; lower the rate`)
+
+/** The source of a benchmark's transactions. */
+export interface Workload {
+  /** Returns the transactions that must be executed before the benchmark. */
+  setupTransactions?(): Transaction[]
+  request(count: number): WorkloadRequest | Promise<WorkloadRequest>
+}
+
+export interface WorkloadRequest {
+  transactions: Transaction[]
+  /** Called once all the transactions are executed. */
+  onResponse?: () => void
+}
+
+/** A fault of the workload itself. It ends the benchmark, whereas errors of requests are counted. */
+export class WorkloadError extends MusigError {
+  constructor(message: string, cause?: unknown) {
+    super('BAD_INPUT', message, { cause })
+  }
+}
 
 /** The results of the transactions that were sent during one run. */
 export interface LoadResult {
@@ -29,6 +50,8 @@ export interface LoadResult {
   fast: number
   /** The number of transactions whose request ended with an error, by error code. */
   errors: Record<string, number>
+  /** The reason of the first transaction that failed or ended with an error. */
+  firstFailure?: string
   /** The latencies of the executed transactions, in microseconds. */
   latencies: Histogram
   /**
@@ -50,7 +73,7 @@ type LoadSettings = BenchSettings & { running?: readonly number[] }
 
 export class LoadGenerator {
   readonly #client: Client
-  readonly #traffic: BenchWorkload
+  readonly #traffic: Workload
   readonly #settings: LoadSettings
   readonly #entrySigners: readonly number[]
   readonly #onExecuted: (results: readonly TransactionResult[]) => void
@@ -62,7 +85,7 @@ export class LoadGenerator {
   /** The optional callback receives the results of the executed transactions. */
   constructor(
     client: Client,
-    traffic: BenchWorkload,
+    traffic: Workload,
     settings: LoadSettings,
     seen: (results: readonly TransactionResult[]) => void = () => {},
   ) {
@@ -79,7 +102,7 @@ export class LoadGenerator {
    */
   async prepare(onProgress: (detail: string) => void): Promise<void> {
     await this.#client.briefStatus()
-    const waiting = this.#traffic.setupTransactions()
+    const waiting = this.#traffic.setupTransactions?.() ?? []
     for (let at = 0; at < waiting.length; at += 250) {
       onProgress(`${at} of ${waiting.length} accounts`)
       const results = await this.#client.submitAll(waiting.slice(at, at + 250), { timeoutMs: TIMEOUT_MS })
@@ -124,7 +147,7 @@ export class LoadGenerator {
     for (let i = 0; !isOver() && !bug; ) {
       for (; startedAt + i * everyMs <= performance.now() && !isOver(); i++) {
         if (inFlight.size >= MAX_IN_FLIGHT) {
-          this.#countErrors(loadResult, 'BUSY', this.#settings.group)
+          this.#countErrors(loadResult, TOO_MANY_IN_FLIGHT, this.#settings.group)
           continue
         }
         // The error is rethrown at the end, because an unhandled rejection would end the process
@@ -146,26 +169,27 @@ export class LoadGenerator {
   async #sendRequests(loadResult: LoadResult, dueMs: number, isLast: () => boolean): Promise<void> {
     const { group, inTurn } = this.#settings
     do {
-      const { transactions, onResponse } = this.#traffic.request(group)
-      const [only] = group === 1 ? transactions : []
       const to = inTurn ? this.#entrySigners[this.#requestCount++ % this.#entrySigners.length] : undefined
       const options = { to, timeoutMs: TIMEOUT_MS }
       try {
+        const request = this.#traffic.request(group)
+        const { transactions, onResponse } = request instanceof Promise ? await request : request
+        const [only] = group === 1 ? transactions : []
         const results = only
           ? [await this.#client.submit(only, options)]
           : await this.#client.submitAll(transactions, options)
         const latencyUs = Math.min(MAX_LATENCY_US, Math.max(1, Math.round((performance.now() - dueMs) * 1000)))
         const executed: TransactionResult[] = []
         for (const result of results) {
-          if (result instanceof MusigError) this.#countErrors(loadResult, result.code, 1)
+          if (result instanceof MusigError) this.#countErrors(loadResult, result, 1)
           else executed.push(result)
         }
-        if (executed.length === results.length) onResponse()
+        if (executed.length === results.length) onResponse?.()
         this.#recordResults(loadResult, executed)
         if (executed.length > 0) loadResult.latencies.recordValueWithCount(latencyUs, executed.length)
       } catch (error) {
-        if (!(error instanceof MusigError)) throw error
-        this.#countErrors(loadResult, error.code, group)
+        if (!(error instanceof MusigError) || error instanceof WorkloadError) throw error
+        this.#countErrors(loadResult, error, group)
       }
       dueMs = performance.now()
     } while (!isLast())
@@ -175,7 +199,10 @@ export class LoadGenerator {
     this.#onExecuted(results)
     loadResult.executed += results.length
     for (const { receipt, path, phases } of results) {
-      if (receipt?.ok === false) loadResult.refused++
+      if (receipt?.ok === false) {
+        loadResult.refused++
+        loadResult.firstFailure ??= receipt.reason
+      }
       if (path === 'fast') loadResult.fast++
       this.#phaseCounts.set(phases, (this.#phaseCounts.get(phases) ?? 0) + 1)
     }
@@ -192,7 +219,8 @@ export class LoadGenerator {
     this.#phaseCounts.clear()
   }
 
-  #countErrors(loadResult: LoadResult, code: string, count: number): void {
+  #countErrors(loadResult: LoadResult, { code, message }: MusigError, count: number): void {
+    loadResult.firstFailure ??= message
     loadResult.errors[code] = (loadResult.errors[code] ?? 0) + count
   }
 }

@@ -8,9 +8,9 @@ import { Client } from '../client/client.js'
 import { parseMachineName } from '../machines/state-machine-versions.js'
 import { type BenchTarget, CONNECTIONS } from './benchmark.js'
 import { BENCH_LIMITS, type BenchSettings } from './benchmark-settings.js'
-import { BenchWorkload } from './benchmark-workload.js'
 import { LoadGenerator, type LoadResult } from './load-generator.js'
 import { probeSigners } from './probe-signers.js'
+import { openWorkload } from './workload-module.js'
 
 /** The factor by which throughput must grow in a step for the ramp to continue. */
 const MIN_GROWTH = 1.05
@@ -31,6 +31,8 @@ export type RampStep = Load & {
   fastShare: number
   /** The number of transactions whose request ended with an error. */
   errors: number
+  /** The reason of the first transaction that failed or ended with an error, if there is one. */
+  firstFailure?: string
 }
 
 /** The results of a saturation benchmark (`bench --ramp`). */
@@ -92,9 +94,9 @@ export async function ramp(
   onProgress: (detail: string) => void,
 ): Promise<RampResult> {
   const client = new Client({ addresses: [...addresses], token, manifest, verify, connections: CONNECTIONS })
-  const traffic = new BenchWorkload(manifest, settings)
   try {
     const { running, down } = await probeSigners(client, manifest)
+    const traffic = await openWorkload(client, manifest, settings, signal)
     const drive = (more: Partial<BenchSettings>) =>
       new LoadGenerator(client, traffic, { ...settings, running, ...more })
     const measure = async (load: Load): Promise<RampStep | undefined> => {
@@ -138,7 +140,7 @@ export async function ramp(
   }
 }
 
-function stepOf(load: Load, { ms, executed, fast, errors, latencies }: LoadResult): RampStep {
+function stepOf(load: Load, { ms, executed, fast, errors, firstFailure, latencies }: LoadResult): RampStep {
   const at = (percentile: number) => round(latencies.getValueAtPercentile(percentile) / 1000)
   return {
     ...load,
@@ -146,6 +148,7 @@ function stepOf(load: Load, { ms, executed, fast, errors, latencies }: LoadResul
     latencyMs: { p50: at(50), p99: at(99) },
     fastShare: executed > 0 ? round(fast / executed) : 0,
     errors: Object.values(errors).reduce((sum, count) => sum + count, 0),
+    ...(firstFailure !== undefined && { firstFailure }),
   }
 }
 
