@@ -1,6 +1,7 @@
 /**
  * Measures the tables of docs/performance.md, and writes them into that page after each load. Build
- * the project first, and install etcd. `--earlier` names a built copy of an earlier release.
+ * the project first, and install etcd unless you measure only the application. `--earlier` names a
+ * built copy of an earlier release.
  *
  * The results are kept in tmp/figures.jsonl, and count for the same commit, machine and method. A
  * run skips the loads that have a result, and `--only` measures the matching loads again. `--trial`
@@ -10,13 +11,13 @@
  *
  *   npm run figures -- [--earlier FOLDER] [--only WORD] [--trial]
  */
-import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { packageFolder } from '../../src/lib/system/package-folder.js'
-import { loadsOf, METHOD, TRIAL_METHOD } from './figures/loads.js'
-import { describeSetup, etcdVersion } from './figures/setup.js'
-import { tablesOf, withFigures } from './figures/tables.js'
+import { type Load, loadsOf, METHOD, TRIAL_METHOD } from './figures/loads.js'
+import { describeApplicationSetup, describeSetup, etcdVersion } from './figures/setup.js'
+import { type Part, tableOf, withFigures } from './figures/tables.js'
 import { measureInTurns, type Result } from './figures/turns.js'
 
 const PAGE = join(packageFolder, 'docs', 'performance.md')
@@ -43,41 +44,54 @@ const { only, trial: isTrial } = values
 const earlier = values.earlier === undefined ? undefined : resolve(values.earlier)
 const method = isTrial ? TRIAL_METHOD : METHOD
 const loads = loadsOf(method)
-if (only !== undefined && !loads.some(({ name }) => name.includes(only)))
+const isSelected = ({ name }: Load) => name.includes(only ?? '')
+if (!loads.some(isSelected))
   refuse(`--only ${only} matches none of these loads: ${loads.map(({ name }) => name).join(', ')}`)
 for (const folder of [packageFolder, earlier])
   if (folder && !existsSync(join(folder, 'dist', 'index.js'))) refuse(`${folder} has no build; run npm run build there`)
-const etcd = etcdVersion() ?? refuse('etcd is not on the PATH; install it, for example with apt install etcd-server')
 
-const setup = describeSetup(method, etcd, earlier)
-const results = readResults(setup)
+const application = loads.filter(({ type }) => type === 'application')
+const builtIn = loads.filter(({ type }) => type !== 'application')
+const parts: Part[] = []
+if (application.some(isSelected))
+  parts.push({ marker: 'application setup', setup: describeApplicationSetup(method), loads: application })
+if (builtIn.some(isSelected)) {
+  const etcd = etcdVersion() ?? refuse('etcd is not on the PATH; install it, for example with apt install etcd-server')
+  parts.push({ marker: 'setup', setup: describeSetup(method, etcd, earlier), loads: builtIn })
+}
 
-function writePage(): void {
-  const page = readFileSync(PAGE, 'utf8')
-  if (!isTrial && only !== undefined && !page.includes(setup))
-    console.log(`${PAGE} is unchanged, because its figures have another setup; run without --only to replace them`)
-  else writeFileSync(isTrial ? TRIAL_PAGE : PAGE, withFigures(page, setup, loads, results))
+function writePage(part: Part, results: Map<string, Result>): void {
+  const file = isTrial ? TRIAL_PAGE : PAGE
+  const page = readFileSync(file, 'utf8')
+  if (isTrial || part.loads.every(isSelected) || page.includes(part.setup))
+    writeFileSync(file, withFigures(page, part, results))
+  else console.log(`${PAGE} is unchanged, because its figures have another setup; run without --only to replace them`)
 }
 
 const interruption = new AbortController()
 const stop = () => interruption.abort()
 process.on('SIGINT', stop).on('SIGTERM', stop)
 
-console.log(setup)
 mkdirSync(dirname(RESULTS), { recursive: true })
-if (only === undefined) writePage()
-for (const load of loads) {
-  if (only === undefined ? results.has(load.name) : !load.name.includes(only)) continue
-  console.log(`\n${load.name} (after ${Math.round(process.uptime())} s)`)
-  const result = await measureInTurns(load, { method, earlier, signal: interruption.signal })
-  if (interruption.signal.aborted) process.exit(130)
-  appendFileSync(RESULTS, `${JSON.stringify({ setup, load: load.name, result })}\n`)
-  results.set(load.name, result)
-  console.log(tablesOf([load], results)[load.type])
-  writePage()
-}
-for (const [name, result] of results)
-  if (result.some((series) => series.hasFailed)) {
-    console.error(`A run has failed; repeat its load with --only '${name}'`)
-    process.exitCode = 1
+if (isTrial) copyFileSync(PAGE, TRIAL_PAGE)
+for (const part of parts) {
+  const { setup } = part
+  const results = readResults(setup)
+  console.log(setup)
+  if (only === undefined) writePage(part, results)
+  for (const load of part.loads.filter(isSelected)) {
+    if (only === undefined && results.has(load.name)) continue
+    console.log(`\n${load.name} (after ${Math.round(process.uptime())} s)`)
+    const result = await measureInTurns(load, { method, earlier, signal: interruption.signal })
+    if (interruption.signal.aborted) process.exit(130)
+    appendFileSync(RESULTS, `${JSON.stringify({ setup, load: load.name, result })}\n`)
+    results.set(load.name, result)
+    console.log(tableOf(load.type, [load], results))
+    writePage(part, results)
   }
+  for (const [name, result] of results)
+    if (result.some((series) => series.hasFailed)) {
+      console.error(`A run has failed; repeat its load with --only '${name}'`)
+      process.exitCode = 1
+    }
+}

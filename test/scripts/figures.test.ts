@@ -14,7 +14,7 @@ const result: Result = [
   { label: 'etcd', runs: runsOf(1000, 4000, 500), hasFailed: false },
   { label: 'fair order', runs: [{ figure: 1500, unsuccessful: 7 }], hasFailed: true },
 ]
-const written = withFigures(page, 'first setup', loads, new Map([['append', result]]))
+const written = withFigures(page, { marker: 'setup', setup: 'first setup', loads }, new Map([['append', result]]))
 
 test('a row has the median, the range, and the ratio of the medians', () => {
   assert.match(written, '| **musig** | 2,000 (1,000–3,000) |  | 80 |')
@@ -27,9 +27,18 @@ test('the page shows failures and missing loads', () => {
 })
 
 test('no figure of another setup remains', () => {
-  const rewrite = (text: string) => withFigures(text, 'second setup', loads, new Map())
+  const rewrite = (text: string) => withFigures(text, { marker: 'setup', setup: 'second setup', loads }, new Map())
   assert.is(rewrite(written), rewrite(page))
   assert.throws(() => rewrite('# Performance'), /the page has no <!-- setup: begin -->/)
+})
+
+test('the application has its own setup, and leaves the other figures as they are', () => {
+  const part = { marker: 'application setup', setup: 'later setup', loads: loads.slice(0, 1) }
+  const series = { label: 'by hand', runs: [{ figure: 500, coldPerSecond: 300 }], hasFailed: false }
+  const rewritten = withFigures(written, part, new Map([['application', [series]]]))
+  assert.match(rewritten, '| by hand | 300 (300–300) | 500 (500–500) |')
+  assert.match(rewritten, 'later setup')
+  assert.ok(rewritten.endsWith(written.slice(written.indexOf('<!-- setup: begin -->'))))
 })
 
 test.run()

@@ -11,6 +11,7 @@ export const METHOD = {
   seconds: 8,
   latencySeconds: 3,
   callers: 1000,
+  application: { callers: 200, coldSeconds: 10, warmUpSeconds: 1, seconds: 6 },
   mediumSigners: 31,
   largeSigners: 127,
 }
@@ -25,6 +26,7 @@ export const TRIAL_METHOD: Method = {
   seconds: 0.5,
   latencySeconds: 0.5,
   callers: 50,
+  application: { callers: 20, coldSeconds: 0.5, warmUpSeconds: 0, seconds: 0.5 },
   mediumSigners: 9,
   largeSigners: 9,
 }
@@ -37,6 +39,8 @@ export interface Side {
   cluster: string
   /** Further flags of `bench`. */
   bench?: string
+  /** The file in `shop/` that the cluster runs. */
+  shop?: string
   hasSignerDown?: true
   /** Whether the row takes fewer turns. */
   isVariant?: true
@@ -46,12 +50,12 @@ export interface Load {
   /** What `--only` matches. */
   name: string
   title: string
-  type: 'throughput' | 'latency' | 'conflicts'
+  type: 'application' | 'throughput' | 'latency' | 'conflicts'
   /** The flags of `cluster up` that all sides share. */
   cluster: string
   /** The others are compared with the first. */
   sides: readonly Side[]
-  /** The duration of a benchmark, or the command to time instead. Conflicts have neither. */
+  /** The duration of a benchmark, or the command to time instead. For a throughput or a latency. */
   measure?: number | 'cluster up' | 'tx submit'
 }
 
@@ -76,6 +80,13 @@ export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigne
   const append = '--pack 1 --machine append'
   const medium = { cluster: `-n ${mediumSigners} --machine append`, sides: RELEASES }
   return [
+    {
+      ...{ name: 'application', title: 'Shop orders', type: 'application', cluster: '--pack 1 --retention 1d' },
+      sides: [
+        variantOf(FOUR, 'validation by hand', { shop: 'by-hand.ts' }),
+        variantOf(FOUR, 'validation with zod', { shop: 'with-zod.ts' }),
+      ],
+    },
     {
       ...{ name: 'append', title: '`append`, sustained', type: 'throughput', cluster: append },
       measure: sustainedSeconds,

@@ -1,4 +1,4 @@
-/** Describes the code, the machine and the method, which all figures of the page must share. */
+/** Describes the code, the machine and the method, which the figures in a part of the page share. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus, totalmem, type } from 'node:os'
@@ -8,6 +8,8 @@ import type { Method } from './loads.js'
 
 /** The inputs of the build. A commit that changes only other files keeps the results valid. */
 const PRODUCT = ['src', 'bin', 'scripts/build', 'package.json', 'package-lock.json']
+
+const MACHINE = `- **Machine.** ${type()} on ${availableParallelism()} cores (${cpus()[0]?.model.trim()}), with ${Math.round(totalmem() / 2 ** 30)} GiB of memory.`
 
 function outputOf(command: string, args: readonly string[], cwd?: string): string | undefined {
   const { status, stdout } = spawnSync(command, args, { cwd, encoding: 'utf8' })
@@ -32,11 +34,21 @@ function describeRelease(folder: string): string {
   return ` The earlier release is ${version}, at ${describeCommit(folder)}.`
 }
 
+/** Returns a list in Markdown. */
+export function describeApplicationSetup({ fewerTurns, application }: Method): string {
+  const { callers, coldSeconds, warmUpSeconds, seconds } = application
+  return [
+    `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, and Node ${process.versions.node}.`,
+    MACHINE,
+    `- **Runs.** The rows take ${fewerTurns} turns, each with new nodes and ${callers} callers. *Cold* is the first ${coldSeconds} s of load. A new client then warms up for ${warmUpSeconds} s, and the other columns cover the next ${seconds} s.`,
+  ].join('\n')
+}
+
 /** Returns a list in Markdown. `earlier` is the folder of the earlier release. */
 export function describeSetup(method: Method, etcd: string, earlier: string | undefined): string {
   return [
     `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, Node ${process.versions.node} and etcd ${etcd}.${earlier ? describeRelease(earlier) : ''}`,
-    `- **Machine.** ${type()} on ${availableParallelism()} cores (${cpus()[0]?.model.trim()}), with ${Math.round(totalmem() / 2 ** 30)} GiB of memory.`,
+    MACHINE,
     `- **Turns.** The systems take ${method.turns} turns, in alternating order. The transfers, the conflicts and the variants of musig have ${method.fewerTurns}, and so does etcd's latency.`,
     `- **Runs.** Each run has new nodes and a new client, and warms up for ${method.warmUpSeconds} s. It then measures for ${method.sustainedSeconds} s if the load is sustained, ${method.seconds} s for another throughput, and ${method.latencySeconds} s for a latency.`,
   ].join('\n')

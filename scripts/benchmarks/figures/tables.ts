@@ -23,12 +23,16 @@ const processorTime = (unit: string, perMs: number): Column[] => [
   { head: `Client's CPU, ${unit}`, value: ({ clientCpuMs }) => clientCpuMs && perMs * clientCpuMs },
 ]
 
+const MEMORY: Column = { head: 'MiB per signer', value: ({ memoryBytes }) => memoryBytes && memoryBytes / 2 ** 20 }
+
 const COLUMNS: Record<Load['type'], Column[]> = {
-  throughput: [
-    ...figure('Transactions per second'),
+  application: [
+    { head: 'Per second, cold', value: (run) => run.coldPerSecond, form: 'with range' },
+    { head: 'Per second, warm', value: (run) => run.figure, form: 'with range' },
     ...processorTime('µs', 1000),
-    { head: 'MiB per signer', value: ({ memoryBytes }) => memoryBytes && memoryBytes / 2 ** 20 },
+    MEMORY,
   ],
+  throughput: [...figure('Transactions per second'), ...processorTime('µs', 1000), MEMORY],
   latency: [...figure('Latency, ms'), ...processorTime('ms', 1)],
   conflicts: [
     ...figure('Slowest round, ms'),
@@ -67,20 +71,28 @@ function rowsOf({ title, type }: Load, result: Result | undefined): string[][] {
   ])
 }
 
-export function tablesOf(loads: readonly Load[], results: Results): Record<Load['type'], string> {
-  const tableOf = (type: Load['type']) =>
-    [
-      ['Load', 'System', ...COLUMNS[type].map(({ head }) => head)],
-      ['---', '---', ...COLUMNS[type].map(() => '--:')],
-      ...loads.filter((load) => load.type === type).flatMap((load) => rowsOf(load, results.get(load.name))),
-    ]
-      .map((cells) => `| ${cells.join(' | ')} |`)
-      .join('\n')
-  return { throughput: tableOf('throughput'), latency: tableOf('latency'), conflicts: tableOf('conflicts') }
+export function tableOf(type: Load['type'], loads: readonly Load[], results: Results): string {
+  return [
+    ['Load', 'System', ...COLUMNS[type].map(({ head }) => head)],
+    ['---', '---', ...COLUMNS[type].map(() => '--:')],
+    ...loads.filter((load) => load.type === type).flatMap((load) => rowsOf(load, results.get(load.name))),
+  ]
+    .map((cells) => `| ${cells.join(' | ')} |`)
+    .join('\n')
 }
 
-/** Replaces the setup and all tables of the page, so that no figure of another setup remains. */
-export function withFigures(page: string, setup: string, loads: readonly Load[], results: Results): string {
-  const sections = Object.entries({ setup, ...tablesOf(loads, results) })
-  return sections.reduce((text, [name, content]) => withSection(text, name, content), page)
+/** A part of the page, whose figures all have the same setup. */
+export interface Part {
+  /** The name of the markers around the setup. */
+  marker: string
+  setup: string
+  loads: readonly Load[]
+}
+
+/** Replaces the setup and all tables of a part, so that no figure of another setup remains. */
+export function withFigures(page: string, { marker, setup, loads }: Part, results: Results): string {
+  let text = withSection(page, marker, setup)
+  for (const type of new Set(loads.map((load) => load.type)))
+    text = withSection(text, type, tableOf(type, loads, results))
+  return text
 }

@@ -8,6 +8,7 @@ import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import { measureConflicts } from './conflicts.js'
 import { etcd } from './etcd.js'
 import type { Load, Method, Side } from './loads.js'
+import { SHOP_BENCH_FLAGS, shopClusterFlags } from './shop-flags.js'
 
 const COMMANDS_PER_RUN = 3
 const KILLED_SIGNER = 1
@@ -24,6 +25,8 @@ export interface Run {
   unsuccessful?: number
   /** The latency of a lone transaction after the conflicts. */
   loneMs?: number
+  /** The transactions per second of the application directly after the start. */
+  coldPerSecond?: number
 }
 
 /** The runs of one side, by turn. A side takes no more turns after a failure. */
@@ -54,8 +57,8 @@ async function timeCommands(cluster: TemporaryCluster): Promise<Run> {
 
 const wordsOf = (flags: string): string[] => flags.split(' ').filter(Boolean)
 
-async function bench(cluster: TemporaryCluster, flags: string, isLatency: boolean): Promise<Run> {
-  const result = await cluster.bench(wordsOf(flags))
+async function bench(cluster: TemporaryCluster, flags: string[], isLatency: boolean): Promise<Run> {
+  const result = await cluster.bench(flags)
   if (result.executed === 0) throw new Error(`no transaction was executed: ${JSON.stringify(result.errors)}`)
   // Releases up to 0.3.0 have no field `down`.
   const running = result.n - (result.down?.length ?? 0)
@@ -66,6 +69,16 @@ async function bench(cluster: TemporaryCluster, flags: string, isLatency: boolea
     memoryBytes: result.memoryBytes ?? undefined,
     unsuccessful: Object.values(result.errors).reduce((sum, count) => sum + count, result.refused),
   }
+}
+
+async function benchShop(cluster: TemporaryCluster, { application }: Method): Promise<Run> {
+  const run = (warmUp: number, seconds: number) => {
+    const flags = wordsOf(`--clients ${application.callers} --warm-up ${warmUp} --seconds ${seconds}`)
+    return bench(cluster, [...SHOP_BENCH_FLAGS, ...flags], false)
+  }
+  const cold = await run(0, application.coldSeconds)
+  const warm = await run(application.warmUpSeconds, application.seconds)
+  return { ...warm, coldPerSecond: cold.figure, unsuccessful: (cold.unsuccessful ?? 0) + (warm.unsuccessful ?? 0) }
 }
 
 /** Starts new nodes, measures them and removes them, so that no other side runs meanwhile. */
@@ -80,20 +93,22 @@ async function runOnce(load: Load, side: Side, { method, earlier, signal }: Sett
   }
   const folder = side.system === 'musig' ? packageFolder : present(earlier, 'the earlier release')
   const flags = wordsOf(`${load.cluster} ${side.cluster}`)
-  if (measure === undefined) {
+  if (load.type === 'conflicts') {
     const { slowestMs, loneMs } = await measureConflicts(folder, flags, signal)
     return { figure: slowestMs, loneMs }
   }
   const cluster = new TemporaryCluster(join(folder, 'bin', 'run.js'))
   try {
+    if (side.shop) flags.push(...(await shopClusterFlags(side.shop, cluster.home)))
     const startedAt = performance.now()
     await cluster.up(flags)
+    if (side.shop) return await benchShop(cluster, method)
     if (measure === 'cluster up') return { figure: performance.now() - startedAt }
     if (measure === 'tx submit') return await timeCommands(cluster)
     if (side.hasSignerDown) await cluster.kill(KILLED_SIGNER)
     signal.throwIfAborted()
     const duration = `--seconds ${measure} --warm-up ${warmUp}`
-    return await bench(cluster, `--clients ${clients} ${duration} ${side.bench ?? ''}`, isLatency)
+    return await bench(cluster, wordsOf(`--clients ${clients} ${duration} ${side.bench ?? ''}`), isLatency)
   } finally {
     await cluster.end(false)
   }
@@ -112,7 +127,9 @@ export async function measureInTurns(load: Load, settings: Settings): Promise<Re
       try {
         const run = await runOnce(load, side, settings)
         series.runs.push(run)
-        console.log(`  ${side.label}: ${run.figure.toFixed(1)} ${load.type === 'throughput' ? 'per second' : 'ms'}`)
+        console.log(
+          `  ${side.label}: ${run.figure.toFixed(1)} ${load.type === 'throughput' || side.shop ? 'per second' : 'ms'}`,
+        )
       } catch (error) {
         series.hasFailed = true
         console.error(`  ${side.label} failed: ${error}`)

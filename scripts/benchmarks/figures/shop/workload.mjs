@@ -1,0 +1,22 @@
+/** The orders of the shop's customers, for `musig bench --workload`. */
+import { createHash } from 'node:crypto'
+
+/** The keys are fixed, so that the cluster can start with the accounts and has run no code yet. */
+export const secretKeys = Array.from({ length: 1000 }, (_, i) => createHash('sha256').update(`shop ${i}`).digest())
+
+/** @param {number} index */
+export function transaction(index) {
+  const number = index % secretKeys.length
+  const customer = `customer-${number}`
+  return {
+    payload: {
+      customer,
+      item: `item-${index % 89}`,
+      quantity: 1 + (index % 3),
+      price: 1250,
+      note: 'Ring twice at the side door, please.',
+    },
+    deps: [`account:${customer}`, `history:${customer}`, 'settings'],
+    secretKey: secretKeys[number],
+  }
+}
