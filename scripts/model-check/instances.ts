@@ -65,6 +65,8 @@ const guard = (n: number, byzantine: number, ballots: [number, number], more: Pa
 const restart = (ballots: [number, number], more: Parameters = {}) => guard(5, 1, ballots, { RESTARTS: 1, ...more })
 const fence = (n: number, byzantine: number, ballots: [number, number], GUARDED = 0) =>
   size('reconfiguration', n, byzantine, ballots, { GUARDED })
+const thirdFence = (n: number, byzantine: number, ballots: [number, number]) =>
+  size('one-third-fence', n, byzantine, ballots)
 
 const RECOVERY_OUTCOMES = 'bothFast fastThenRecovered forcedValue lastBallot'
 const PAIR_OUTCOMES = `${RECOVERY_OUTCOMES} bothSlow cycle refusal`
@@ -134,4 +136,15 @@ export const INSTANCES: readonly Instance[] = [
   ...without('ACCEPT_3', fence(3, 1, [2, 0])),
   ...without('EPOCH_41', fence(6, 1, [2, 0]), LARGE),
   ...without('EPOCH_42 EPOCH_43_lists EPOCH_43_stable EPOCH_49 EPOCH_50 ACCEPT_6', fence(5, 2, [1, 1], 1)),
+
+  safe(thirdFence(4, 1, [1, 1]), FENCE_OUTCOMES, QUICK),
+  safe(thirdFence(4, 1, [2, 1]), `${FENCE_OUTCOMES} batchRecovered`, LARGE),
+  safe(thirdFence(4, 1, [1, 2]), `${FENCE_OUTCOMES} fenceRecovered forcedWhileUnstable`, LARGE),
+  safe(thirdFence(5, 1, [1, 1]), FENCE_OUTCOMES, LARGE),
+  withOneTooMany(thirdFence(4, 2, [1, 1])),
+  ...without('EPOCH_43', thirdFence(4, 1, [1, 1]), QUICK),
+  ...without('EPOCH_7 EPOCH_47 EPOCH_48 EPOCH_49 EPOCH_50', thirdFence(4, 1, [1, 1])),
+  ...without('ACCEPT_6 LOCK_1 LOCK_3_quorum', thirdFence(4, 1, [1, 1])),
+  ...without('EPOCH_41 ACCEPT_3', thirdFence(4, 1, [2, 0])),
+  ...without('LOCK_5_lock LOCK_8_forced LOCK_9', thirdFence(4, 1, [0, 2])),
 ]
