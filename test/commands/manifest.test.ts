@@ -51,10 +51,12 @@ test('a manifest for distant signers has longer timeouts, and an address for eac
   for (const { name } of manifest.signers) assert.match(shown.stdout, new RegExp(` ${name} `))
 })
 
-test('four signers get the advice to use six', async () => {
+test('four signers get the advice to use the tolerance 1/3', async () => {
   const { code, stderr } = await create(...far, '--out', join(bench.home, 'advice'))
   assert.is(code, 0)
-  assert.match(stderr, /use at least six signers/)
+  assert.match(stderr, /guard is on.* use --tolerance 1\/3/)
+  const followed = await create(...far, '--tolerance', '1/3', '--out', join(bench.home, 'followed'))
+  assert.equal([followed.code, followed.stderr], [0, ''])
 })
 
 test('a manifest has a priority unless it has no time bound', async () => {

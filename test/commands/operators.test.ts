@@ -169,6 +169,9 @@ test('the other operators evict a signer that is down, and approvals of somethin
   const [first = ''] = good3
   const again = ['manifest', 'approve', evict, '--keys', of('alice', 'keys'), '--out']
   await good(...again, first)
+  const proposing = ['manifest', 'propose', '--evict', 'erin', '--out', of('bob', 'warned.json'), ...asking('bob')]
+  for (const command of [proposing, [...again, first]])
+    assert.match((await bench.musig(command)).stderr, /after this eviction, every signer is needed/)
   await bench.refused([...again, evict], 2, 'ALREADY_EXISTS', /evict-erin\.json exists already/)
   // A duplicate approval counts once.
   await change(

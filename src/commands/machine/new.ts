@@ -42,7 +42,7 @@ export default class MachineNew extends MusigCommand {
       templates,
       musig,
     })
-    const up = `npx musig cluster up --cluster ${args.name} --machine`
+    const up = `npx musig cluster up --cluster ${args.name} -n 4 --tolerance 1/3 --retention 1d --machine`
     const steps = {
       ts: [
         'npx musig keys gen --kind client --name admin --insecure',

@@ -11,6 +11,7 @@ import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
+import { evictionWarning } from '../../lib/cluster/deployment/sizing-advice.js'
 import { manifestAtEnd, readApprovalSubject } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { checkWithOwnSigner } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { checkJoinerAddresses } from '../../lib/cluster/reconfiguration/validate-address-of-new-signer.js'
@@ -72,6 +73,8 @@ export default class ManifestApprove extends MusigCommand {
       const warning = flags.force ? undefined : await checkWithOwnSigner(target, proposal, stored.publicKey)
       if (warning !== undefined) this.warn(warning)
     }
+    const weakness = proposal && evictionWarning(proposal.manifest, manifestAtEnd(proposal))
+    if (weakness) this.warn(weakness)
     const key = await ring.open(stored, crypto, (locked) => readPassphrase(flags['passphrase-file'], locked))
     const out = flags.out ?? `${basename(nameOf(args.file), '.json')}.${stored.name}.json`
     await writeDocument(out, approvalJson(signApproval(crypto.bls, matter, key)))

@@ -10,6 +10,7 @@ import { fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { skipRehearsalFlag } from '../../lib/cli/upgrade-and-repair-flags.js'
+import { evictionWarning } from '../../lib/cluster/deployment/sizing-advice.js'
 import { buildProposal, fileNameOf } from '../../lib/cluster/reconfiguration/build-proposal.js'
 import { preparationLines } from '../../lib/cluster/reconfiguration/describe-prepared-step.js'
 import {
@@ -114,6 +115,8 @@ export default class ManifestPropose extends MusigCommand {
     const file = flags.out ?? fileNameOf(proposal)
     await writeDocument(file, proposalToJson(proposal))
     const next = manifestAtEnd(proposal)
+    const weakness = evictionWarning(manifest, next)
+    if (weakness !== undefined) this.warn(weakness)
     for (const line of reconfigurationLines({ ...proposal, next })) this.log(line)
     const { missing: needed, of: approvers } = missingApprovals(stagesOf(proposal))
     const who =

@@ -1,26 +1,43 @@
 /** The sizes and tolerances that `manifest create` and the manual recommend. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { sizingAdvice } from '../../../src/lib/cluster/deployment/sizing-advice.js'
+import { ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
+import { evictionWarning, productionAdvice } from '../../../src/lib/cluster/deployment/sizing-advice.js'
 import { boundsOf } from '../../../src/lib/core/model/manifest.js'
 import { pageText } from '../../docs/shell-examples.js'
 
-const adviceFor = (n: number, a = 1, b = 2): string => sizingAdvice(boundsOf(n, { a, b })) ?? ''
+const RECOMMENDED = { deltaMs: 0, retentionSeconds: 86_400, machine: 'ledger/4' }
+const adviceFor = (n: number, a = 1, b = 2, more: object = {}): string =>
+  productionAdvice({ ...boundsOf(n, { a, b }), ...RECOMMENDED, ...more }).join('\n')
 
-test('recommends six signers to a cluster that one fault can break', () => {
-  assert.match(adviceFor(4), /stops if one signer is lost; use at least six/)
-  assert.match(adviceFor(5), /no Byzantine signer in a slow network; use at least six/)
-  assert.match(adviceFor(7, 9, 10), /stops if one signer is lost.*the default --tolerance/)
-})
-
-test('recommends the tolerance 3/5 only where it tolerates more faults', () => {
-  assert.match(adviceFor(31), /3\/5.* 6 Byzantine .* instead of 4, and 6 crashes instead of 7/)
-  assert.equal([adviceFor(1), adviceFor(7), adviceFor(9), adviceFor(31, 4, 5)], ['', '', '', ''])
-})
-
-test('does not recommend the tolerance 1/3 for production', () => {
+test('says if one fault can break a cluster', () => {
+  assert.match(adviceFor(4), /stops if one signer is lost; four signers with --tolerance 1\/3/)
+  assert.match(adviceFor(5), /no Byzantine signer in a slow network/)
   assert.match(adviceFor(3, 1, 3), /stops if one signer is lost/)
-  for (const n of [4, 7, 31]) assert.match(adviceFor(n, 1, 3), /experimental.* six signers .* --delta 0/)
+})
+
+test('names the recommended flag for each setting that differs', () => {
+  assert.match(adviceFor(6), /^for production, use --tolerance 1\/3/)
+  assert.match(adviceFor(6, 1, 2, { deltaMs: 50 }), /guard is on.* 50 ms.* --tolerance 1\/3/)
+  assert.match(adviceFor(4, 1, 3, { retentionSeconds: undefined }), /--retention 1d$/)
+  assert.match(adviceFor(4, 1, 3, { machine: `sha256:${'a'.repeat(64)}/keyed` }), /outside the sandbox/)
+})
+
+test('mentions the tolerance 3/5 only where it tolerates more faults', () => {
+  assert.match(adviceFor(31), /3\/5.* 6 Byzantine .* instead of 4, and 6 crashes instead of 7/)
+  assert.not.match([adviceFor(1), adviceFor(7), adviceFor(9), adviceFor(31, 4, 5)].join(), '3/5')
+})
+
+test('the tolerance 1/3 is experimental exactly at the sizes that no sweep covers', () => {
+  for (let n = 4; n <= 31; n++) assert.match(adviceFor(n, 1, 3), ONE_THIRD_SIZES.includes(n) ? /^$/ : /experimental/)
+})
+
+test('only an eviction that leaves no tolerance gets a warning', () => {
+  const warning = (from: number, to: number, b: number) =>
+    evictionWarning(boundsOf(from, { a: 1, b }), boundsOf(to, { a: 1, b })) ?? ''
+  assert.match(warning(4, 3, 3), /stops if one signer is lost/)
+  assert.match(warning(6, 5, 2), /no Byzantine signer/)
+  assert.equal([warning(5, 4, 3), warning(7, 6, 2), warning(4, 4, 2)], ['', '', ''])
 })
 
 test('the settings in the manual have the stated bounds, and get no warning', () => {

@@ -49,7 +49,7 @@ class MockSigners {
   }
 
   /** Submits an eviction of signer 4 that was approved in the first epoch. */
-  evict(version: ReconfigurationVersion = 2) {
+  evict(version: ReconfigurationVersion = 2, warn?: (line: string) => void) {
     const proposed: ProposedSteps = { manifest: genesis, steps: [evict(4)], version }
     const { digests } = approvalSubjectOf(proposed)
     const approvals = new Map(
@@ -68,7 +68,7 @@ class MockSigners {
     } as unknown as Client
     const { signal } = new AbortController()
     const context = { client, endpoints, peers: [], signal, crypto, cluster: undefined, fetchManifest: client.manifest }
-    return submitReconfiguration(context, proposed, approvals)
+    return submitReconfiguration({ ...context, warn }, proposed, approvals)
   }
 
   #submit(transaction: Transaction, to: number | undefined): object {
@@ -112,6 +112,12 @@ test('an eviction is never submitted to the signer that it evicts', async () => 
     await signers.evict()
     assert.ok([0, 1, 2, 3].includes(signers.recipients[0] ?? 4))
   }
+})
+
+test('an eviction that leaves no tolerance says so before it is submitted', async () => {
+  const [signers, warnings] = [new MockSigners(), [] as string[]]
+  await signers.evict(2, (line) => warnings.push(`${signers.recipients.length} submitted: ${line}`))
+  assert.match(warnings.join(), /^0 submitted: after this eviction, .* stops if one signer is lost/)
 })
 
 test('beyond its limits, a version 1 proposal is not submitted', async () => {

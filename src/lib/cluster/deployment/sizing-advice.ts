@@ -1,26 +1,53 @@
-/** Recommends a better size or tolerance for a new cluster (operating/sizing.md). */
-import { type Bounds, boundsOf, type Thresholds } from '../../core/model/manifest.js'
+/** Leads operators to the configuration that operating/sizing.md recommends for production. */
+import { listOf } from '../../base/normalize-user-input.js'
+import { type Bounds, boundsOf, type Manifest, type Thresholds } from '../../core/model/manifest.js'
+import { isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
+
+/** The numbers of signers with which the simulator's sweeps run the tolerance 1/3. */
+const SWEPT_SIZES: readonly number[] = [4, 5, 6, 7, 10]
+
+type Settings = Thresholds & Pick<Manifest, 'deltaMs' | 'retentionSeconds' | 'machine'>
+
+/** Returns a warning for each way in which a new cluster differs from the recommended one. */
+export function productionAdvice(settings: Settings): string[] {
+  const { n, hasLockRound, deltaMs, retentionSeconds, machine } = settings
+  const weakness = n > 1 && weaknessOf(settings)
+  const guard = deltaMs > 0 ? `the synchrony guard is on, and assumes that messages arrive within ${deltaMs} ms; ` : ''
+  return [
+    weakness && `${weakness}; four signers with --tolerance 1/3 tolerate a crash or a Byzantine signer`,
+    !hasLockRound &&
+      `${guard}for production, use --tolerance 1/3 without --delta, and 4, 7 or 10 signers; the tolerance cannot be changed later`,
+    !weakness && n > 1 && untestedSizeAdvice(settings),
+    retentionSeconds === undefined && 'without retention, the stores grow for ever; for production, use --retention 1d',
+    isMachineFile(machine) &&
+      !sandboxOf(machine) &&
+      "the state machine runs outside the sandbox, so one transaction can halt the cluster; for production, give --machine a module that imports 'musig:sandbox'",
+  ].filter((line) => typeof line === 'string')
+}
+
+/** Returns a warning if a reconfiguration shrinks a cluster to a size that one fault can break. */
+export function evictionWarning(before: Thresholds, after: Thresholds): string | undefined {
+  const weakness = after.n < before.n ? weaknessOf(after) : undefined
+  return weakness && `after this eviction, ${weakness}; replace the signer instead, or admit another one soon`
+}
 
 /** The number of faults, of either kind, that a cluster tolerates in any network. */
 function faultsTolerated({ crashBound, asyncByzantineBound }: Bounds): number {
   return Math.min(crashBound, asyncByzantineBound)
 }
 
-/** Returns a warning if other settings suit production better. A single signer gets none. */
-export function sizingAdvice(bounds: Thresholds): string | undefined {
+function weaknessOf({ n, crashBound, asyncByzantineBound }: Thresholds): string | undefined {
+  if (crashBound === 0) return 'every signer is needed for a quorum, so the cluster stops if one signer is lost'
+  return asyncByzantineBound === 0 ? `${n} signers tolerate no Byzantine signer in a slow network` : undefined
+}
+
+function untestedSizeAdvice(bounds: Thresholds): string | undefined {
   const { n, crashBound, asyncByzantineBound } = bounds
-  if (n === 1) return undefined
-  if (faultsTolerated(bounds) === 0) {
-    const problem =
-      crashBound === 0
-        ? 'every signer is needed for a quorum, so the cluster stops if one signer is lost'
-        : `${n} signers tolerate no Byzantine signer in a slow network`
-    return `${problem}; use at least six signers and the default --tolerance to tolerate a crash or a Byzantine signer`
-  }
+  if (SWEPT_SIZES.includes(n)) return undefined
   if (bounds.hasLockRound)
-    return 'the tolerance 1/3 is experimental, and cannot be changed later; in production, use at least six signers with the default --tolerance and --delta 0'
+    return `the tolerance 1/3 is experimental with ${n} signers, because the simulator’s sweeps cover only ${listOf(SWEPT_SIZES.map(String))}`
   const balanced = boundsOf(n, { a: 3, b: 5 })
   // A larger quorum is a deliberate choice of safety over availability.
   if (bounds.quorum > balanced.quorum || faultsTolerated(balanced) <= faultsTolerated(bounds)) return undefined
-  return `with --tolerance 3/5, these ${n} signers would tolerate ${balanced.asyncByzantineBound} Byzantine signers in a slow network instead of ${asyncByzantineBound}, and ${balanced.crashBound} crashes instead of ${crashBound}; the tolerance cannot be changed later`
+  return `if you need ${n} signers, --tolerance 3/5 tolerates ${balanced.asyncByzantineBound} Byzantine signers in a slow network instead of ${asyncByzantineBound}, and ${balanced.crashBound} crashes instead of ${crashBound}`
 }

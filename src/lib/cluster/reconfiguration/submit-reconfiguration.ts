@@ -10,6 +10,7 @@ import { listOf } from '../../base/normalize-user-input.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { isMachineStep } from '../../core/model/state-machine-steps.js'
 import type { Approvals } from '../../node/keys/manifest-approvals.js'
+import { evictionWarning } from '../deployment/sizing-advice.js'
 import { checkAgainstFatalTransactions, checkNodesAreReady } from './check-machine-step.js'
 import { outdatedNodesWarning, upgradeAdvice, version1ProblemOf } from './choose-compatible-version.js'
 import { isVoting, type Obstacle, type Report, type Survey, surveyCluster } from './probe-signers.js'
@@ -92,6 +93,8 @@ export async function submitReconfiguration(
     context.signal.throwIfAborted()
     if (round === 0) {
       context.check?.(survey.reports)
+      const weakness = evictionWarning(proposed.manifest, manifestAtEnd(proposed))
+      if (weakness !== undefined) context.warn?.(weakness)
       for (const step of proposed.steps.filter(isMachineStep)) {
         const warnings = checkNodesAreReady(step, current, survey, context.force)
         if (!context.force) checkAgainstFatalTransactions(step, current, survey)
