@@ -40,7 +40,7 @@ test.before(async () => {
 test.after(() => bench.remove())
 
 test('JSON and YAML give the same cluster, whose id covers the values', async () => {
-  const yaml = `\ufeff007: yes\r\nb: &b { z: 1.50, a: [!publicKey ann] }\r\nc: { <<: *b, z: 2 }\r\n__proto__: !publicKey home/keys/ann.pub.json\r\n`
+  const yaml = `\ufeff007: yes\r\nb: &b { z: 1.5, a: [!publicKey ann] }\r\nc: { <<: *b, z: 2 }\r\n__proto__: !publicKey home/keys/ann.pub.json\r\n`
   const json = `{"c": {"z": 2, "a": ["${ann}"]}, "b": {"a": ["${ann}"], "z": 1.5}, "__proto__": "${ann}", "007": "yes"}`
   const { manifest, entries, folder } = await create('v.yaml', yaml, '--machine', machine)
   assert.equal(entries, [
@@ -55,6 +55,11 @@ test('JSON and YAML give the same cluster, whose id covers the values', async ()
   assert.is.not(other.manifest.clusterId, manifest.clusterId)
   const { digest, checksum } = await good(['verify', 'state', join(folder, 'genesis.jsonl')])
   assert.equal(manifest.genesisState, { digest, checksum })
+})
+
+test('a public key can be a name, and what is written out is kept', async () => {
+  const yaml = 'a:\n  !publicKey ann: [1,2,0.0000001,null,""]'
+  assert.equal((await create('n.yaml', yaml, '--machine', machine)).entries, [['a', { [ann]: [1, 2, 1e-7, null, ''] }]])
 })
 
 test('a built-in state machine takes values in its stored form, and a deployment carries them', async () => {
@@ -79,11 +84,23 @@ test('a file that could be misread is refused, and nothing is written', async ()
     ['a.yaml', 'a: 1\nb: { c: 1, c: 2 }', /a.yaml:2: the name “c” appears twice/],
     ['a.yaml', 'a: 007', /a.yaml:1: the number 007/],
     ['a.yaml', `a: ${'1'.repeat(64)}`, /in quotes/],
-    ['a.yaml', 'a:', /“a” is null/],
+    ['a.yaml', 'a: null', /“a” is null/],
+    ['a.yaml', 'a:', /a.yaml:1: “a” has no value/],
+    ['a.yaml', 'a: 1\nb: { most: 2,500 }', /a.yaml:2: “500” has no value in “b: { most: 2,500 }”/],
+    ['a.yaml', 'a: [{ most:7 }]', /“most:7” has no value/],
+    ['a.yaml', 'a:\n  b:\n    color: #fff', /a.yaml:3: “color” has no value/],
+    ['a.yaml', 'a:\n  - 1\n  -\n  - 2', /a.yaml:3: an item of a list has no value/],
+    ['a.yaml', 'a: [1,500, 2,500]', /a comma splits a number/],
+    ['a.yaml', 'a: { version: 1.10 }', /1.10 would become 1.1 /],
+    ['a.yaml', 'a: 12e3', /12e3 would become 12000/],
+    ['a.yaml', '[a, b]: 1', /a name is not a text in “\[a, b\]: 1”/],
+    ['a.yaml', 'a: &x b\n*x : 1', /a.yaml:2: a name is not a text/],
+    ['a.yaml', 'acct:!publicKey ann: 1', /cannot be a part of a text/],
+    ['a.yaml', `!publicKey ann: 1\n"${ann}": 2`, /a.yaml:2: .*appears twice/],
     ['a.yaml', 'a: !!binary aGk=', /must be JSON/],
     ['a.yaml', `a: &x 1\nb: [${'*x,'.repeat(1001)}]`, /a.yaml:2: .*more than 1000 aliases/],
     ['a.yaml', 'a: !pubkey ann', /a.yaml:1: .*!pubkey/],
-    ['a.yaml', 'a: 1\n---\nb: 2', /multiple documents/],
+    ['a.yaml', 'a: 1\n---\nb: 2', /multiple documents; remove/],
     ['a.yaml', 'a: !publicKey bob', /a.yaml:1: .*keys gen --kind client --name bob/, 'NOT_FOUND'],
     ['a.yaml', 'a: !publicKey keys/a.pub.json', /a signer’s key/],
     ['a.yaml', 'a: !publicKey home/keys/ann.json', /not a public key file/],

@@ -60,9 +60,12 @@ export function parseYaml(text: string, file: string, options: ParseOptions & Sc
   const lineCounter = new LineCounter()
   const document = parseDocument(text, { ...options, lineCounter, logLevel: 'error' })
   const lineAt = (offset: number) => `${file}:${lineCounter.linePos(offset).line}`
-  const [error] = document.errors
+  // A caller that sets `stringKeys` checks the names itself, because it may allow a tag on them.
+  const error = document.errors.find(({ code }) => code !== 'NON_STRING_KEY')
   if (error) {
     const location = lineAt(error.pos[0])
+    if (error.code === 'MULTIPLE_DOCS')
+      throwAt(location, 'the file has multiple documents; remove the “---” between them')
     // If the line contains invisible characters, reporting them is clearer than the parser's error.
     typedText(text.split('\n')[lineCounter.linePos(error.pos[0]).line - 1] ?? '', `${location}: the line`)
     throw new MusigError('BAD_INPUT', `${location}: ${error.message.split(/ at line |\n/)[0]}`)
