@@ -6,6 +6,7 @@ import { excerpt, typedText } from '../lib/base/normalize-user-input.js'
 import { jsonText } from '../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
+import { staleStateWarning } from '../lib/cli/stale-state-warning.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../lib/cli/transaction-flags.js'
 import type { Client, NodeRef, ReadResponse } from '../lib/client/client.js'
 import type { WatchedValue } from '../lib/client/watched-values.js'
@@ -16,8 +17,6 @@ import { proofFileText } from '../lib/protocols/results/proof-file.js'
 
 /** Without `--fresh`, how long a linearizable read is tried before falling back to a plain read. */
 const FRESH_ATTEMPT_MS = 1_000
-/** The command warns if the value may be older than this many milliseconds. */
-const STALE_WARNING_MS = 3_000
 
 export default class Query extends MusigCommand {
   static override summary = 'Read from the state machine.'
@@ -65,10 +64,8 @@ export default class Query extends MusigCommand {
     const { path, value, ageMs, verified, verifiedBy, at } = await withCluster(location, ({ client }) =>
       readAsTyped(args.path, (path) => (fresh ? client.read(path, { from, fresh }) : readLatest(client, path, from))),
     )
-    if (ageMs === null || ageMs > STALE_WARNING_MS)
-      this.warn(
-        `this value may be ${ageMs === null ? 'out of date' : `${Math.round(ageMs / 1000)} s old`}: the node that responded cannot reach enough signers${ageMs === null ? ', or is too old to report the age of its state' : ''}`,
-      )
+    const warning = staleStateWarning('this value', ageMs)
+    if (warning) this.warn(warning)
     if (flags.verify && !verified && !this.jsonEnabled()) this.note('Not verified: this is the report of one node.')
     // Ids that begin with `doc:` are valid, so the path is read as typed. Warn about them, because
     // a doubled prefix otherwise looks like a missing document.

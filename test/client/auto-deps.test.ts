@@ -19,10 +19,12 @@ import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
 /** A registry in which the key of a new invoice follows from a stored number. */
 const REGISTRY = `import 'musig:sandbox'
-export function apply({ payload, client, nonce }, state, { txId }) {
+export function apply({ payload, client, nonce }, state, { txId, timeMs }) {
   const { op, book, sequence, reason, key } = JSON.parse(new TextDecoder().decode(payload))
   if (op === 'decline') return { ok: false, reason: state.get(book) ?? reason }
   if (op === 'write') state.set(key ?? 'nonce:' + nonce.toHex(), 1)
+  if (op === 'dated') state.set(timeMs > 0 ? 'today' : '1970', 1)
+  if (op === 'clock') return { ok: true, result: timeMs > 0 }
   if (op === 'endless') state.set(txId, 1)
   if (op !== 'add') return { ok: true, result: null }
   const sender = book + ':sender:' + client.toHex()
@@ -43,9 +45,13 @@ let cluster: ProxiedCluster
 test.before(async () => {
   const machineFile = join(folder, 'registry.mjs')
   writeFileSync(machineFile, REGISTRY)
-  cluster = await startProxiedCluster('auto-deps', { machine: await checkMachineFile(machineFile) }, ({ configs }) => {
-    for (const config of configs) Object.assign(config, { machineFile })
-  })
+  cluster = await startProxiedCluster(
+    'auto-deps',
+    { machine: await checkMachineFile(machineFile), timeBoundMs: 60_000 },
+    ({ configs }) => {
+      for (const config of configs) Object.assign(config, { machineFile })
+    },
+  )
 })
 test.after.each(() => cluster.reset())
 test.after(async () => {
@@ -132,6 +138,41 @@ test('each lie costs only time, and a sequence number stays valid', async () => 
     assert.equal(receipt, { ok: true, result: { number: sequence + 1 } }, name)
     assert.is(attempts, name === 'none' || name === 'few' ? 2 : 1, name)
     assert.is(culprits.length, ['tooMany', 'reserved', 'fence', 'long', 'malformed'].includes(name) ? 1 : 0, name)
+  }
+})
+
+test('the search sees the real time, and so does a transaction that uses no key', async () => {
+  const { client } = cluster.connect()
+  assert.equal((await client.submitJson({ op: 'dated' }, auto)).transaction.deps, ['today'])
+  assert.equal((await client.submitJson({ op: 'clock' }, auto)).receipt, { ok: true, result: true })
+})
+
+test('the search and a dry run leave a signer that is cut off, unless the caller names it', async () => {
+  const old = { status: 'no quorum', deps: ['old'], receipt: { ok: false, reason: 'old' }, ageMs: 60_000 }
+  cluster.liar.lies.respond = async ({ pathname }, forward) =>
+    pathname === '/api/manifest' ? forward() : withDocument(await forward(), () => old)
+  // The other signers pass their health checks however busy the machine is.
+  for (const { lies } of cluster.proxies.slice(1))
+    lies.respond = async ({ pathname }, forward) =>
+      pathname === '/healthz' ? { status: 200, headers: {}, body: '{"status":"ready"}' } : forward()
+  const { client } = cluster.connect()
+  const transaction = await client.prepare({ ...auto, payload: utf8('{"op":"write","key":"k"}') }, { timeoutMs })
+  assert.equal(transaction.deps, ['k'])
+  assert.is((await client.dryRun(transaction, { timeoutMs })).receipt.ok, true)
+  assert.is((await client.dryRun(transaction, { from: 0 })).ageMs, old.ageMs)
+})
+
+test('the receipt names an invalid key and the rule that it breaks', async () => {
+  const { client } = cluster.connect()
+  for (const [key, reason] of [
+    ['é'.repeat(65), /“é+…” of 130 bytes, but a key has at most 128 bytes; shorten/],
+    ['e\u0301', /not in Unicode NFC/],
+    ['\ud800', /half of a surrogate pair/],
+    ['', /an empty key/],
+    [7, /not a string/],
+  ] as const) {
+    const payload = utf8(JSON.stringify({ op: 'write', key }))
+    assert.match(JSON.stringify((await client.submitNew({ ...auto, payload }, { timeoutMs })).receipt), reason)
   }
 })
 

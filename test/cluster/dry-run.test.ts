@@ -3,8 +3,12 @@ import { transformSync } from 'esbuild'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { DryRunResponse } from '../../src/lib/contract/dry-run.js'
+import { loadWithDryRuns } from '../../src/lib/execution/keyed/dry-run.js'
+import type { MachineHost } from '../../src/lib/execution/threads/machine-host.js'
 import { SourceLines } from '../../src/lib/execution/threads/source-lines.js'
+import { SYNCHRONOUS_RULES } from '../../src/lib/machines/state-machine-versions.js'
 import { jsonOf } from '../commands/musig.js'
+import { loadSandbox } from '../execution/sandbox/load-sandbox.js'
 import { withCounters } from './reconfiguration/counter-cluster.js'
 import { bench } from './reconfiguration-fixture.js'
 
@@ -51,6 +55,19 @@ test('a dry run shows changes, budget, undeclared key and exception, and leaves 
     assert.match(named.stderr, 'write --deps auto,auto')
     assert.match((await auto('b', '--deps', 'auto')).stdout, 'not among its')
   }))
+
+test('under released rules, a dry run explains an invalid key and the receipt keeps its text', async () => {
+  const version = SYNCHRONOUS_RULES
+  const code = loadSandbox("export const apply = (_, state) => state.get('k'.repeat(129))", { version })
+  const functions = await loadWithDryRuns({ code, version, begin() {} } as unknown as MachineHost)
+  const [payload, nonce, id] = [Uint8Array.of(1), Uint8Array.of(1), '00'.repeat(32)]
+  const transaction = { deps: ['a'], payload, nonce, client: null, expiry: null, signature: null }
+  const position = { txId: id, batchId: id, index: 0, heights: new Map() }
+  const { receipt, exception } = await functions.dryRun({ transaction, position }, [])
+  const reason = 'the transaction uses an invalid key, which is not among its dependency keys'
+  assert.equal(receipt, { ok: false, reason })
+  assert.match(exception?.message ?? '', /“k+…” of 129 bytes/)
+})
 
 test('a malformed source map leaves the positions of the bundle', () => {
   const error = Object.assign(new Error(), { stack: 'Error\n    at f (application.js:2:3)\n    at g (sandbox.js:1:1)' })

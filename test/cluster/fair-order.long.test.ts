@@ -54,7 +54,7 @@ test('commands submit, and receipts and values have proofs', async () => {
 
 test('the application’s check rejects a transaction at all signers', async () => {
   const error = await cluster.connection.submit({ ...cluster.count('x'), deps: ['x', 'y'] }, PATIENT).catch((e) => e)
-  assert.ok(error instanceof MusigError && error.definite)
+  assert.ok(error instanceof MusigError && error.code === 'REJECTED' && !error.definite)
   assert.match(error.message, /give one key/)
 })
 

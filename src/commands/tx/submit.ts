@@ -7,6 +7,7 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readInput, readTextInput } from '../../lib/cli/read-input.js'
 import type { Cell } from '../../lib/cli/render-table.js'
+import { staleStateWarning } from '../../lib/cli/stale-state-warning.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { dryRunLines, exceptionLines } from '../../lib/cluster/submission/describe-dry-run.js'
@@ -117,6 +118,8 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     preferOpenssl()
     if (flags['dry-run']) {
       const trial = await this.interruptible((signal) => dryRunOne({ ...sending, signal }, content))
+      const warning = staleStateWarning('the state of this dry run', trial.ageMs)
+      if (warning) this.warn(warning)
       if (!trial.receipt.ok) this.markCheckFailed()
       for (const line of dryRunLines(trial)) this.log(line)
       return trial

@@ -143,12 +143,13 @@ export class Client extends InspectionClient {
   constructor(options: ClientOptions) {
     const { nodes: found, trusted, given, listed } = resolveOptions(options)
     const nodes = new NodeConnections(found)
-    super(nodes)
+    const failover = new ReadFailover(nodes)
+    super(nodes, failover)
     this.#verifier = trusted && new ResultVerifier(nodes, trusted, listed)
     const signers = () => nodes.signers
     const canCommit = (signer: number, timeoutMs: number) => nodes.canCommit(signer, timeoutMs)
     this.#nodes = nodes
-    this.#failover = new ReadFailover(nodes)
+    this.#failover = failover
     this.#selector = new SignerSelector(signers, canCommit, (signer) => nodes.isAvoided(signer))
     const sending: TransactionSenderOptions = {
       signers,

@@ -12,13 +12,14 @@ import { dependencyKeys, type Transaction, transactionCodec } from '../core/mode
 import { namesUndeclaredKey } from '../machines/isolated-keyed-state.js'
 import type { Endpoint } from './endpoints.js'
 import type { NodeConnections } from './node-connections.js'
-import { within } from './read-failover.js'
+import { CHECK_MS, within } from './read-failover.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { clientClosedError, errorPriority, ignoreFailure, withWholeTimeout } from './retry-policy.js'
+import { ageIn, isRecent } from './state-queries.js'
 import type { ClientResult } from './verify-results.js'
 
 /** The keys that a signer has suggested, or why it has not. */
-type Suggestion = { signer: Endpoint; deps: string[] } | { signer: Endpoint; error: unknown }
+type Suggestion = { signer: Endpoint; deps: string[]; isCutOff: boolean } | { signer: Endpoint; error: unknown }
 
 /** Serves the attempts of one submission. */
 export class DepsFinder {
@@ -33,16 +34,22 @@ export class DepsFinder {
   }
 
   /**
-   * Returns the first keys that a signer suggests. No error of one signer ends the search, and
-   * every error that this method throws is definite, because nothing is submitted.
+   * Returns the first keys that a signer suggests, but those of a signer that is cut off only if no
+   * other has any. No error of one signer ends the search, and every error that this method throws
+   * is definite, because nothing is submitted.
    */
   async suggest(transaction: Transaction, timeoutMs: number): Promise<string[]> {
     const startedAt = performance.now()
     const refusals = this.verifier?.replies()
     const tooOld: string[] = []
+    let stale: string[] | undefined
     let best: MusigError | undefined
     for await (const suggestion of this.#askInTurn(transaction, timeoutMs)) {
-      if ('deps' in suggestion) return suggestion.deps
+      if ('deps' in suggestion) {
+        if (!suggestion.isCutOff) return suggestion.deps
+        stale ??= suggestion.deps
+        continue
+      }
       const { signer, error } = suggestion
       if (!(error instanceof MusigError)) throw error
       if (this.nodes.isClosed) throw clientClosedError(false)
@@ -50,6 +57,7 @@ export class DepsFinder {
       if (error instanceof Unsupported) tooOld.push(signer.name)
       else if (errorPriority(error) >= errorPriority(best)) best = error
     }
+    if (stale) return stale
     if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE'))
       throw notSubmitted(withWholeTimeout(best, timeoutMs, startedAt))
     throw new Unsupported('auto-deps', tooOld.sort(), 'the keys must be listed until then')
@@ -72,10 +80,10 @@ export class DepsFinder {
       for (const signer of [...this.#signers]) {
         this.#signers.push(...this.#signers.splice(0, 1))
         const leftMs = Math.max(1, Math.round(deadline - performance.now()))
-        const asked = this.#ask(signer, transaction, leftMs, finished.signal).then(
-          (deps) => ({ signer, deps }),
-          (error: unknown) => ({ signer, error }),
-        )
+        const asked = this.#ask(signer, transaction, leftMs, finished.signal).catch((error: unknown) => ({
+          signer,
+          error,
+        }))
         const suggestion = await within(Promise.race(pending.set(signer, asked).values()), patienceMs)
         if (suggestion) yield take(suggestion)
         if (performance.now() >= deadline) break
@@ -86,7 +94,7 @@ export class DepsFinder {
     }
   }
 
-  async #ask(signer: Endpoint, transaction: Transaction, timeoutMs: number, signal: AbortSignal): Promise<string[]> {
+  async #ask(signer: Endpoint, transaction: Transaction, timeoutMs: number, signal: AbortSignal): Promise<Suggestion> {
     const response = await this.nodes.request({
       method: 'POST',
       path: `/api/deps?timeoutMs=${timeoutMs}`,
@@ -105,7 +113,9 @@ export class DepsFinder {
     }
     // The client would sign a reconfiguration.
     if (deps.includes(EPOCH_KEY)) throw this.nodes.culprits.report(signer, `it suggests the reserved key ${EPOCH_KEY}`)
-    return deps
+    const isCurrent =
+      isRecent(ageIn(response as object)) || (await this.nodes.canCommit(this.nodes.indexOf(signer), CHECK_MS))
+    return { signer, deps, isCutOff: !isCurrent }
   }
 
   /**

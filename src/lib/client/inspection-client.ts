@@ -4,6 +4,7 @@
  */
 
 import { toJson } from '../base/codec.js'
+import { API_LIMITS } from '../contract/api-constants.js'
 import type {
   BatchResponse,
   CertificateResponse,
@@ -26,6 +27,8 @@ import { DEFAULT_TIMEOUT_MS, type ReadOptions } from './client-options.js'
 import { downloadState } from './download-state.js'
 import { type BatchRange, type ExportedOrder, fetchOrderFile } from './fetch-order-file.js'
 import type { NodeConnections } from './node-connections.js'
+import type { ReadFailover } from './read-failover.js'
+import { ageIn, isRecent } from './state-queries.js'
 
 /**
  * The methods of `Client` that inspect a node. Each returns the report of one node, which the
@@ -33,8 +36,10 @@ import type { NodeConnections } from './node-connections.js'
  */
 export class InspectionClient {
   readonly #nodes: NodeConnections
+  readonly #failover: ReadFailover
 
-  protected constructor(nodes: NodeConnections) {
+  protected constructor(nodes: NodeConnections, failover: ReadFailover) {
+    this.#failover = failover
     this.#nodes = nodes
   }
 
@@ -138,19 +143,24 @@ export class InspectionClient {
   /**
    * Returns what a transaction would do on one signer's state. The signature is not sent, so the
    * signer cannot order a signed transaction. Throws `BAD_INPUT` for a whole-state machine.
+   *
+   * Like a read, it leaves a signer that is cut off. With `from`, or if all signers are cut off,
+   * the state may be old, which `ageMs` shows.
    */
   async dryRun(
     transaction: Transaction,
     { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions = {},
   ): Promise<DryRunResponse> {
-    return (await this.#nodes.request({
-      method: 'POST',
-      path: '/api/dry-run',
+    const response = (await this.#failover.read({
+      path: `/api/dry-run?timeoutMs=${Math.min(API_LIMITS.waitMs, Math.ceil(timeoutMs))}`,
+      inSession: from === undefined,
+      isRecent: (document) => isRecent(ageIn(document)),
       body: { transaction: toJson(transactionCodec, { ...transaction, signature: null }) },
       timeoutMs,
       order: this.#nodes.order(from),
       needs: 'dry-run',
     })) as DryRunResponse
+    return { ...response, ageMs: ageIn(response) }
   }
 
   /** Returns the status of a signer. */

@@ -9,12 +9,12 @@ import type { NodeConnections, NodeRequest } from './node-connections.js'
 /** How long a read waits for its response before each check of the signer, in milliseconds. */
 const SLOW_MS = 500
 /** How long the other signers have to respond to the signer that is checked, in milliseconds. */
-const CHECK_MS = 500
+export const CHECK_MS = 500
 /** How long the result of a check is reused, in milliseconds. */
 const CHECK_VALID_MS = 1_000
 
 /** A read of state that changes. */
-export interface StateRead extends Omit<NodeRequest, 'method' | 'body' | 'signal'> {
+export interface StateRead extends Omit<NodeRequest, 'method' | 'signal'> {
   /** Whether a response is good enough without a check of the signer that sent it. */
   isRecent?: (document: object) => boolean
 }
@@ -30,11 +30,12 @@ export class ReadFailover {
    */
   async read({ isRecent = () => false, ...request }: StateRead): Promise<unknown> {
     const { nodes } = this
+    const method = request.body === undefined ? 'GET' : 'POST'
     const signer = nodes.indexOf(request.order[0])
-    if (request.order.length === 1) return nodes.request({ ...request, method: 'GET' })
+    if (request.order.length === 1) return nodes.request({ ...request, method })
     const deadline = performance.now() + request.timeoutMs
     const abandoned = new AbortController()
-    const response = nodes.request({ ...request, method: 'GET', signal: abandoned.signal })
+    const response = nodes.request({ ...request, method, signal: abandoned.signal })
     const verdict = response.then(
       (document) => (isRecent(document as object) ? 'final' : 'doubtful'),
       (error: unknown) => (error instanceof MusigError && error.code === 'NOT_FOUND' ? 'doubtful' : 'final'),
@@ -47,7 +48,7 @@ export class ReadFailover {
       if (replacement !== undefined && timeoutMs > 0) {
         abandoned.abort()
         nodes.prefer(replacement)
-        return nodes.request({ ...request, method: 'GET', timeoutMs, order: nodes.order() })
+        return nodes.request({ ...request, method, timeoutMs, order: nodes.order() })
       }
       if (state === 'doubtful') return response
     }

@@ -4,6 +4,7 @@
  */
 import { utf8 } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
+import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { signTransaction, type Transaction } from '../core/model/transaction.js'
 import { unsignedTransaction } from '../machines/new-transaction.js'
@@ -29,7 +30,10 @@ export interface Submission {
   secretKey?: Uint8Array | undefined
   /** The seconds until the transaction expires, with the default of `newTransaction`. */
   expiresIn?: number | undefined
-  /** With `auto`, the keys to declare if the transaction uses none. */
+  /**
+   * With `auto`, the keys to declare if the transaction uses none. The default is `musig:auto`,
+   * because a transaction without keys has no time.
+   */
   depsIfNone?: readonly string[] | undefined
   /**
    * With `auto`, the most transactions to submit, from 1 to 100. By default it is 8, and one more
@@ -110,7 +114,7 @@ export async function prepareTransaction(
   { manifest, finder, timeoutMs }: Omit<Submitter, 'submit'>,
   content: Submission,
 ): Promise<Transaction> {
-  const { deps, depsIfNone = [], secretKey } = content
+  const { deps, depsIfNone = isKeyedFile(manifest.machine) ? [PLACEHOLDER_KEY] : [], secretKey } = content
   const ed25519 = platform.nativeEd25519 ?? (await platform.loadCrypto()).ed25519
   const transaction = unsignedTransaction(manifest, { ...content, deps: deps === 'auto' ? depsIfNone : deps })
   if (deps === 'auto') {

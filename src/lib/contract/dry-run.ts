@@ -40,7 +40,9 @@ export interface DryRunResponse {
   }[]
   /** The first key that the transaction used without declaring it. */
   undeclaredKey: string | null
-  /** What the state machine threw. */
+  /** The age of the state in milliseconds, as in a query. Null if the signer does not know it. */
+  ageMs: number | null
+  /** What the state machine threw, or why a key that it used is invalid. */
   exception: MachineException | null
   /** Null outside the sandbox. */
   budget: {
@@ -67,3 +69,9 @@ export interface DepsCheckResponse {
    */
   usedUndeclaredKey: boolean
 }
+
+/**
+ * The key of a transaction for which no other key has been found. Without any key, it would run at
+ * the time 0 (EXEC-16), so that an open sale would be refused and an expired offer accepted.
+ */
+export const PLACEHOLDER_KEY = 'musig:auto'

@@ -5,6 +5,7 @@
 import { parseExactly } from '../base/json-depth.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
+import { withKeyProblemAsReason } from './isolated-keyed-state.js'
 import { failedResult, type KeyedApplication } from './keyed-application.js'
 import type {
   KeyedResult,
@@ -54,9 +55,11 @@ export function withTimers(
         ? 'its payload is that of a timer’s firing, which only the signers submit'
         : application.check(transaction),
     apply: (transaction, position, read) =>
-      isFiring(transaction)
-        ? fire(transaction, position, read)
-        : timers.verify(applying.apply(transaction, position, read)),
+      withKeyProblemAsReason(
+        isFiring(transaction)
+          ? fire(transaction, position, read)
+          : timers.verify(applying.apply(transaction, position, read)),
+      ),
     keysOf: (path) => (isTimerKey(path) ? defaultKeysOf(path) : application.keysOf(path)),
     startQuery: (path) => (isTimerKey(path) ? startDefaultQuery(path) : application.startQuery(path)),
     ...(migrate && {

@@ -4,10 +4,15 @@ import type { Client } from '../../client/client.js'
 import type { ClientResult } from '../../client/verify-results.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
 import type { Transaction } from '../../core/model/transaction.js'
+import { USES_INVALID_KEY } from '../../machines/isolated-keyed-state.js'
 import { checkResponse } from '../status/response-check.js'
 import { readSignerStatus } from '../status/validate-status-responses.js'
 
-const REASONS_OF_EXCEPTIONS: readonly unknown[] = ['the state machine failed', 'the state machine fails on it']
+const REASONS_OF_EXCEPTIONS: readonly unknown[] = [
+  'the state machine failed',
+  'the state machine fails on it',
+  USES_INVALID_KEY,
+]
 const TIMEOUT_MS = 3000
 
 /** Throws `BAD_ENCODING` if the response is malformed. */

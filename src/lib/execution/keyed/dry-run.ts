@@ -23,6 +23,7 @@ export async function loadWithDryRuns(host: MachineHost): Promise<DryRunnable> {
     }
     try {
       const result = await functions.apply(transaction, position, (key) => values.get(key))
+      if (result.keyProblem !== undefined) exception = { message: result.keyProblem, frames: [] }
       return { ...result, writes: [...result.writes], exception, used: functions.usage?.() }
     } finally {
       failed = host.failed

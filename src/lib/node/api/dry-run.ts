@@ -17,7 +17,7 @@ import { HeldValues, readStartedState } from './serve-values.js'
 export async function serveDryRun(context: RequestContext): Promise<DryRunResponse | undefined> {
   const transaction = await readTrialTransaction(context)
   if (!transaction) return undefined
-  const { deadline } = await awaitConsistency(context, transaction.deps)
+  const { ageMs, deadline } = await awaitConsistency(context, transaction.deps)
   const { result, before, name } = await runUnordered(context, transaction, deadline)
   const { receipt, writes, undeclaredKey = null, exception = null, used } = result
   const limit = parseMachineName(name).sandbox
@@ -31,6 +31,7 @@ export async function serveDryRun(context: RequestContext): Promise<DryRunRespon
         after: parseLater(after ?? 'null'),
       })),
     undeclaredKey,
+    ageMs,
     exception,
     budget: used && limit ? { used, limit } : null,
   }

@@ -4,7 +4,7 @@ import { compareText } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { ID_DIGITS, idPrefix } from '../../base/normalize-user-input.js'
 import { API_LIMITS } from '../../contract/api-constants.js'
-import type { DepsCheckResponse, SuggestedDepsResponse } from '../../contract/dry-run.js'
+import { type DepsCheckResponse, PLACEHOLDER_KEY, type SuggestedDepsResponse } from '../../contract/dry-run.js'
 import { EPOCH_KEY } from '../../core/model/dependency-keys.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
@@ -20,11 +20,14 @@ export async function suggestDeps(context: RequestContext): Promise<SuggestedDep
   const transaction = await readTrialTransaction(context)
   if (!transaction) return undefined
   const { ageMs, deadline } = await awaitConsistency(context, null)
+  const run = (deps: string[]) => runUnordered(context, { ...transaction, deps }, deadline)
   for (let { deps } = transaction; ; ) {
-    const { result, name } = await runUnordered(context, { ...transaction, deps }, deadline)
+    const { result, name } = await run(deps.length > 0 ? deps : [PLACEHOLDER_KEY])
     if (!isMachineFile(name))
       throw new MusigError('BAD_INPUT', `the keys of the built-in state machine ${name} follow from the payload`)
-    const key = result.undeclaredKey
+    // An older client submits an empty list as it is. Its transaction would then run at the time 0,
+    // and must not fail there for lack of a key.
+    const key = result.undeclaredKey ?? (deps.length > 0 ? undefined : (await run([])).result.undeclaredKey)
     if (key === undefined) return { deps, ageMs }
     if (key === EPOCH_KEY) throw new MusigError('BAD_INPUT', `the transaction uses the reserved key “${key}”`)
     if (deps.length === LIMITS.keysPerTransaction)
