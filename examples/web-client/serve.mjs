@@ -2,19 +2,18 @@
 //
 //   musig cluster up
 //   musig access add page --origin http://localhost:8080 --file CLUSTER_FOLDER/access.json
-//   node serve.mjs CLUSTER_FOLDER page.token [PORT]
+//   node serve.mjs CLUSTER_FOLDER page.token [PORT] [PAGE_FOLDER]
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join, resolve } from 'node:path'
 import { build } from 'esbuild'
 
-const [folder, tokenFile, port = '8080'] = process.argv.slice(2)
+const [folder, tokenFile, port = '8080', pageFolder = import.meta.dirname] = process.argv.slice(2)
 if (!tokenFile) {
-  console.error('usage: node serve.mjs CLUSTER_FOLDER TOKEN_FILE [PORT]')
+  console.error('usage: node serve.mjs CLUSTER_FOLDER TOKEN_FILE [PORT] [PAGE_FOLDER]')
   process.exit(2)
 }
-const own = (name) => fileURLToPath(new URL(name, import.meta.url))
+const own = (name) => resolve(pageFolder, name)
 const read = (name) => JSON.parse(readFileSync(join(folder, name), 'utf8'))
 
 const cluster = read('cluster.json')
@@ -37,7 +36,7 @@ const { outputFiles } = await build({
 
 createServer(({ url, headers }, response) => {
   if (headers.host !== `localhost:${port}`) response.writeHead(403).end(`Open http://localhost:${port}`)
-  else if (url === '/') response.writeHead(200, { 'content-type': 'text/html' }).end(page)
+  else if (url.split('?')[0] === '/') response.writeHead(200, { 'content-type': 'text/html' }).end(page)
   else if (url === '/page.js') response.writeHead(200, { 'content-type': 'text/javascript' }).end(outputFiles[0].text)
   else response.writeHead(404).end()
 }).listen(Number(port), '127.0.0.1', () => console.log(`http://localhost:${port}`))

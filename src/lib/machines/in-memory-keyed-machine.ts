@@ -77,14 +77,14 @@ export class InMemoryKeyedMachine implements StateMachine {
 
   apply(transaction: Transaction, position: Position = NO_POSITION): Receipt {
     const { receipt, writes } = this.application.apply(transaction, position, (key) => this.#values.get(key))
-    this.#write(writes)
+    this.write(writes)
     return receipt
   }
 
   /** Runs the garbage collection of a built-in state machine, with a cut-off in Unix seconds. */
   collectGarbage(time: number): void {
     const reader = this.application.startGarbageCollection?.(time)
-    if (reader) this.#write(readEntries(reader, this.entries()))
+    if (reader) this.write(readEntries(reader, this.entries()))
   }
 
   /** `timeMs` is the time of the read, which only the document store uses. */
@@ -142,7 +142,7 @@ export class InMemoryKeyedMachine implements StateMachine {
     this.#digest = undefined
   }
 
-  #write(writes: ReadonlyMap<string, StoredValue>): void {
+  write(writes: ReadonlyMap<string, StoredValue>): void {
     for (const [key, value] of writes) {
       this.#digest?.change(key, valueHash(key, this.#values.get(key)), valueHash(key, value))
       if (value === undefined) this.#values.delete(key)

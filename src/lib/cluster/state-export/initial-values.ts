@@ -91,7 +91,7 @@ export async function withInitialValues<T>(
 }
 
 /** Returns the stored form of the values, in the order of an export. */
-function entriesOf({ file, json }: InitialValues, machine: string): StoredEntry[] {
+export function entriesOf({ file, json }: InitialValues, machine: string): StoredEntry[] {
   const refuse = (problem: string) => new MusigError('BAD_INPUT', `${file}: ${problem}`)
   if (typeof json !== 'object' || json === null || Array.isArray(json) || Object.keys(json).length === 0)
     throw refuse('it must map at least one key to its value, as in {"admin": "ab12…"} or “admin: ab12…”')

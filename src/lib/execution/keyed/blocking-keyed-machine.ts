@@ -4,16 +4,26 @@
  */
 
 import { parseExactly } from '../../base/json-depth.js'
+import type { DataFormat } from '../../contract/machine-status.js'
 import { InMemoryKeyedMachine } from '../../machines/in-memory-keyed-machine.js'
 import type { KeyedApplication, QueryReads } from '../../machines/keyed-application.js'
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
 import type { LoadOptions } from '../blocking-state-machine.js'
 import type { MachineCode } from '../machine-code.js'
+import type { DryRunResult, Task } from '../machine-runtime.js'
 import { MachineMonitor } from '../state-machine-monitor.js'
 import { MachineThread } from '../threads/machine-thread.js'
 import { type ApplyResult, answerIn, CallGroupBuilder, receiptIn } from './call-group.js'
 import { GroupProgress } from './group-progress.js'
 import type { KeyedCalls } from './keyed-calls.js'
+
+export interface BlockingKeyedMachine extends InMemoryKeyedMachine {
+  watch: MachineMonitor
+  /** Runs a task on the given entries, and changes nothing. */
+  dryRun(task: Task, entries: readonly StoredEntry[]): DryRunResult
+  dataFormat(): DataFormat
+  close(): void
+}
 
 /**
  * Starts the code. Throws `BAD_INPUT` or `MACHINE_FAILED`. With `throwsErrors`, the methods of the
@@ -22,7 +32,7 @@ import type { KeyedCalls } from './keyed-calls.js'
 export async function startBlockingKeyedMachine(
   code: MachineCode,
   { log, limits, failed = () => {}, throwsErrors = false }: LoadOptions & { throwsErrors?: boolean },
-): Promise<InMemoryKeyedMachine & { watch: MachineMonitor; close(): void }> {
+): Promise<BlockingKeyedMachine> {
   const watch = new MachineMonitor(code.digest, undefined, log)
   const errors: unknown[] = []
   const thread = new MachineThread<KeyedCalls>(code, 'keyed', {
@@ -38,15 +48,21 @@ export async function startBlockingKeyedMachine(
     throw error
   }
   const progress = new GroupProgress(thread.callMemory)
-  const application = remoteApplication((addTo) => {
+  function run(addTo: (group: CallGroupBuilder) => void): unknown {
     const group = new CallGroupBuilder()
     addTo(group)
     progress.reset()
     const unpublished = thread.callBlocking('run', group.build())
     if (errors.length > 0) throw errors.splice(0)[0]
     return unpublished === undefined ? progress.takeResults()[0] : parseExactly(unpublished)
+  }
+  return Object.assign(new InMemoryKeyedMachine(remoteApplication(run)), {
+    watch,
+    dryRun: (task: Task, entries: readonly StoredEntry[]) =>
+      (run((group) => group.addDryRun(task, entries)) as { result: DryRunResult }).result,
+    dataFormat: () => thread.callBlocking('dataFormat'),
+    close: () => thread.close(),
   })
-  return Object.assign(new InMemoryKeyedMachine(application), { watch, close: () => thread.close() })
 }
 
 /** `run` sends a group with one call to the thread, and returns the call's result. */

@@ -3,13 +3,12 @@
  * calls, and loading it for each of the compliance tests' instances would take half a minute.
  */
 import { InMemoryKeyedMachine } from '../../machines/in-memory-keyed-machine.js'
-import type { LoadedMachine } from '../loaded-machine.js'
 import type { MachineCode } from '../machine-code.js'
-import { startBlockingKeyedMachine } from './blocking-keyed-machine.js'
+import { type BlockingKeyedMachine, startBlockingKeyedMachine } from './blocking-keyed-machine.js'
 
 interface SharedSandbox {
   digest: string
-  host: Awaited<ReturnType<typeof startBlockingKeyedMachine>>
+  host: BlockingKeyedMachine
   instances: Set<object>
 }
 
@@ -17,7 +16,7 @@ interface SharedSandbox {
 let latest: SharedSandbox | undefined
 
 /** Returns an instance with an empty state of its own, which throws the code's errors. */
-export async function openInSharedSandbox(code: MachineCode): Promise<LoadedMachine> {
+export async function openInSharedSandbox(code: MachineCode): Promise<BlockingKeyedMachine> {
   let shared = latest
   if (shared?.digest !== code.digest) {
     const host = await startBlockingKeyedMachine(code, { throwsErrors: true, failed: () => setLatest(undefined) })
@@ -30,7 +29,8 @@ export async function openInSharedSandbox(code: MachineCode): Promise<LoadedMach
     shared.instances.delete(machine)
     closeIfUnused(shared)
   }
-  return Object.assign(machine, { watch: shared.host.watch, close })
+  const { watch, dryRun, dataFormat } = shared.host
+  return Object.assign(machine, { watch, dryRun, dataFormat, close })
 }
 
 function setLatest(shared: SharedSandbox | undefined): void {

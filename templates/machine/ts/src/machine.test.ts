@@ -1,15 +1,15 @@
 /** Runs the compliance tests that every state machine must pass, and tests the counters. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { clientKey, complies, openMachine, positionOf, transactionOf } from 'musig-paxos/machine-compliance'
+import { complies, openMachine, TestKit } from 'musig-paxos/machine-compliance'
 
-/** Loads the bundle into the sandbox, as a node does. */
-const make = () => openMachine('dist/machine.js')
+/** Loads the bundle into the sandbox, with the state of a new cluster. */
+const start = () => TestKit.open('dist/machine.js', { initialValues: 'initial-values.yaml' })
 
 complies({
   test,
   name: 'counters',
-  make,
+  make: () => openMachine('dist/machine.js'),
   // Use few counters so that transactions conflict, and amounts that make some of them fail.
   sample(random) {
     const counter = random.pick(['a', 'b', 'c'])
@@ -21,22 +21,16 @@ complies({
 })
 
 test('a counter can be increased and never goes below zero', async () => {
-  const counters = await make()
-  const add = (amount: number) => {
-    const transaction = transactionOf({ deps: ['counter:apples'], payload: { op: 'add', counter: 'apples', amount } })
-    return counters.apply(transaction, positionOf(transaction))
-  }
+  const kit = await start()
+  const add = (amount: number) => kit.submit({ op: 'add', counter: 'apples', amount }, { as: 'ann' })
   assert.deepEqual(add(3), { ok: true, result: { counter: 'apples', value: 3 } })
   assert.deepEqual(add(-4), { ok: false, reason: 'counter apples would be -1' })
-  assert.equal(counters.query('counter:apples'), 3)
-  counters.close()
+  assert.equal(kit.query('counter:apples'), 3)
 })
 
-test('a client that is not the administrator cannot set a counter', async () => {
-  const counters = await make()
-  const payload = { op: 'set', counter: 'apples', amount: 3 }
-  const transaction = transactionOf({ deps: ['admin', 'counter:apples'], payload, client: clientKey(0) })
-  const receipt = counters.apply(transaction, positionOf(transaction))
-  assert.deepEqual(receipt, { ok: false, reason: 'only the administrator may set a counter' })
-  counters.close()
+test('only the administrator can set a counter', async () => {
+  const kit = await start()
+  const set = { op: 'set', counter: 'apples', amount: 3 }
+  assert.deepEqual(kit.submit(set, { as: 'ann' }), { ok: false, reason: 'only the administrator may set a counter' })
+  assert.deepEqual(kit.submit(set, { as: 'admin' }), { ok: true, result: { counter: 'apples', value: 3 } })
 })

@@ -1,0 +1,4 @@
+user:admin:
+  owner: !publicKey admin
+  balance: 0
+feePercent: 5

@@ -1,0 +1,211 @@
+/** Runs an application for its tests: in the real sandbox, without a cluster, on a clock that the test moves. */
+import { compareText, fromHex, utf8 } from '../base/bytes.js'
+import type { Json } from '../base/canonical-json.js'
+import { MusigError } from '../base/errors.js'
+import { parseExactly } from '../base/json-depth.js'
+import { jsonPayload } from '../client/submit-new.js'
+import { checkDataVersion } from '../cluster/reconfiguration/check-data-version.js'
+import { EPOCH_KEY, normalizeKeys } from '../core/model/dependency-keys.js'
+import { LIMITS } from '../core/model/protocol-limits.js'
+import type { Transaction } from '../core/model/transaction.js'
+import type { DryRunResult, Task } from '../execution/machine-runtime.js'
+import { runsMigration } from '../execution/versions/data-version.js'
+import { migratedEntries } from '../execution/versions/migrate-entries.js'
+import { idOf, transactionOf } from '../machines/compliance-test-harness.js'
+import type { StoredEntry, Timer } from '../machines/keyed-state-machine.js'
+import type { Receipt } from '../machines/state-machine.js'
+import { firingOf, TIMER_PREFIX, timerIn } from '../machines/timers.js'
+import { type OpenVersion, openVersion } from './open-machine.js'
+import { type InitialValues, publicKeyOf } from './starting-state.js'
+
+const START_MS = Date.UTC(2030, 0, 1)
+/** Timers that keep setting one another for the present moment would never let `advance` return. */
+const MAX_ROUNDS_AT_ONE_TIME = 1000
+
+/** How a test starts. */
+export interface TestKitOptions {
+  /** In a file, `!publicKey NAME` stands for the key of the test user of that name. */
+  initialValues?: InitialValues | undefined
+  /** The first time in Unix milliseconds; by default the start of 2030. */
+  timeMs?: number | undefined
+}
+
+/** The sender and the keys of a test's transaction. */
+export interface TestSubmitOptions {
+  /** Any name of a user. Without one, the transaction is unsigned. */
+  as?: string | undefined
+  /** By default, the keys are found as with `deps: 'auto'`. */
+  deps?: readonly string[] | 'auto' | undefined
+}
+
+/** A timer that has fired, with the receipt of its handler. */
+export interface FiredTimer extends Timer {
+  receipt: Receipt
+}
+
+/**
+ * An application under test. If its code throws or exceeds a budget, the state changes as on a
+ * node, and then the method throws `MACHINE_FAILED` with the position in the source.
+ */
+export class TestKit {
+  #version: OpenVersion
+  #timeMs: number
+  #transactions = 0
+  readonly #heights = new Map<string, number>()
+
+  /** Loads the file that `--machine` would get. Throws `BAD_INPUT`, `NOT_FOUND` or `MACHINE_FAILED`. */
+  static async open(file: string, { initialValues, timeMs = START_MS }: TestKitOptions = {}): Promise<TestKit> {
+    checkMilliseconds(timeMs, 'timeMs')
+    return new TestKit(await openVersion(file, initialValues), timeMs)
+  }
+
+  private constructor(version: OpenVersion, timeMs: number) {
+    this.#version = version
+    this.#timeMs = timeMs
+  }
+
+  /** The time that transactions see. Only `advance` moves it. */
+  get timeMs(): number {
+    return this.#timeMs
+  }
+
+  /** The pending timers, the earliest first. */
+  get timers(): Timer[] {
+    const timers = this.#version.machine.entries({ prefix: TIMER_PREFIX }).flatMap((entry) => timerIn(...entry) ?? [])
+    return timers.sort((a, b) => a.atMs - b.atMs || compareText(a.name, b.name))
+  }
+
+  /** Executes a transaction whose payload is bytes or a JSON value. One that `check` rejects fails too. */
+  submit(payload: unknown, { as, deps = 'auto' }: TestSubmitOptions = {}): Receipt {
+    const bytes = payload instanceof Uint8Array ? payload : jsonPayload(payload)
+    if (bytes.length > LIMITS.payloadBytes)
+      throw new MusigError(
+        'BAD_INPUT',
+        `the payload has ${bytes.length} bytes, but may have only ${LIMITS.payloadBytes}`,
+      )
+    const client = as === undefined ? null : fromHex(publicKeyOf(as))
+    const unkeyed = { ...transactionOf({ deps: [], payload: bytes, client }), nonce: this.#nextNonce }
+    const transaction = { ...unkeyed, deps: deps === 'auto' ? this.#findKeys(unkeyed) : clientKeys(deps) }
+    const reason = this.#version.machine.check(transaction)
+    return reason === undefined ? this.#execute(transaction).receipt : { ok: false, reason }
+  }
+
+  /** Returns the stored value of a key, or undefined. */
+  get<T = Json>(key: string): T | undefined {
+    const [entry] = this.#version.machine.entries([key])
+    return entry && (parseExactly(entry[1]) as T)
+  }
+
+  /** Answers a path as `musig query` does, or returns undefined for “not found”. */
+  query<T = Json>(path: string): T | undefined {
+    return this.#version.machine.query(path) as T | undefined
+  }
+
+  /** Moves the clock forward, and fires each timer that becomes due on the way, at its own time. */
+  advance(delayMs: number): FiredTimer[] {
+    checkMilliseconds(delayMs, 'the delay')
+    const [endMs, fired] = [this.#timeMs + delayMs, [] as FiredTimer[]]
+    for (let rounds = 0; ; rounds++) {
+      const { timers } = this
+      const [first] = timers
+      if (!first || first.atMs > endMs) break
+      if (first.atMs > this.#timeMs) [this.#timeMs, rounds] = [first.atMs, 0]
+      if (rounds === MAX_ROUNDS_AT_ONE_TIME)
+        throw new MusigError(
+          'MACHINE_FAILED',
+          `the timer “${first.name}” is due after ${rounds} rounds of firings at the same time; set it for a later time than position.timeMs`,
+        )
+      const before = fired.length
+      for (const { name, atMs } of timers) if (atMs <= this.#timeMs) fired.push(...this.#fire(name))
+      // A version without `onTimer` leaves all timers pending.
+      if (fired.length === before) break
+    }
+    this.#timeMs = endMs
+    return fired
+  }
+
+  /** Switches to another file as `musig machine upgrade` does. If that throws, nothing has changed. */
+  async upgrade(file: string): Promise<void> {
+    const [old, next] = [this.#version.machine, await openVersion(file)]
+    try {
+      const formats = { running: old.dataFormat(), next: next.machine.dataFormat() }
+      checkDataVersion(formats, next.name, file)
+      const migrates = runsMigration(formats.running, formats.next, next.name)
+      next.machine.replaceEntries(migrates ? await migrate(old.entries(), next) : old.entries())
+    } catch (error) {
+      next.machine.close()
+      throw error
+    }
+    this.#version = next
+    old.close()
+  }
+
+  /** Releases the application. A sandboxed one does not keep the process alive even without this. */
+  close(): void {
+    this.#version.machine.close()
+  }
+
+  /** Reads the timer again, because an earlier handler may have moved or cancelled it. */
+  #fire(name: string): FiredTimer[] {
+    const [entry] = this.#version.machine.entries([TIMER_PREFIX + name])
+    const timer = entry && timerIn(...entry)
+    if (!timer || timer.atMs > this.#timeMs) return []
+    const { receipt, writes } = this.#execute(firingOf(timer, this.#nextNonce, null))
+    return writes.length === 0 ? [] : [{ ...timer, receipt }]
+  }
+
+  #findKeys(transaction: Transaction): string[] {
+    for (let deps: string[] = []; ; ) {
+      const { undeclaredKey } = this.#try(this.#taskOf({ ...transaction, deps }))
+      if (undeclaredKey === undefined) return deps
+      deps = clientKeys([...deps, undeclaredKey])
+    }
+  }
+
+  #execute(transaction: Transaction): DryRunResult {
+    const task = this.#taskOf(transaction)
+    const result = this.#try(task)
+    this.#version.machine.write(new Map(result.writes.map(([key, value]) => [key, value ?? undefined])))
+    for (const [key, height] of task.position.heights) this.#heights.set(key, height)
+    this.#transactions++
+    if (!result.exception) return result
+    const { message, frames } = result.exception
+    throw new MusigError('MACHINE_FAILED', [`the state machine failed: ${message}`, ...frames].join(', at '))
+  }
+
+  #try(task: Task): DryRunResult {
+    const { machine } = this.#version
+    return machine.dryRun(task, machine.entries(task.transaction.deps))
+  }
+
+  /** Each transaction is a batch of its own. As on a cluster, its id changes with its keys. */
+  #taskOf(transaction: Transaction): Task {
+    const heights = new Map(transaction.deps.map((key) => [key, (this.#heights.get(key) ?? 0) + 1]))
+    const label = JSON.stringify([this.#transactions, transaction.deps])
+    const ids = { batchId: idOf(`batch ${label}`), txId: idOf(`transaction ${label}`) }
+    return { transaction, position: { ...ids, index: 0, heights, timeMs: this.#timeMs } }
+  }
+
+  get #nextNonce(): Uint8Array {
+    return utf8(String(this.#transactions))
+  }
+}
+
+function clientKeys(keys: readonly string[]): string[] {
+  if (keys.includes(EPOCH_KEY)) throw new MusigError('BAD_INPUT', `the key “${EPOCH_KEY}” is reserved`)
+  return normalizeKeys(keys)
+}
+
+function checkMilliseconds(value: number, what: string): void {
+  if (!Number.isSafeInteger(value) || value < 0)
+    throw new MusigError('BAD_INPUT', `${what} must be a whole number of milliseconds from 0, not ${value}`)
+}
+
+async function migrate(entries: readonly StoredEntry[], { code }: OpenVersion): Promise<StoredEntry[]> {
+  async function* oneGroup() {
+    yield entries
+  }
+  const groups: (readonly StoredEntry[])[] = []
+  for await (const group of migratedEntries(code, { type: 'entries', entries: oneGroup() })) groups.push(group)
+  return groups.flat()
+}

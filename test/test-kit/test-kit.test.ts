@@ -1,0 +1,100 @@
+// runs in CI
+/** The test kit, on the real sandbox. */
+import { rejects } from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { openMachine, publicKeyOf, TestKit } from '../../src/state-machine-compliance-tests.js'
+
+const folder = mkdtempSync(join(tmpdir(), 'test-kit-'))
+test.after(() => rmSync(folder, { recursive: true }))
+
+function file(name: string, text: string): string {
+  writeFileSync(join(folder, name), text)
+  return join(folder, name)
+}
+
+const SOURCE = `import 'musig:sandbox'
+const parse = ({ payload }) => JSON.parse(new TextDecoder().decode(payload))
+export const check = (transaction) => (parse(transaction).op ? undefined : 'no op')
+export function apply(transaction, state, { timeMs, txId }) {
+  const { op, name, inMs, value } = parse(transaction)
+  if (op === 'time') return { ok: true, result: timeMs }
+  if (op === 'isAdmin') return { ok: true, result: transaction.client?.toHex() === state.get('admin') }
+  if (op === 'byId') state.set(txId, 1)
+  state.setTimer(name, { atMs: timeMs + inMs, deps: ['log', 'musig:timer:victim'], value })
+  return { ok: true, result: null }
+}
+export function onTimer(timer, state, { timeMs }) {
+  state.set('log', [...(state.get('log') ?? []).slice(-9), timer.name + ' ' + timeMs])
+  if (timer.value === 'throw') throw new Error('broken')
+  if (timer.value === 'cancel') state.deleteTimer('victim')
+  if (typeof timer.value === 'number') state.setTimer(timer.name, { ...timer, atMs: timeMs + timer.value })
+  return { ok: true, result: null }
+}
+`
+const first = file('first.mjs', SOURCE)
+const set = (kit: TestKit, name: string, inMs: number, value?: unknown) => kit.submit({ op: 'set', name, inMs, value })
+
+test('named users match the public keys of the initial values', async () => {
+  const files = ['admin', 'keys/admin.pub.json'].map((key, i) => file(`${i}.yaml`, `admin: !publicKey ${key}`))
+  for (const initialValues of [...files, { admin: publicKeyOf('admin') }]) {
+    const kit = await TestKit.open(first, { initialValues })
+    for (const as of ['admin', 'ann', undefined])
+      assert.equal(kit.submit({ op: 'isAdmin' }, { as }), { ok: true, result: as === 'admin' })
+    assert.is((await openMachine(first, { initialValues })).query('admin'), kit.get('admin'))
+  }
+})
+
+test('a transaction that uses no key sees the clock', async () => {
+  const kit = await TestKit.open(first, { timeMs: 5000 })
+  kit.advance(7)
+  assert.equal(kit.submit({ op: 'time' }), { ok: true, result: 5007 })
+})
+
+test('what a cluster refuses fails in the kit too', async () => {
+  const kit = await TestKit.open(first)
+  assert.equal(kit.submit({}), { ok: false, reason: 'no op' })
+  assert.not.ok(kit.submit({ op: 'isAdmin' }, { deps: ['other'] }).ok)
+  set(kit, 'a', 0)
+  assert.not.ok(kit.submit({ 'musig:timer': 'a' }, { deps: ['log', 'musig:timer:a', 'musig:timer:victim'] }).ok)
+  assert.throws(() => kit.submit({ op: 'byId' }), /64/)
+  assert.throws(() => kit.submit(new Uint8Array(2 ** 20)), /the payload has 1048576 bytes/)
+  assert.throws(() => kit.advance(-1), /not -1/)
+  await rejects(TestKit.open(first, { initialValues: { a: Number.NaN } }), /initialValues: “a”/)
+})
+
+test('timers fire in order at their own times, including those that handlers set or cancel', async () => {
+  const kit = await TestKit.open(first, { timeMs: 1000 })
+  set(kit, 'tick', 10, 10)
+  set(kit, 'victim', 15)
+  set(kit, 'killer', 15, 'cancel')
+  assert.is(kit.advance(25).length, 3)
+  assert.equal(kit.get('log'), ['tick 1010', 'killer 1015', 'tick 1020'])
+  assert.equal([kit.timeMs, kit.timers.map(({ atMs }) => atMs)], [1025, [1030]])
+})
+
+test('a handler that throws loses its timer, and an endless chain is reported', async () => {
+  const kit = await TestKit.open(first)
+  set(kit, 'bad', 1, 'throw')
+  assert.throws(() => kit.advance(1), /broken, at onTimer/)
+  assert.equal([kit.timers, kit.get('log')], [[], undefined])
+  set(kit, 'loop', 1, 0)
+  assert.throws(() => kit.advance(1), /“loop” is due after 1000 rounds/)
+})
+
+test('an upgrade migrates once and keeps the timers, and a failed one changes nothing', async () => {
+  const version = (number: number, value: string) =>
+    file(`v${number}.mjs`, `${SOURCE}export const dataVersion = ${number}, migrate = (key, old) => [[key, ${value}]]`)
+  const kit = await TestKit.open(first, { initialValues: { price: 3 } })
+  set(kit, 'a', 5)
+  for (let i = 0; i < 2; i++) await kit.upgrade(version(2, '100 * old'))
+  await rejects(kit.upgrade(version(3, 'old.no.field')), /failed in migrate of the key “price”/)
+  await rejects(kit.upgrade(first), /the data has version 2/)
+  assert.equal([kit.query('price'), kit.advance(5).length], [300, 1])
+  kit.close()
+})
+
+test.run()
