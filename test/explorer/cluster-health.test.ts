@@ -1,8 +1,10 @@
 /** The verdict on a cluster, and the samples of its load, from made-up polls. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { healthOf } from '../../src/lib/cluster/status/cluster-health.js'
 import type { Overview } from '../../src/lib/explorer/cluster-data-source.js'
+import { marginOf } from '../../src/lib/explorer/overview-page.js'
 import { LoadHistory } from '../../src/lib/explorer/throughput-history.js'
 import { sampleOverview } from './sample-cluster.js'
 
@@ -85,6 +87,14 @@ test('there is no latency without traffic, and one node cannot invent traffic', 
       [0, null, null],
     ],
   )
+})
+
+test('a provably faulty signer is no part of the margin', () => {
+  const margin = (faults: Parameters<typeof sampleOverview>[1]) => marginOf(healthOf(sampleOverview(5, faults)), 4)
+  assert.is(margin({}), 'can lose 1 more signer')
+  assert.is(margin({ down: [0] }), 'stops if one more signer fails')
+  assert.is(margin({ proved: [2] }), 'depends on a faulty signer if one more fails')
+  assert.is(margin({ down: [0], proved: [2] }), 'depends on a faulty signer')
 })
 
 test.run()

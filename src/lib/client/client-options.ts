@@ -12,7 +12,7 @@ import { platform } from './platform/node.js'
  *
  * - `addresses`, `peers`: the API addresses of the signers and of the peers, by index.
  * - `clusterFile`: the path of a cluster's `cluster.json`. The client reloads the file when it
- *   changes, and so follows reconfigurations.
+ *   changes, and so follows reconfigurations, and nodes that move to another address.
  * - `token`: the API token, which is needed for writes and for all requests to remote signers. With
  *   `clusterFile`, it defaults to the content of the file `token` in the cluster's folder. Of a
  *   token from `musig access add`, a remote signer gets only a credential that no other accepts.

@@ -61,6 +61,22 @@ export function createEndpoints(
 }
 
 /**
+ * Appends new nodes to `known`, and follows those that have moved. A moved endpoint is changed in
+ * place, because sessions and subscriptions hold on to it, and would go on sending requests and
+ * the token to whatever program has taken the old port.
+ */
+export function updateEndpoints(known: Endpoint[], listed: readonly Endpoint[]): void {
+  for (const [index, endpoint] of listed.entries()) {
+    const old = known[index]
+    if (!old) known.push(endpoint)
+    else if (old.url.href !== endpoint.url.href) {
+      for (const agent of [old.agent, old.copyAgent]) agent.destroy()
+      Object.assign(old, endpoint)
+    }
+  }
+}
+
+/**
  * Returns what one signer may see of a token. This never depends on a response: if a refusal made
  * the client fall back to the token itself, a Byzantine signer would only have to refuse.
  */
