@@ -64,6 +64,7 @@ test('what a cluster refuses fails in the kit too', async () => {
   assert.throws(() => kit.submit(new Uint8Array(2 ** 20)), /the payload has 1048576 bytes/)
   assert.throws(() => kit.advance(-1), /not -1/)
   await rejects(TestKit.open(first, { initialValues: { a: Number.NaN } }), /initialValues: “a”/)
+  await rejects(TestKit.open(first, { initialValues: { 'musig:timer:a': { at: 1 } } }), /the timer “a” is invalid/)
 })
 
 test('timers fire in order at their own times, including those that handlers set or cancel', async () => {

@@ -1,4 +1,5 @@
 /** Runs an application for its tests: in the real sandbox, without a cluster, on a clock that the test moves. */
+import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
 import { compareText, fromHex, utf8 } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { MusigError } from '../base/errors.js'
@@ -85,7 +86,7 @@ export class TestKit {
       )
     const client = as === undefined ? null : fromHex(publicKeyOf(as))
     const unkeyed = { ...transactionOf({ deps: [], payload: bytes, client }), nonce: this.#nextNonce }
-    const transaction = { ...unkeyed, deps: deps === 'auto' ? this.#findKeys(unkeyed) : clientKeys(deps) }
+    const transaction = { ...unkeyed, deps: clientKeys(deps === 'auto' ? this.#findKeys(unkeyed) : deps) }
     const reason = this.#version.machine.check(transaction)
     return reason === undefined ? this.#execute(transaction).receipt : { ok: false, reason }
   }
@@ -155,10 +156,16 @@ export class TestKit {
   }
 
   #findKeys(transaction: Transaction): string[] {
-    for (let deps: string[] = []; ; ) {
+    for (let found: string[] = []; ; ) {
+      const deps = found.length > 0 ? found : [PLACEHOLDER_KEY]
       const { undeclaredKey } = this.#try(this.#taskOf({ ...transaction, deps }))
       if (undeclaredKey === undefined) return deps
-      deps = clientKeys([...deps, undeclaredKey])
+      if (found.length === LIMITS.keysPerTransaction)
+        throw new MusigError(
+          'BAD_INPUT',
+          `the transaction uses more than ${found.length} keys, such as “${undeclaredKey}”; use fewer, and derive none from position.txId, which changes with the keys`,
+        )
+      found = [...found, undeclaredKey].sort(compareText)
     }
   }
 
@@ -193,7 +200,9 @@ export class TestKit {
 
 function clientKeys(keys: readonly string[]): string[] {
   if (keys.includes(EPOCH_KEY)) throw new MusigError('BAD_INPUT', `the key “${EPOCH_KEY}” is reserved`)
-  return normalizeKeys(keys)
+  const normalized = normalizeKeys(keys)
+  if (normalized.length <= LIMITS.keysPerTransaction) return normalized
+  throw new MusigError('BAD_INPUT', `a transaction may have ${LIMITS.keysPerTransaction} keys, not ${normalized.length}`)
 }
 
 function checkMilliseconds(value: number, what: string): void {

@@ -2,6 +2,7 @@
  * Turns initial values into a state export, which then becomes the genesis state like any other
  * (state-machines.md, *Initial values*).
  */
+import { requireTimerIn } from '../../machines/timers.js'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -104,6 +105,7 @@ export function entriesOf({ file, json }: InitialValues, machine: string): Store
     let text: string
     try {
       text = toStoredText(value)
+      requireTimerIn(key, text)
     } catch (error) {
       throw error instanceof TypeError ? refuse(`“${key}”: ${error.message}`) : error
     }
