@@ -30,12 +30,13 @@ const counts = { executed: 0, quietBytes: 0, delivered: 0 }
 
 /** Returns an address that leads to a signer, and counts all bytes that come back. */
 async function countingProxy(address: string): Promise<string> {
-  const { hostname, port } = new URL(address)
+  const { host, hostname, port } = new URL(address)
   const server = createServer((client) => {
     const signer = connect(Number(port), hostname).on('data', ({ length }) => {
       counts.quietBytes += length
     })
-    client.on('error', () => signer.destroy()).pipe(signer)
+    client.on('error', () => signer.destroy()).on('close', () => signer.destroy())
+    client.on('data', (data) => signer.write(data.toString('latin1').replace(/^host: .*/im, `Host: ${host}`), 'latin1'))
     signer.on('error', () => client.destroy()).pipe(client)
   })
   await once(server.listen(0, '127.0.0.1').unref(), 'listening')
@@ -112,5 +113,6 @@ async function measure(cluster: TemporaryCluster): Promise<void> {
 }
 
 const temporary = new TemporaryCluster()
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => temporary.end().then(() => process.exit(130)))
-await measure(temporary).finally(() => temporary.end())
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.once(signal, () => temporary.end(false).then(() => process.exit(130)))
+await measure(temporary).finally(() => temporary.end(false))
