@@ -1,6 +1,7 @@
 /** Registers the signer's metrics whose values are read at each scrape. */
 
 import type { Replica } from '../../replica/replica.js'
+import type { Voting } from '../../replica/voting/voting.js'
 import { isOverdue, stallThresholdOf } from '../api/oldest-wait.js'
 import { healthOf, type SignerStatusSource } from '../api/signer-status.js'
 import type { Metrics } from '../process/metrics.js'
@@ -10,7 +11,7 @@ import type { SignerNetwork } from './signer-network.js'
 export function registerSignerMetrics(
   metrics: Metrics,
   state: SignerStatusSource,
-  { replica, network, faults }: { replica: Replica; network: SignerNetwork; faults: FaultTracker },
+  { replica, network, faults }: { replica: Replica<Voting>; network: SignerNetwork; faults: FaultTracker },
 ): void {
   metrics.watch({
     state,
@@ -41,6 +42,11 @@ export function registerSignerMetrics(
     'musig_faulty_signers',
     'Current signers against which this signer has evidence',
     () => faults.faultySigners,
+  )
+  metrics.gauge(
+    'musig_timer_overdue_seconds',
+    'How long the next timer to fire has been due',
+    () => replica.role.timers.overdueMs / 1000,
   )
   metrics.gauge(
     'musig_clock_skew_seconds',

@@ -77,7 +77,7 @@ export class DueTimers {
       this.discard(key)
       // A due timer that clients keep rewriting keeps its place, or it would never reach the front.
       if (timer && timer.atMs <= timeMs && this.#index.isDue(key) && !fired.has(key)) continue
-      // Timers that set themselves again for a past time would otherwise stay ahead of all others.
+      // A timer that is set for a past time has been due only since this batch.
       this.#index.set(key, timer && Math.max(timer.atMs, timeMs))
     }
   }
