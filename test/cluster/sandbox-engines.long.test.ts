@@ -1,5 +1,5 @@
 // runs in CI
-/** A cluster passes through both engines, and a replay gives each transaction its own rules again. */
+/** A cluster passes through several engines, and a replay gives each transaction its own rules again. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -13,7 +13,7 @@ import { skipped } from '../skip.js'
 import { withCounters } from './reconfiguration/counter-cluster.js'
 import { bench } from './reconfiguration-fixture.js'
 
-const STORED = fileURLToPath(new URL('../../../shared/released/beed22a5/sandboxed', import.meta.url))
+const RELEASED = fileURLToPath(new URL('../../../shared/released', import.meta.url))
 
 const SOURCE = `export function apply({ deps: [key], payload }, state) {
   state.set(key, (state.get(key) ?? 0) + 1)
@@ -66,25 +66,34 @@ test('an application in quickjs1 is told to upgrade, and its history keeps its r
     assert.is((await status()).signers[0]?.machineDigest, before.signers[0]?.machineDigest)
   }))
 
-if (existsSync(STORED))
-  test('a stored cluster of release 0.3.0 replays to the same digests, and moves to quickjs3', () =>
-    withCounters('sandboxed', async (cluster) => {
-      mkdirSync(`${bench.home}/clusters`, { recursive: true, mode: 0o700 })
-      execFileSync('tar', ['xzf', `${STORED}/cluster.tgz`, '--no-same-owner', '-C', `${bench.home}/clusters`])
-      const stored = JSON.parse(readFileSync(`${STORED}/status.json`, 'utf8')) as ClusterStatus
-      const signers = stored.signers.map(({ index }) => index)
-      const digestsOf = (status: ClusterStatus) =>
-        status.signers.map(({ executed, orderDigest, machineDigest }) => [executed, orderDigest, machineDigest])
-      // Without its values, a signer executes every transaction again.
-      for (const index of signers) rmSync(cluster.path(`signers/${index}/store/values`), { recursive: true })
-      await cluster.musig('cluster', 'up')
-      const replayed = await cluster.awaitOneState(signers)
-      assert.equal([engineIn(replayed.machine.name), digestsOf(replayed)], ['quickjs1', digestsOf(stored)])
+for (const [release, name, engine] of [
+  ['beed22a5', 'sandboxed', 'quickjs1'],
+  ['59a20257', 'sandboxed', 'quickjs2'],
+  ['59a20257', 'third', 'quickjs2'],
+] as const) {
+  const folder = `${RELEASED}/${release}/${name}`
+  if (existsSync(folder))
+    test(`the stored cluster ${name} of ${release} replays to the same digests, and moves to quickjs3`, () =>
+      withCounters(name, async (cluster) => {
+        rmSync(`${bench.home}/clusters/${name}`, { recursive: true, force: true })
+        mkdirSync(`${bench.home}/clusters`, { recursive: true, mode: 0o700 })
+        execFileSync('tar', ['xzf', `${folder}/cluster.tgz`, '--no-same-owner', '-C', `${bench.home}/clusters`])
+        const stored = JSON.parse(readFileSync(`${folder}/status.json`, 'utf8')) as ClusterStatus
+        const signers = stored.signers.map(({ index }) => index)
+        const digestsOf = (status: ClusterStatus) =>
+          status.signers.map(({ executed, orderDigest, machineDigest }) => [executed, orderDigest, machineDigest])
+        // Without its values, a signer executes every transaction again.
+        for (const index of signers) rmSync(cluster.path(`signers/${index}/store/values`), { recursive: true })
+        await cluster.musig('cluster', 'up')
+        const replayed = await cluster.awaitOneState(signers)
+        assert.equal([engineIn(replayed.machine.name), digestsOf(replayed)], [engine, digestsOf(stored)])
 
-      await cluster.musig('machine', 'upgrade', cluster.path('machine/metered.mjs'))
-      assert.equal((await cluster.count('tally:new', '10')).receipt, { ok: true, result: 1 })
-      assert.is(engineIn((await cluster.awaitOneState([...signers, { peer: 0 }])).machine.name), 'quickjs3')
-    }))
-else skipped(1, 'the stored cluster of release 0.3.0 is not on this machine')
+        await cluster.musig('machine', 'upgrade', cluster.path('machine/metered.mjs'))
+        assert.equal((await cluster.count('tally:new', '10')).receipt, { ok: true, result: 1 })
+        const peers = stored.peers.map(({ index }) => ({ peer: index }))
+        assert.is(engineIn((await cluster.awaitOneState([...signers, ...peers])).machine.name), 'quickjs3')
+      }))
+  else skipped(1, `the stored cluster ${name} of ${release} is not on this machine`)
+}
 
 test.run()

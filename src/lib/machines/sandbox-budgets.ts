@@ -15,7 +15,10 @@ const UNITS = { steps: 'steps', memoryMiB: 'MiB of memory', stackKiB: 'KiB of st
 
 /** Ends a call in the sandbox. The message is the reason in the receipt. */
 export class BudgetExceeded extends Error {
-  constructor(budget: keyof SandboxBudgets, budgets: SandboxBudgets) {
+  constructor(
+    readonly budget: keyof SandboxBudgets,
+    budgets: SandboxBudgets,
+  ) {
     super(`the state machine exceeded its budget of ${budgets[budget]} ${UNITS[budget]}`)
   }
 }

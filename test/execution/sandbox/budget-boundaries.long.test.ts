@@ -32,6 +32,8 @@ const WORK = {
   buffer: (n) => kept.push(new Uint8Array(n)),
   pieces(n) { while (n--) kept.push(new ArrayBuffer(3000)) },
   calls: descend,
+  sorts: (n) => n && [1, 2].sort(() => void WORK.sorts(n - 1)),
+  json(n) { while (n--) JSON.parse('{"a":[1.5,"é"],"name' + n + '":{}}') },
   parser: (n) => eval('!'.repeat(n) + 1),
 }
 export function query() { for (;;); }
@@ -46,6 +48,8 @@ const BUDGET_OF = {
   loop: 'steps',
   regex: 'steps',
   hash: 'steps',
+  json: 'steps',
+  sorts: 'stack',
   buffer: 'memory',
   pieces: 'memory',
   calls: 'stack',

@@ -1,6 +1,7 @@
 /** Generates expressions that use the operators, the statements and every built-in function. */
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
 import { type Kind, Operands, TYPED_ARRAYS } from './generate-operands.js'
+import { generateParameters, generatePipeline, generateSort } from './generate-sequences.js'
 
 const words = (text: string) => text.trim().split(/\s+/)
 
@@ -65,9 +66,19 @@ export class Expressions {
         .filter((name) => !SPECIAL.test(name) && others.every((list) => list.includes(name)))
         .map((name) => () => this.#call(owner, name))
     })
-    this.#forms = [methods, methods, this.#operators(), this.#statements(), this.#builtIns(), this.#builtIns()].map(
-      (forms) => () => random.pick(forms)(),
+    const hasHelpers = evaluators.every((run) => run('typeof [].values().take') === 'function')
+    const sequences = [generateSort, generateParameters, ...(hasHelpers ? [generatePipeline] : [])].map(
+      (generate) => () => generate(random),
     )
+    this.#forms = [
+      methods,
+      methods,
+      this.#operators(),
+      this.#statements(),
+      this.#builtIns(),
+      this.#builtIns(),
+      sequences,
+    ].map((forms) => () => random.pick(forms)())
   }
 
   next(): string {
@@ -189,6 +200,8 @@ export class Expressions {
       () => `${random.pick([o.array, o.typedArray]).call(o)}.${pick('sort toSorted')}(${random.pick(['', order])})`,
       () =>
         `Array.from({ length: ${random.upTo(99)} }, (_, i) => (i * ${o.number()}) % 1000).sort(${random.pick(['', order])})`,
+      () => `JSON.parse(${o.json()})`,
+      () => `JSON.parse(JSON.stringify(${o.any()}))`,
       () => `JSON.parse(${o.json()}, ${random.pick([o.callback, o.small]).call(o)})`,
       () =>
         `JSON.stringify(${o.any()}, ${random.pick([o.array, o.small]).call(o)}, ${random.pick([o.small(), `${o.string()}.padEnd(10, '\\t').replaceAll('\\0', '')`, LONG_TEXT])})`,

@@ -6,11 +6,14 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { PORTABLE_RULES } from '../../../src/lib/machines/state-machine-versions.js'
+import { guardKeyedMachine } from '../../../src/lib/machines/guard-keyed-machine.js'
+import type { KeyedStateMachine } from '../../../src/lib/machines/keyed-state-machine.js'
+import { PORTABLE_RULES, QUICKJS3_RULES, SYNCHRONOUS_RULES } from '../../../src/lib/machines/state-machine-versions.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { Expressions } from './generate-expressions.js'
+import { Operands } from './generate-operands.js'
 import { generateProgram } from './generate-programs.js'
-import { evaluator } from './load-sandbox.js'
+import { evaluator, loadSandbox } from './load-sandbox.js'
 
 process.env.TZ = 'UTC'
 const COUNT = Number(process.env.MUSIG_EXPRESSIONS ?? 10_000)
@@ -101,6 +104,27 @@ test(`${COUNT / 50} generated programs give the results of Node`, () => {
   for (let done = 0; done < COUNT; done += 50) {
     const program = generateProgram(random)
     assert.is(inSandbox(program), inNode(program), program)
+  }
+})
+
+test(`the host converts ${COUNT / 10} generated values as the prelude of quickjs2 does`, () => {
+  const operands = new Operands(new SeededRandom(freshSeed()))
+  const source = 'export const query = (code) => eval(code), migrate = (key, code) => [[key, eval(code)]]'
+  const [byHost, byPrelude] = [QUICKJS3_RULES, SYNCHRONOUS_RULES].map((version) => {
+    const machine = loadSandbox(source, { version }).exports as Required<KeyedStateMachine>
+    const { migrate } = guardKeyedMachine(machine, () => {})
+    return (code: string) =>
+      [() => machine.query(code, new Map()), () => migrate?.('a', JSON.stringify(code))].map((convert) => {
+        try {
+          return JSON.stringify(convert())
+        } catch (error) {
+          return String(error)
+        }
+      })
+  })
+  for (let done = 0; done < COUNT; done += 10) {
+    const code = `({ z: ${operands.any()}, [${operands.key()}]: [${operands.number()}] })`
+    assert.equal(byHost?.(code), byPrelude?.(code), code)
   }
 })
 

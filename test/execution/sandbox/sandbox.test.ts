@@ -12,7 +12,12 @@ import type { MachineHost } from '../../../src/lib/execution/threads/machine-hos
 import { guardKeyedMachine } from '../../../src/lib/machines/guard-keyed-machine.js'
 import { type KeyedApplication, readEntries } from '../../../src/lib/machines/keyed-application.js'
 import type { KeyedStateMachine } from '../../../src/lib/machines/keyed-state-machine.js'
-import { engineOf, PORTABLE_RULES, SYNCHRONOUS_RULES } from '../../../src/lib/machines/state-machine-versions.js'
+import {
+  engineOf,
+  PORTABLE_RULES,
+  QUICKJS3_RULES,
+  SYNCHRONOUS_RULES,
+} from '../../../src/lib/machines/state-machine-versions.js'
 import { loadSandbox } from './load-sandbox.js'
 import { RUNAWAYS } from './runaways.js'
 
@@ -47,7 +52,7 @@ const guard = (exports: object) =>
   guardKeyedMachine(exports as KeyedStateMachine, (_, error) => errors.push(error as Error))
 const digestOf = (data: string | Uint8Array) => createHash('sha256').update(data).digest('hex').slice(0, 32)
 
-function load(source: string, budgets = BUDGETS, version = SYNCHRONOUS_RULES): Sandbox {
+function load(source: string, budgets = BUDGETS, version = QUICKJS3_RULES): Sandbox {
   return loadSandbox(source, { budgets, version, print: (text) => void printed.push(text) })
 }
 
@@ -97,8 +102,27 @@ const VALUES = [
     "{ prefix: '', limit: NaN }",
   ],
 ]
+/** Values at the edge of what the host of `quickjs3` reads by itself. */
+const UNUSUAL_VALUES = [
+  ...['Object.freeze([1, Object.freeze({ b: -0, a: -1.5e-300 })])', 'Object.freeze([1, , 2])', 'Array(2)'],
+  ...['{ get a() { return 1 } }', 'Object.defineProperty([0], 0, { get: () => 1 })', 'new Proxy({ a: 1 }, {})'],
+  ...["Object.defineProperty({ [Symbol('s')]: 1 }, 'hidden', { value: 1 })", '{ __proto__: null, a: 1 }'],
+  ...['((o) => (delete o.b, o))({ c: 1, b: 2, a: 3 })', '{ b: 1, 10: 1, 9: 1, 4294967294: 1, "": 1, "€\\n": 1 }'],
+  ...['new (class { #x = 1; y = 2; toJSON() { return this.#x } })()', 'new (class { #x = 1; y = 2 })()'],
+  ...['Object.assign([1], { toJSON: () => 2 })', '{ __proto__: new Proxy({}, { get: () => () => 1 }) }'],
+  ...["{ __proto__: { [Symbol.toStringTag]: 'Money' } }", '[{ *[Symbol.iterator]() {} }]', "{ '\\ud800': 1 }"],
+  ...["['x'.repeat(9000).concat('\\ud83d') + '\\ude00'.padEnd(9000)]", '((a) => (a.push(a), a))([])'],
+  "JSON.parse('['.repeat(100) + ']'.repeat(100))",
+]
+const usesOf = (value: string) => [`(${value})`, `receipt = ${value}`, `state.set('a', ${value}); state.get('a')`]
+const HOST_WORK = [
+  ...UNUSUAL_VALUES.flatMap(usesOf),
+  `JSON.parse('{"new name":[1e999,-0,2147483648],"1":{},"new name":[[],null,"é€"]}')`,
+  "try { JSON.parse('{') } catch (error) { error.name }",
+  'Array.from({ length: 700 }, (_, i) => (i * i) % 101).sort((a, b) => (a >> 3 > b >> 3 ? -1 : 1))',
+]
 const PROGRAMS = [
-  ...VALUES.flatMap((value) => [`(${value})`, `receipt = ${value}`, `state.set('a', ${value}); state.get('a')`]),
+  ...VALUES.flatMap(usesOf),
   'transaction.deps.push(1); transaction.expiry = 5; [{ ...transaction }, position, [...position.heights]]',
   "const { get, set } = state; get('a').n++; set(transaction.deps[1], get('a')); state.delete('a'); [get('a')]",
   ...["get('x')", 'get(1)', "set('x', NaN)", "delete(['a'])"].map((use) => `try { state.${use} } catch {}`),
@@ -123,11 +147,11 @@ test('a module gives the same results inside the sandbox as outside', async () =
     })
     assert.is(actual, expected, what)
   }
-  for (const code of PROGRAMS) compare(code, (application) => apply(code, application))
+  for (const code of [...PROGRAMS, ...HOST_WORK]) compare(code, (application) => apply(code, application))
   compare('no time', (application) => apply('Object.keys(position)', application, POSITION))
   compare('values', (application) => query('[...values]', application))
   compare('snapshot', (application) => [...(application.migrateSnapshot?.(Uint8Array.of(1, 2)) ?? [])])
-  for (const code of VALUES.map((value) => `(${value})`)) {
+  for (const code of [...VALUES, ...UNUSUAL_VALUES].map((value) => `(${value})`)) {
     compare(`check ${code}`, (application) => application.check(transactionOf('', ['check', code])))
     compare(`keysOf ${code}`, (application) => application.keysOf(`keys:${code}`))
     compare(`query ${code}`, (application) => query(code, application))
@@ -167,6 +191,7 @@ test('no byte of memory outlives a call', () => {
     'void Promise.resolve().then(() => calls++)',
     'void Promise.reject(1)',
     CYCLES,
+    ...HOST_WORK.slice(-3),
   ]
   for (const code of [...leaks, 'new Uint8Array(1e5).toHex().length', ...EXCESSES.map(([runaway]) => runaway)]) {
     apply(code)
@@ -263,6 +288,11 @@ for (const [version, more, digests] of [
     SYNCHRONOUS_RULES,
     [CYCLES, 'void Promise.reject(1)', 'void Promise.resolve().then()'],
     '55143471d8399d3d27229c26ab6f88e3 e7e1bc7e0e60dc1866dd8961a85cf2e4 ddfe532a4ffec47fc3382717966d8bc5',
+  ],
+  [
+    QUICKJS3_RULES,
+    [CYCLES, 'void Promise.reject(1)', ...HOST_WORK],
+    'b06d2d8d28d499a6151e045fca57bebf edf19682d04af35f590c68c32f006d69 ab84fd6f3c427388a5fece37fed17eeb',
   ],
 ] as const)
   test(`the engine ${engineOf(version)} never changes`, () => {

@@ -7,7 +7,7 @@ import { RUNTIME, TAG } from './memory-layout.js'
 import { integer, join, OP, TYPE } from './wasm-binary.js'
 
 /** Replaces the only occurrence of some instructions in the function with this index. */
-interface Correction {
+export interface Correction {
   function: number
   from: number[]
   to: number[]
@@ -49,7 +49,7 @@ const CREATE_TYPED_ARRAY = [...get(0), ...get(1), ...get(3), OP.call, 86]
 const UNDEFINED = [OP.i64Const, 0x80, 0x80, 0x80, 0x80, 0x30]
 const [TO_OBJECT, FREE_VALUE, COPY_DATA_PROPERTIES] = [38, 19, 739]
 
-const CORRECTIONS: Correction[] = [
+export const QUICKJS2_CORRECTIONS: Correction[] = [
   // `js_parse_statement_or_decl`: `continue` leaves the scope of `for (let …; …; …)` too, so that the
   // closures of the next iteration get new variables. The local 7 holds the scope around the loop.
   { function: 229, from: [...get(3), ...get(2), ...store(52)], to: [...get(3), ...get(7), ...store(52)] },
@@ -195,11 +195,16 @@ const CORRECTIONS: Correction[] = [
 ]
 
 /** Returns the corrected body of the function with this index. */
-export function correctFunction(body: Uint8Array, index: number): Uint8Array {
-  return CORRECTIONS.filter((correction) => correction.function === index).reduce((code, { from, to }) => {
-    const [bytes, wanted] = [Buffer.from(code), Buffer.from(from)]
-    const start = bytes.indexOf(wanted)
-    invariant(start >= 0 && start === bytes.lastIndexOf(wanted), 'a correction applies in exactly one place')
-    return join([code.subarray(0, start), to, code.subarray(start + from.length)])
-  }, body)
+export function correctFunction(corrections: readonly Correction[], body: Uint8Array, index: number): Uint8Array {
+  return corrections
+    .filter((correction) => correction.function === index)
+    .reduce((code, { from, to }) => {
+      const [bytes, wanted] = [Buffer.from(code), Buffer.from(from)]
+      const start = bytes.indexOf(wanted)
+      invariant(
+        start >= 0 && start === bytes.lastIndexOf(wanted),
+        `a correction applies in one place of the function ${index}`,
+      )
+      return join([code.subarray(0, start), to, code.subarray(start + from.length)])
+    }, body)
 }

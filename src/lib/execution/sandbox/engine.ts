@@ -4,27 +4,39 @@
  */
 import { BudgetExceeded, type SandboxBudgets, type SandboxEngine } from '../../machines/sandbox-budgets.js'
 import { UNFINISHED_WORK } from '../../machines/untrusted-calls.js'
+import { Atoms } from './atoms.js'
 import { MAX_BUDGETS } from './declaration.js'
 import { EngineHeap, type Value } from './engine-heap.js'
+import { STEPS } from './host-costs.js'
+import { JsonReader } from './json-reader.js'
+import { JsonWriter, ParsedJson } from './json-writer.js'
 import { MemoryImage } from './memory-image.js'
 import { HEAP_START, RUNTIME, TAG, VALUE_BYTES } from './memory-layout.js'
 import { ENTRY, PRELUDES } from './prelude.js'
+import { RESERVE_ENTRY } from './prelude-quickjs3.js'
 import { instantiate, isTrap, type QuickJs, trap } from './quickjs-build.js'
+import { sortItems } from './sort-items.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB
-/** The cost of a request to the host, and of each byte or character that crosses the boundary. */
-const REQUEST_STEPS = 1000
-const BYTE_STEPS = 16
+/** What `quickjs3` adds to the steps of the top level for each character, to pay for compiling it. */
+const COMPILE_STEPS = 10_000
+/** The position of the argument of a request that `readJson` reads. */
+const JSON_ARGUMENT = 3
 /** What the engine may use beyond the budgets to describe where a call has ended. */
 const FOR_TRACE: SandboxBudgets = { steps: 50_000_000, memoryMiB: 1, stackKiB: 64 }
 const MAX_TRACE_LINES = 20
 /** In `quickjs1`, keeps a collection that is nearly due in the image from running in every call. */
 const COLLECTION_HEADROOM = 256 * KIB
-/** What `quickjs2` adds to the memory budget, so that its larger prelude takes none of it. */
+/** What later engines add to the memory budget, so that their larger preludes take none of it. */
 const PRELUDE_BYTES = 512 * KIB
 const EVAL = { script: 0, module: 1 }
 const UNHANDLED_AT_TOP_LEVEL = 'its top level left a rejected promise without a handler; add await to see the error'
+const LOAD_ADVICE = {
+  steps: 'do less at its top level, or reduce the size of the bundle',
+  memoryMiB: 'raise memoryMiB, or reduce the size of the bundle',
+  stackKiB: 'nest its code and its calls less deeply',
+}
 
 /** An exception that the application did not catch. */
 export class ApplicationError extends Error {
@@ -37,7 +49,7 @@ export class ApplicationError extends Error {
 
 export interface EngineHost {
   /** Serves a request of the prelude. The message of a returned error is thrown in the engine. */
-  serve(request: Value, first: Value, second: Value): Value | Error
+  serve(request: Value, first: Value, second: Value): Value | ParsedJson | Error
   now(): number
   /** Called for a failure that other nodes might not have. No result may follow from it. */
   abort(error: unknown): never
@@ -47,6 +59,8 @@ export class Engine {
   readonly #quickJs: QuickJs
   readonly #image: MemoryImage
   readonly #heap: EngineHeap
+  readonly #atoms: Atoms
+  readonly #jsonWriter: JsonWriter
   /** The address from which the heap counts towards the memory budget. */
   readonly #budgetStart: number
   #isLoaded = false
@@ -58,6 +72,8 @@ export class Engine {
   #usageAtFailure: SandboxBudgets | undefined
   /** The addresses of the prelude's function, of its first argument, and of its argument list. */
   #entry = { function: 0, selector: 0, list: 0 }
+  /** The address of the arguments of the latest request. */
+  #request = 0
 
   constructor(
     private readonly name: SandboxEngine,
@@ -72,10 +88,13 @@ export class Engine {
       now: () => (this.#host && (this.#isLoaded || !this.#isCorrected) ? this.#host.now() : 0),
       clear: (address, length) => this.#heap.write(address, new Uint8Array(length)),
       callHost: (count, values) => this.#serve(count, values),
+      sort: (count, items, state) => sortItems(this.#quickJs, this.#heap, this.charge, { count, items, state }),
     })
     this.#quickJs = quickJs
     this.#image = new MemoryImage(memory)
     this.#heap = new EngineHeap(quickJs, memory, this.#image, this.#isCorrected)
+    this.#atoms = new Atoms(this.#heap)
+    this.#jsonWriter = new JsonWriter(quickJs, this.#heap, this.#atoms, this.charge)
   }
 
   get #isCorrected(): boolean {
@@ -85,6 +104,7 @@ export class Engine {
   /** Runs the top level of a module, and saves the image. Throws like `call`. */
   load(source: string): void {
     const [quickJs, heap] = [this.#quickJs, this.#heap]
+    if (this.name === 'quickjs3') this.#limits.steps += COMPILE_STEPS * source.length
     this.#resetMeters()
     try {
       this.#start()
@@ -93,8 +113,15 @@ export class Engine {
       const exception = quickJs.resolveException(heap.context, result)
       this.#enter(exception ? ENTRY.throw : ENTRY.load, exception || result)
       quickJs.executePendingJobs(heap.runtime, -1, heap.newBytes(new Uint8Array(4)))
+      if (this.name === 'quickjs3') {
+        this.#enter(RESERVE_ENTRY)
+        this.#atoms.keepAll()
+      }
     } catch (error) {
-      throw this.#explain(error)
+      const failure = this.#explain(error)
+      if (failure instanceof BudgetExceeded && this.name === 'quickjs3')
+        failure.message += ` while it loaded ${Buffer.byteLength(source)} bytes of code; ${LOAD_ADVICE[failure.budget]}`
+      throw failure
     }
     if (this.#isCorrected) {
       if (heap.word(heap.runtime + RUNTIME.unhandledRejections) > 0)
@@ -125,10 +152,17 @@ export class Engine {
   }
 
   /** Charges the running call for work of the host. */
-  charge(steps: number): void {
+  readonly charge = (steps: number): void => {
     const left = this.#quickJs.get_stepsLeft() - steps
     this.#quickJs.set_stepsLeft(Math.max(left, -1))
     if (left < 0) trap('no steps are left')
+  }
+
+  /** Returns the last argument of the current request as JSON, or undefined unless it is plain data. */
+  readJson(isCanonical: boolean): string | undefined {
+    return new JsonReader(this.#heap, this.#atoms, this.charge, isCanonical).read(
+      this.#request + JSON_ARGUMENT * VALUE_BYTES,
+    )
   }
 
   /** The smallest budgets that allow what the latest call did. */
@@ -217,15 +251,17 @@ export class Engine {
     const host = this.#host ?? trap('no call is running')
     const argument = (index: number) =>
       index < count ? this.#charged(heap.read(values + index * VALUE_BYTES)) : undefined
-    this.charge(REQUEST_STEPS)
+    this.charge(STEPS.request)
+    this.#request = values
     const result = host.serve(argument(0), argument(1), argument(2))
     if (result instanceof Error) return this.#quickJs.throw(heap.context, heap.newValue(result.message))
+    if (result instanceof ParsedJson) return this.#jsonWriter.newValue(result.value)
     // The build takes a null pointer for undefined.
     return result === undefined ? 0 : heap.newValue(this.#charged(result))
   }
 
   #charged(value: Value): Value {
-    if (value && typeof value !== 'number') this.charge(BYTE_STEPS * value.length)
+    if (value && typeof value !== 'number') this.charge(STEPS.character * value.length)
     return value
   }
 

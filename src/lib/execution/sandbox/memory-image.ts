@@ -13,11 +13,13 @@ export const DIRTY_MAP = 128 * 1024
 
 const EMPTY_PAGE = new Uint8Array(PAGE_BYTES + PAGE_OVERHANG)
 /** A native search pays off only for gaps of more than this many pages. */
-const NEARBY_PAGES = 64
+const NEARBY_PAGES = 512
 
 export class MemoryImage {
   readonly #pageCount: number
   readonly #map: Buffer
+  /** The same bytes, in which four pages without a mark are skipped at once. */
+  readonly #mapWords: Int32Array
   /** The saved pages with their overhang. Those that hold only zeros share one array. */
   #pages: Uint8Array[] = []
 
@@ -25,6 +27,7 @@ export class MemoryImage {
     this.#pageCount = memory.length >> PAGE_BITS
     // The marks of a range may reach two pages beyond its end.
     this.#map = memory.subarray(DIRTY_MAP, DIRTY_MAP + this.#pageCount + 2)
+    this.#mapWords = new Int32Array(memory.buffer, this.#map.byteOffset, this.#map.length >> 2)
   }
 
   /** The host must call this after it has written to the memory. */
@@ -64,7 +67,10 @@ export class MemoryImage {
 
   #nextMarked(from: number): number {
     const map = this.#map
-    for (let page = from; page < from + NEARBY_PAGES; page++) if (map[page] === 1) return page
+    for (let page = from; page < from + NEARBY_PAGES; page++) {
+      if (this.#mapWords[page >> 2] === 0) page |= 3
+      else if (map[page] === 1) return page
+    }
     return map.indexOf(1, from + NEARBY_PAGES)
   }
 }

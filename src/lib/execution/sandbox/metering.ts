@@ -58,7 +58,6 @@ const CHECK_STACK = when(
   code(HEIGHT, global(GLOBAL.peak), OP.greaterThan),
   code(HEIGHT, OP.globalSet, GLOBAL.peak, CHECK_PEAK),
 )
-const CHECK_STEPS = when(code(global(GLOBAL.stepsLeft), constant(0), OP.lessThan), OP.unreachable)
 const ENTER_FRAME = code(reduce(GLOBAL.frames, constant(-FRAME_BYTES)), CHECK_STACK)
 const LEAVE_FRAME = reduce(GLOBAL.frames, constant(FRAME_BYTES))
 /** Marks the page of the address that is on the operand stack. */
@@ -69,15 +68,31 @@ interface Signature {
   result: number
 }
 
-/**
- * Returns the metered module, with the function bodies that `correct` returns. It handles only the
- * instructions that the pinned build contains.
- */
+/** A function of 32-bit integers with one result. It has one local beyond its parameters. */
+export interface AddedFunction {
+  parameters: number
+  code: Code
+}
+
+/** What an engine changes in the build. */
+export interface BuildChanges {
+  correct?(body: Uint8Array, index: number): Uint8Array
+  /** These follow the build's own functions, and are exported under their names. */
+  added?: Record<string, AddedFunction>
+  /** Whether `stepsLeft` has 64 bits, which the budget for loading a large module needs. */
+  hasWideSteps?: boolean
+}
+
+/** Returns the code that uses up a number of steps. */
+type Charge = (steps: Code) => Code
+
+/** Returns the metered module. It handles only the instructions that the pinned build contains. */
 export function addMetering(
   module: Uint8Array,
   importedFunctions: number,
-  correct = (body: Uint8Array, _index: number) => body,
+  { correct = (body) => body, added = {}, hasWideSteps }: BuildChanges,
 ): Uint8Array {
+  const charge = hasWideSteps ? chargeWide : chargeNarrow
   const reader = new WasmReader(module)
   const header = reader.take(HEADER_BYTES)
   const sections = new Map<number, Uint8Array>()
@@ -89,24 +104,36 @@ export function addMetering(
   const signatures = types.list(() => readSignature(types))
   const declared = functions.list(() => present(signatures[functions.unsigned()]))
   const metered = bodies.list((index) =>
-    sized(meterFunction(correct(bodies.sized(), importedFunctions + index), present(declared[index]))),
+    sized(meterFunction(correct(bodies.sized(), importedFunctions + index), present(declared[index]), charge)),
   )
 
-  extend(SECTION.type, [
-    [TYPE.function, 0, 1, TYPE.i32],
-    [TYPE.function, 1, TYPE.i32, 0],
-  ])
-  function exportFunction(name: string, type: number, body: Code): void {
+  let typeCount = signatures.length
+  function addType(parameters: Code, results: Code): number {
+    extend(SECTION.type, [join([[TYPE.function], sized(parameters), sized(results)])])
+    return typeCount++
+  }
+  function exportFunction(name: string, type: number, body: Bytes): void {
     extend(SECTION.function, [integer(type)])
     extend(SECTION.export, [join([sized(Buffer.from(name)), [0], integer(importedFunctions + metered.length)])])
-    metered.push(sized(code(0, body, OP.end)))
+    metered.push(sized(body))
   }
+  for (const [name, { parameters, code: instructions }] of Object.entries(added)) {
+    const body = join([[1, 1, TYPE.i32], instructions, [OP.end]])
+    const type = addType(Array(parameters).fill(TYPE.i32), [TYPE.i32])
+    exportFunction(name, type, meterFunction(body, { parameters, result: TYPE.i32 }, charge))
+  }
+  const accessorTypes = (type: number) => [addType([], [type]), addType([type], [])] as const
+  const narrowTypes = accessorTypes(TYPE.i32)
   for (const [name, index] of Object.entries(GLOBAL)) {
+    // The host sees a wide counter as a float, because a `bigint` would be slower.
+    const isWide = hasWideSteps && index === GLOBAL.stepsLeft
+    const [getter, setter] = isWide ? accessorTypes(TYPE.f64) : narrowTypes
+    const declaration = isWide ? [TYPE.i64, 1, OP.i64Const] : [TYPE.i32, 1, OP.const]
     // The module's start function runs before the host can set a budget.
     const initial = index === GLOBAL.stepsLeft ? 2 ** 30 : 0
-    if (index !== GLOBAL.stackPointer) extend(SECTION.global, [code(TYPE.i32, 1, constant(initial), OP.end)])
-    exportFunction(`get_${name}`, signatures.length, global(index))
-    exportFunction(`set_${name}`, signatures.length + 1, code(local(0), OP.globalSet, index))
+    if (index !== GLOBAL.stackPointer) extend(SECTION.global, [code(declaration, integer(initial), OP.end)])
+    exportFunction(`get_${name}`, getter, code(0, global(index), isWide ? OP.f64FromI64 : [], OP.end))
+    exportFunction(`set_${name}`, setter, code(0, local(0), isWide ? OP.i64FromF64 : [], OP.globalSet, index, OP.end))
   }
   sections.set(SECTION.code, join([integer(metered.length), ...metered]))
   return join([header, ...[...sections].flatMap(([id, content]) => [[id], sized(content)])])
@@ -117,7 +144,7 @@ function readSignature(reader: WasmReader): Signature {
   return { parameters: reader.sized().length, result: reader.sized()[0] ?? TYPE.none }
 }
 
-function meterFunction(body: Uint8Array, { parameters, result }: Signature): Uint8Array {
+function meterFunction(body: Uint8Array, { parameters, result }: Signature, charge: Charge): Uint8Array {
   const reader = new WasmReader(body)
   let scratch = parameters
   for (let groups = reader.unsigned(); groups > 0; groups--) {
@@ -146,7 +173,8 @@ function meterFunction(body: Uint8Array, { parameters, result }: Signature): Uin
     else if (op === OP.memorySize) output.splice(end, 2, ...constant(0))
     else if (op >= OP.firstStore && op <= OP.lastStore)
       output.push(...trackStore(op, output.splice(end), reader.immediate, scratch))
-    else if (op === OP.memoryCopy || op === OP.memoryFill) output.push(...trackRange(output.splice(end), scratch))
+    else if (op === OP.memoryCopy || op === OP.memoryFill)
+      output.push(...trackRange(output.splice(end), scratch, charge))
     else if (op === OP.f32Demote) output.push(...replaceNaN(scratch + 2, F32_NAN, OP.f32Equal))
     else if ((op >= OP.f64Ceil && op <= OP.f64Max) || op === OP.f64Promote)
       output.push(...replaceNaN(scratch + 3, F64_NAN, OP.f64Equal))
@@ -174,8 +202,15 @@ function survey(reader: WasmReader): { costs: number[]; isLeaf: boolean } {
   return { costs: bodies.map(({ instructions }) => Math.min(instructions, MAX_BODY_STEPS)), isLeaf }
 }
 
-function charge(steps: Code): Code {
-  return code(reduce(GLOBAL.stepsLeft, steps), CHECK_STEPS)
+function chargeNarrow(steps: Code): Code {
+  const isNegative = code(global(GLOBAL.stepsLeft), constant(0), OP.lessThan)
+  return code(reduce(GLOBAL.stepsLeft, steps), when(isNegative, OP.unreachable))
+}
+
+function chargeWide(steps: Code): Code {
+  const left = global(GLOBAL.stepsLeft)
+  const isNegative = code(left, OP.i64Const, 0, OP.i64LessThan)
+  return code(left, steps, OP.extend, OP.i64Subtract, OP.globalSet, GLOBAL.stepsLeft, when(isNegative, OP.unreachable))
 }
 
 /** The mark follows the store, so that even a store into the map of marks leaves one. */
@@ -186,7 +221,7 @@ function trackStore(op: number, store: Code, offset: number, scratch: number): C
 }
 
 /** Copying or filling memory costs one step for every two bytes. */
-function trackRange(instruction: Code, scratch: number): Code {
+function trackRange(instruction: Code, scratch: number, charge: Charge): Code {
   const [source, address, length] = [scratch, scratch + 4, scratch + 5]
   const firstMark = code(inPages(local(address)), constant(DIRTY_MAP), OP.add)
   const marks = code(inPages(local(length)), constant(2), OP.add)

@@ -7,6 +7,8 @@
  */
 import type { SandboxEngine } from '../../machines/sandbox-budgets.js'
 import { BUILT_INS } from './prelude-built-ins.js'
+import { JSON_CONVERSIONS, JSON_PARSE } from './prelude-json.js'
+import { QUICKJS3_BUILT_INS, RESERVE_CASE } from './prelude-quickjs3.js'
 import { TIMER_CASE, TIMER_METHODS } from './prelude-timers.js'
 import { URLS } from './prelude-url.js'
 
@@ -243,7 +245,8 @@ const state = {
   delete: (key) => ask(${REQUEST.set}, typeof key === 'string' && String(key), 'null'),
 }`
 
-const callsWith = (cases: string) => `
+/** `toText` names the function that converts the results of queries. */
+const callsWith = (cases: string, toText: string) => `
 let application
 function fail(error) {
   const parts = error instanceof Error ? [error.name, error.message, error.stack] : ['Error', error, '']
@@ -275,10 +278,10 @@ return (entry, input) => {
         if (reason === undefined || reason === null) return
         return typeof synchronous(reason) === 'string' ? String(reason) : 0
       }
-      case ${ENTRY.keysOf}: return stringify(synchronous(application.keysOf(input)), keepInvalid)
+      case ${ENTRY.keysOf}: return ${toText}(synchronous(application.keysOf(input)), keepInvalid)
       case ${ENTRY.query}:
         input = parse(input)
-        return stringify(synchronous(application.query(input[0], new Map(input[1]))), answerable)
+        return ${toText}(synchronous(application.query(input[0], new Map(input[1]))), answerable)
       case ${ENTRY.migrate}: return emit(application.migrate(...parse(input)))
       case ${ENTRY.migrateSnapshot}: return emit(application.migrateSnapshot(new Uint8Array(input)))
       case ${ENTRY.load}: return void Promise.resolve(input).then((exports) => { application = exports }, fail)
@@ -288,11 +291,11 @@ return (entry, input) => {
     }
   } catch (error) { fail(error) }
 }`
-const CALLS = callsWith('')
+const CALLS = callsWith('', 'stringify')
 
 /** Each evaluates to a function that takes the host's function, and returns the one that it calls. */
 export const PRELUDES: Record<SandboxEngine, string> = {
   quickjs1: `(host) => { 'use strict';${HELPERS}${GLOBALS}${VALUES}${ARGUMENTS}${CALLS} }`,
   quickjs2: `(host) => { 'use strict';${HELPERS}${GLOBALS}${BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${CALLS} }`,
-  quickjs3: `(host) => { 'use strict';${HELPERS}${GLOBALS}${BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${TIMER_METHODS}${callsWith(TIMER_CASE)} }`,
+  quickjs3: `(host) => { 'use strict';${JSON_PARSE}${HELPERS}${GLOBALS}${BUILT_INS}${QUICKJS3_BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${JSON_CONVERSIONS}${TIMER_METHODS}${callsWith(TIMER_CASE + RESERVE_CASE, 'answer')} }`,
 }

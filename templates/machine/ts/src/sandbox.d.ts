@@ -12,6 +12,10 @@ declare function btoa(latin1: string): string
 /** Writes to the node's log. */
 declare var console: Record<'log' | 'info' | 'warn' | 'error' | 'debug', (...values: unknown[]) => void>
 
+interface ErrorConstructor {
+  captureStackTrace(target: object, above?: object): void
+}
+
 interface Uint8ArrayConstructor {
   fromHex(text: string): Uint8Array<ArrayBuffer>
   fromBase64(text: string, options?: { alphabet?: 'base64' | 'base64url' }): Uint8Array<ArrayBuffer>
