@@ -1,6 +1,6 @@
 /**
  * Decides whether a flag that names a signer, such as `--accept-lost-history=SIGNER`, applies to
- * this one. A StatefulSet gives all its signers the same flags.
+ * this one. Several signers may share one command line.
  */
 import { equalBytes, toHex } from '../../base/bytes.js'
 import type { Manifest } from '../../core/model/manifest.js'

@@ -13,6 +13,8 @@ export interface VotingConfig extends ReplicaConfig, SharedSettings {
   acceptLostHistory: boolean
   /** With `acceptLostHistory`: whether the signer may resume within the epoch (LOSS-35). */
   acceptForkRisk?: boolean
+  /** Whether the acceptance comes from a file, which is removed after this start. */
+  hasAcceptanceFile?: boolean
 }
 
 /** What the driver steps: a signer, or its Byzantine wrapper. */

@@ -58,11 +58,13 @@ export class StateLossHandler {
     if (!config.acceptLostHistory) return this.reportLoss(this.store.lost)
     const isEmpty = this.store.written === 0
     const { hasLostRecords, journal } = this.role.signer
-    if (this.store.lost === undefined && !hasLostRecords && !journal.isSuspended && !isEmpty)
+    if (this.store.lost === undefined && !hasLostRecords && !journal.isSuspended && !isEmpty) {
+      if (config.hasAcceptanceFile) return log.warn('no records are lost, so the file accept-lost-history is ignored')
       throw new MusigError(
         'BAD_INPUT',
         `no records of signer ${config.self} are lost; start it without --accept-lost-history`,
       )
+    }
     log.warn(
       { lost: this.store.lost },
       config.acceptForkRisk
