@@ -3,17 +3,19 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - signers.yaml
+# A name with a hash would change with the files, and so restart the healthy pods while a dead signer is replaced.
+generatorOptions:
+  disableNameSuffixHash: true
+# A ConfigMap holds at most 1 MiB, so pods.sh copies the application and its genesis state onto the volumes.
 configMapGenerator:
   - name: "{{name}}"
     files:
       - config/manifest.json
       - config/addresses.json
+      - config/start-mode
   - name: "{{name}}-access"
     files:
       - config/access.json
-    # The name has no hash suffix, so that running signers see updates.
-    options:
-      disableNameSuffixHash: true
 secretGenerator:
   - name: "{{name}}-keys"
     files: "{{keyFiles}}"

@@ -4,7 +4,16 @@
  * are moved into the test's folder and each API gets a free port.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { chmodSync, chownSync, copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  chownSync,
+  copyFileSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { request } from 'node:https'
 import { userInfo } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -58,11 +67,13 @@ interface ComposeFile {
 /** The services of a Compose file. `ports`: where their APIs listen here. */
 export function composeServices(folder: string, root: string, ports: readonly number[]): Service[] {
   const { services } = parse(readFileSync(join(folder, 'compose.yaml'), 'utf8')) as ComposeFile
-  return Object.entries(services).map(([name, { command, environment, volumes, healthcheck }], i) => {
+  return Object.entries(services).map(([name, { command, environment, volumes, healthcheck }]) => {
+    const i = Number(name.split('-').at(-1))
     const own = join(root, name)
     for (const volume of volumes) {
       const [source = '', target = ''] = volume.split(':')
       mkdirSync(dirname(join(own, target)), { recursive: true })
+      rmSync(join(own, target), { force: true })
       symlinkSync(resolve(folder, source), join(own, target))
     }
     const [kind, program, ...words] = healthcheck.test
@@ -129,6 +140,7 @@ export function kubernetesServices(folder: string, root: string, ports: readonly
     // Sets the group of a file to the pod's group, as the kubelet does.
     const put = (file: string, target: string, mode: number) => {
       mkdirSync(dirname(target), { recursive: true })
+      rmSync(target, { force: true })
       copyFileSync(join(folder, file), target)
       if (isRoot) chownSync(target, 0, securityContext.runAsUser)
       chmodSync(target, isRoot ? mode : 0o400)
@@ -146,7 +158,7 @@ export function kubernetesServices(folder: string, root: string, ports: readonly
         mkdirSync(target, { recursive: true })
         if (isRoot) chownSync(target, 0, securityContext.runAsUser)
         chmodSync(target, isRoot ? 0o2775 : 0o700)
-      } else if (files.length === 0) throw new Error(`nothing is mounted at ${mountPath}`)
+      } else if (!names.every((each) => generated.has(each))) throw new Error(`nothing is mounted at ${mountPath}`)
       else
         for (const file of files)
           if (subPath === undefined) put(file, join(target, basename(file)), mode)

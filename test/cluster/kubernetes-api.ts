@@ -1,6 +1,6 @@
 /**
- * A Kubernetes control plane without nodes: it validates and stores objects, but runs nothing. It
- * needs etcd, kube-apiserver and kubectl.
+ * A Kubernetes control plane on loopback, without nodes: it validates and stores objects, and can
+ * create and delete pods, but runs no container.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { freePorts } from '../free-ports.js'
 import { until } from '../until.js'
 
-const PROGRAMS = ['etcd', 'kube-apiserver', 'kubectl']
+const PROGRAMS = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kubectl']
 const TOKEN = 'tests'
 
 export class KubernetesApi {
@@ -31,6 +31,13 @@ export class KubernetesApi {
     const [client, peer, port] = (await freePorts(3)).map((free) => `http://127.0.0.1:${free}`)
     const key = this.#file('key.pem', generateKeyPairSync('rsa', keyForm).privateKey)
     this.#url = `${port}`.replace('http:', 'https:')
+    const config = {
+      ...{ apiVersion: 'v1', kind: 'Config', 'current-context': 'tests' },
+      clusters: [{ name: 'tests', cluster: { server: this.#url, 'insecure-skip-tls-verify': true } }],
+      users: [{ name: 'tests', user: { token: TOKEN } }],
+      contexts: [{ name: 'tests', context: { cluster: 'tests', user: 'tests' } }],
+    }
+    this.#file('kubeconfig', JSON.stringify(config))
     this.#run('etcd', {
       'data-dir': join(this.#folder, 'etcd'),
       'listen-client-urls': client,
@@ -56,10 +63,24 @@ export class KubernetesApi {
     await until('Kubernetes answers', () => this.kubectl('get', '--raw', '/readyz').stdout === 'ok', 60_000, 500)
   }
 
+  get kubeconfig(): string {
+    return join(this.#folder, 'kubeconfig')
+  }
+
+  /** Starts the controllers that create and delete the pods and claims of a StatefulSet. */
+  startControllers(): void {
+    this.#run('kube-controller-manager', {
+      kubeconfig: this.kubeconfig,
+      controllers: 'statefulset,serviceaccount,pvc-protection',
+      'leader-elect': 'false',
+      'bind-address': '127.0.0.1',
+      'secure-port': '0',
+    })
+  }
+
   kubectl(...args: string[]) {
-    const access = ['--server', this.#url, '--token', TOKEN, '--insecure-skip-tls-verify']
     const env = { ...process.env, KUBECONFIG: '/dev/null', HOME: this.#folder }
-    return spawnSync('kubectl', [...access, ...args], { encoding: 'utf8', env })
+    return spawnSync('kubectl', [`--kubeconfig=${this.kubeconfig}`, ...args], { encoding: 'utf8', env })
   }
 
   async end(): Promise<void> {

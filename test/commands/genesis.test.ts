@@ -105,10 +105,8 @@ test('each deployment gets the genesis state of its manifest', async () => {
   const signers = objects.find(({ kind }) => kind === 'StatefulSet')
   assert.equal(kubernetesFaults(signers), [])
   assert.is(signers.spec.template.spec.shareProcessNamespace, true)
-  const { containers, initContainers } = signers.spec.template.spec
-  const [, path = ''] = /--genesis=(\S+)/.exec(containers[0].args.join(' ')) ?? []
-  assert.match(initContainers[0].command.at(-1), `[ -e ${path} ]`)
-  assert.match(String(next), `kubectl exec -i bank-0 -c ${initContainers[0].name} -- sh -c 'cat > ${path}.part`)
+  assert.ok(signers.spec.template.spec.containers[0].args.includes('--genesis=/var/lib/musig/genesis.jsonl'))
+  assert.match(String(next), 'pods.sh start bank-0')
 })
 
 test.run()

@@ -129,7 +129,7 @@ longTest('deploy includes every version of a custom state machine', async () => 
     ...given.flatMap((file) => ['--machine-file', file]),
   ]
   await bench.refused(deploy('systemd', second), 2, 'BAD_INPUT', /give that file with --machine-file/)
-  await bench.refused(deploy('kubernetes', first), 2, 'BAD_INPUT', /cannot include a custom state machine/)
+  await bench.refused(deploy('kubernetes', second), 2, 'BAD_INPUT', /give that file with --machine-file/)
   for (const [target, settings, config] of [
     ['systemd', 'bank-0/environment', 'bank-0'],
     ['compose', 'compose.yaml', 'config'],

@@ -282,7 +282,8 @@ test('systemd: the address list identifies a signer that joined later', async ()
   assert.equal(signers, [{ index: N, name: 'the-bank-5', key: 'eve' }])
   assert.match(readFileSync(at('eve', 'the-bank-5', 'environment'), 'utf8'), / --joins$/m)
   assert.equal(JSON.parse(readFileSync(at('eve', 'the-bank-5', 'addresses.json'), 'utf8')).at(-1), eve)
-  await bench.refused(['deploy', 'kubernetes', ...joining, '--out', at('eve-pods')], 2, 'BAD_INPUT', /eve joined after/)
+  const { signers: pods } = await good(['deploy', 'kubernetes', ...joining, '--out', at('eve-pods')])
+  assert.equal(pods, [{ index: N, name: 'the-bank-0', key: 'eve' }])
 
   // The operator of the first signer gave it another key.
   const [replaced] = known as { url: string }[]

@@ -3,20 +3,25 @@
  * the secrets of the deployed signers. `write-deployment.ts` adds the files of each target.
  */
 
+import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { equalBytes, toHex } from '../../base/bytes.js'
-import { MusigError } from '../../base/errors.js'
+import { invariant, MusigError } from '../../base/errors.js'
 import { type LockedKey, readFilePassphrase } from '../../base/passphrase.js'
 import type { Crypto } from '../../bls/backend.js'
+import { readToken } from '../../client/cluster-file.js'
+import { credentialFor } from '../../contract/credentials.js'
 import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
 import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { installMachineFile, listMachineFiles } from '../../execution/machine-files.js'
 import { newToken } from '../../node/api/token-digests.js'
 import type { Keyring, StoredKey } from '../../node/keys/keyring.js'
+import { keyFileText } from '../../node/keys/keystore.js'
 import { isSameAddress, socketOf } from '../../node/process/validate-advertised-addresses.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { writeJson } from '../cluster-folder.js'
+import type { ExistingDeployment } from './existing-deployment.js'
 
 /** A signer of the cluster, with the link address that its operator announced. */
 export interface SignerAddress {
@@ -36,6 +41,9 @@ export interface DeployedSigner {
   name: string
 }
 
+/** For each signer of the address list, the number of the container that runs it or ran it. */
+export type ContainerNumbers = readonly (number | undefined)[]
+
 /** The passphrase of encrypted keys, and the file that it was read from. */
 export interface PassphraseFile {
   file: string
@@ -53,6 +61,9 @@ export interface DeploymentContext {
   /** The cluster's name on the deployment target. */
   name: string
   deployed: readonly DeployedSigner[]
+  numbers: ContainerNumbers
+  /** The deployment that is being updated. */
+  existing: ExistingDeployment | undefined
   ring: Keyring
   crypto: Crypto
   /** Returns the passphrase of an encrypted key. */
@@ -71,6 +82,8 @@ export interface DeploymentContext {
 
 /** The API port of the first signer on a host. Further signers on that host use the next ports. */
 export const API_PORT = 7443
+/** The port on which a signer in a container accepts links. */
+export const LINKS_PORT = 7000
 
 /**
  * Returns the cluster's signer keys that are in the keyring, except for signers whose address a
@@ -154,28 +167,56 @@ export async function writeConfig(
 }
 
 /**
- * Writes a new token. If any of the signers' keys is encrypted, also writes the passphrase, after
- * checking that it opens those keys. Throws `BAD_INPUT` for a wrong passphrase.
+ * Writes the operator's token, which is new unless the updated deployment has one. If any of the
+ * signers' keys is encrypted, also writes the passphrase. Opens the keys, to check the passphrase
+ * and because the manifest lacks the link keys of added signers. Throws `BAD_INPUT` for a wrong
+ * passphrase.
  */
 export async function writeSecrets(
   folder: string,
-  context: DeploymentContext,
+  { ring, crypto, passphrase, existing }: DeploymentContext,
   deployed: readonly DeployedSigner[],
-): Promise<{ token: string; hasPassphrase: boolean }> {
-  const { ring, crypto, passphrase } = context
-  const { token } = newToken()
+): Promise<{ token: string; hasPassphrase: boolean; opened: (DeployedSigner & { linkKey: Uint8Array })[] }> {
+  const kept = existing && join(existing.folder, 'secrets', 'token')
+  const token = kept !== undefined && existsSync(kept) ? readToken(kept) : newToken().token
   await makePrivateFolder(folder)
   await writePrivateFile(join(folder, 'token'), `${token}\n`)
-  const locked = deployed.filter(({ key }) => !key.insecure)
-  const [first] = locked
-  if (!first) return { token, hasPassphrase: false }
-  const { file, bytes } = await passphrase(first.key)
-  for (const { key } of locked)
-    await ring.open(key, crypto, async (passphraseRequest) =>
-      readFilePassphrase(bytes, file, passphraseRequest, () => undefined),
-    )
-  await writeFile(join(folder, 'passphrase'), bytes, { mode: 0o600, flag: 'wx' })
-  return { token, hasPassphrase: true }
+  let given: PassphraseFile | undefined
+  const opened = []
+  for (const signer of deployed) {
+    const key = await ring.open(signer.key, crypto, async (request) => {
+      given ??= await passphrase(signer.key)
+      return readFilePassphrase(given.bytes, given.file, request, () => undefined)
+    })
+    invariant(key.kind === 'signer', 'a deployed key is the key of a signer')
+    opened.push({ ...signer, linkKey: key.linkKey })
+  }
+  if (given) await writeFile(join(folder, 'passphrase'), given.bytes, { mode: 0o600, flag: 'wx' })
+  return { token, hasPassphrase: given !== undefined, opened }
+}
+
+/**
+ * Writes the files that are mounted into the containers. `addresses` has the signers' link
+ * addresses as seen from a container. Returns the file names of the secrets that all may read.
+ */
+export async function writeContainerFiles(
+  work: DeploymentContext,
+  addresses: readonly URL[],
+  apis: readonly string[],
+): Promise<string[]> {
+  const { allSigners, deployed, draft, crypto } = work
+  await writeConfig(join(draft, 'config'), work, addresses)
+  await writeAddressList(join(draft, 'api.json'), allSigners, apis)
+  await makePrivateFolder(join(draft, 'keys'))
+  const { token, hasPassphrase, opened } = await writeSecrets(join(draft, 'secrets'), work, deployed)
+  for (const { name, key, linkKey } of opened) {
+    await writePrivateFile(join(draft, 'keys', `${name}.json`), keyFileText(key.file))
+    // A container that could read the token itself would have the role `operate` at the others.
+    // A plain token has no credentials.
+    const credential = credentialFor(token, linkKey, crypto.ed25519) ?? token
+    await writePrivateFile(join(draft, 'keys', `${name}.credential`), `${credential}\n`)
+  }
+  return hasPassphrase ? ['passphrase'] : []
 }
 
 /** Writes a template, transformed by `filled`, to a file of the same name in the deployment. */

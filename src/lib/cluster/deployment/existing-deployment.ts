@@ -1,0 +1,103 @@
+/** Reads the folder of a Compose or Kubernetes deployment for `--update`, and replaces its files. */
+import { existsSync } from 'node:fs'
+import { readdir, rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type Document, parseAllDocuments } from 'yaml'
+import type { Id } from '../../base/bytes.js'
+import { MusigError } from '../../base/errors.js'
+import { firstLine } from '../../base/text-decoding.js'
+import type { Bls } from '../../bls/backend.js'
+import { loadManifest, type Manifest } from '../../core/model/manifest.js'
+import { readAddressBook, readJsonFile } from '../../node/process/config-files.js'
+import { linkUrl } from '../../system/address-validation.js'
+import { makePrivateFolder, readPrivateFile } from '../../system/private-files.js'
+
+export interface ExistingDeployment {
+  folder: string
+  /** By public key, the number of the container that runs a signer, or that ran it. */
+  numbers: ReadonlyMap<Id, number>
+  /** The signers that the deployment runs, with the names of their containers. */
+  running: readonly { publicKey: Id; name: string }[]
+}
+
+/** A file that only the folders of one target have. */
+const MARKS = { compose: 'compose.yaml', kubernetes: 'pods.sh' }
+/** The files that belong to the operator once they exist. */
+const KEPT = [join('config', 'access.json'), 'alerts.yml']
+
+/** Throws `BAD_INPUT` unless the folder is a deployment of this cluster for this target. */
+export async function readExistingDeployment(
+  folder: string,
+  {
+    target,
+    name,
+    manifest,
+    bls,
+  }: { target: keyof typeof MARKS | 'systemd'; name: string; manifest: Manifest; bls: Bls },
+): Promise<ExistingDeployment> {
+  if (target === 'systemd')
+    throw new MusigError(
+      'BAD_INPUT',
+      '--update applies only to compose and kubernetes; for systemd, write a new folder, whose install.sh keeps the installed files',
+    )
+  if (!existsSync(join(folder, MARKS[target])))
+    throw new MusigError(
+      'BAD_INPUT',
+      `${folder} cannot be updated, because it has no ${MARKS[target]}; give the folder that “musig deploy ${target}” wrote, or write a new one without --update`,
+    )
+  const file = join(folder, 'config', 'manifest.json')
+  if (loadManifest(await readJsonFile(file), bls, file).clusterId !== manifest.clusterId)
+    throw new MusigError('BAD_INPUT', `${folder} belongs to another cluster; its genesis manifest is ${file}`)
+  const ownHost = new RegExp(`^${name}-(\\d+)${target === 'kubernetes' ? `\\.${name}` : ''}$`)
+  const numbers = new Map<Id, number>()
+  const addresses = join(folder, 'config', 'addresses.json')
+  for (const [publicKey, url] of await readAddressBook(addresses, manifest)) {
+    const number = ownHost.exec(linkUrl(url, `an address in ${addresses}`).hostname)?.[1]
+    if (number !== undefined) numbers.set(publicKey, Number(number))
+  }
+  // Of several signers with the same container, the last one has replaced the others.
+  const holders = new Map([...numbers].map(([publicKey, number]) => [`${name}-${number}`, publicKey]))
+  const running = [...holders]
+    .map(([holder, publicKey]) => ({ publicKey, name: holder }))
+    .filter((signer) => existsSync(join(folder, 'keys', `${signer.name}.json`)))
+  return { folder, numbers, running }
+}
+
+/** Reads a YAML file that the operator may have edited. Throws `NOT_FOUND` or `BAD_INPUT`. */
+export async function readDocuments(file: string): Promise<[Document, ...Document[]]> {
+  const [first, ...others] = parseAllDocuments(await readPrivateFile(file, { loose: true }), { version: '1.1' })
+  if (!first) throw missingPart(file, 'content')
+  const [error] = [first, ...others].flatMap(({ errors }) => errors)
+  if (error) throw new MusigError('BAD_INPUT', `${file} is not valid YAML: ${firstLine(error.message)} correct it`)
+  return [first, ...others]
+}
+
+/** The error for an edited file that lacks something which an update must change. */
+export function missingPart(file: string, part: string): MusigError {
+  return new MusigError('BAD_INPUT', `${file} has no ${part}, which --update needs; restore it`)
+}
+
+/**
+ * Moves the files of a draft into the deployment, each one atomically. The keys of the signers that
+ * leave go to `removed-keys`, because the folder may hold their only copy.
+ */
+export async function applyDraft(draft: string, folder: string, leavers: ExistingDeployment['running']): Promise<void> {
+  for (const { publicKey, name } of leavers) {
+    await makePrivateFolder(join(folder, 'removed-keys'))
+    await rename(join(folder, 'keys', `${name}.json`), join(folder, 'removed-keys', `${publicKey.slice(0, 12)}.json`))
+    await rm(join(folder, 'keys', `${name}.credential`), { force: true })
+  }
+  const move = async (parent: string): Promise<void> => {
+    await makePrivateFolder(join(folder, parent))
+    // The addresses in config/ move before keys/. If the command is repeated after a crash, it
+    // would otherwise take the new key in a container's file for the key that leaves.
+    const entries = await readdir(join(draft, parent), { withFileTypes: true })
+    for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      const path = join(parent, entry.name)
+      if (entry.isDirectory()) await move(path)
+      else if (!(KEPT.includes(path) && existsSync(join(folder, path))))
+        await rename(join(draft, path), join(folder, path))
+    }
+  }
+  await move('')
+}

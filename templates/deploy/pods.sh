@@ -1,0 +1,119 @@
+#!/bin/sh
+# Puts files onto the volumes of the signers' pods with kubectl. It never changes the StatefulSet, because that would
+# restart the healthy pods too. The operator needs the rights to get, delete and execute commands in pods.
+set -eu
+usage='Usage: sh pods.sh COMMAND
+  start POD...  Give signers of the genesis manifest their first store. Never after a loss.
+  join POD...   The same for added signers, whose keys have never signed. Never after a loss.
+  update        Install every version of the application in every pod, and wait until each sees the addresses.
+  recover POD [--new-store] [--accept-fork-risk]
+                Accept that this signer has lost records, and restart its pod. --new-store moves a damaged store aside.'
+folder=$(dirname "$0")
+volume=/var/lib/musig
+namespace=$(sed -n 's/^namespace:[^a-z0-9]*\([a-z0-9-]*\).*/\1/p' "$folder/kustomization.yaml")
+
+fail() { echo "Error: $1" >&2; exit 2; }
+kube() { kubectl ${namespace:+"--namespace=$namespace"} "$@"; }
+# Runs a script in $pod: pipe passes the standard input on, and run does not.
+pipe() { kube exec -i "$pod" -c tools -- sh -ec "umask 077; cd $volume; $1"; }
+run() { pipe "$1" </dev/null; }
+# Prints yes or no. An exit code could not tell a missing file from a failed connection.
+exists() { run "if [ -e $1 ]; then echo yes; else echo no; fi"; }
+
+await_pod() {
+  [ -f "$folder/keys/$pod.json" ] || fail "$pod is not a pod of this deployment; $folder/keys has a file for each pod"
+  until run true; do
+    echo "Waiting until the container tools of $pod runs"
+    sleep 3
+  done
+}
+
+# Whether the local file $1 equals the file $2 in the pod.
+is_same() { [ "$(run "if [ -e $2 ]; then cksum <$2; fi")" = "$(cksum <"$1")" ]; }
+
+# Copies the file $1 to $2, with the mode $3. In the pod, a broken connection looks like the end of the file.
+copy() {
+  is_same "$1" "$2" || pipe "
+    mkdir -p $(dirname "$2"); cat >$2.part
+    [ \"\$(cksum <$2.part)\" = '$(cksum <"$1")' ] || { echo 'Error: $2 arrived incomplete; try again' >&2; exit 1; }
+    chmod $3 $2.part; sync $2.part; mv $2.part $2; sync $(dirname "$2")" <"$1"
+}
+
+# Copies the application for the store $1.
+copy_application() {
+  for file in "$folder"/config/machines/*; do
+    if [ -f "$file" ]; then copy "$file" "$1/machines/${file##*/}" 700 || return; fi
+  done
+  if [ -f "$folder/config/genesis.jsonl" ]; then copy "$folder/config/genesis.jsonl" genesis.jsonl 600; fi
+}
+
+# Builds a store, starting with the script $1. The container await-store sees it only when it is complete.
+prepare_store() {
+  run "rm -rf store.part store.next; mkdir store.part; $1"
+  copy_application store.part
+  run 'sync store.part; mv store.part store.next; sync .'
+}
+
+# Gives $pod its first store, starting with the script $1.
+start() {
+  await_pod
+  has_store=$(exists store)
+  has_run=$(exists /var/lib/musig-history/history)
+  if [ "$command$has_store" = startyes ]; then echo "$pod has a store already"; return; fi
+  [ "$has_store$has_run" = nono ] ||
+    fail "a signer has run in $pod. If it lost its store, use: recover $pod. If it was replaced, delete its volumes first"
+  prepare_store "$1"
+  echo "$pod is starting"
+}
+
+update() {
+  has_store=$(exists store) || return
+  if [ "$has_store" = no ]; then echo "$pod has no store yet"; return; fi
+  copy_application store || return
+  until is_same "$folder/config/addresses.json" /etc/musig/addresses.json; do
+    run true || return
+    echo "Waiting until $pod sees the addresses, which takes up to two minutes after: kubectl apply -k $folder"
+    sleep 5
+  done
+  echo "$pod is up to date"
+}
+
+recover() {
+  keeps_store=yes
+  risk=
+  for flag; do
+    case $flag in
+      --new-store) keeps_store=no ;;
+      --accept-fork-risk) risk=accept-fork-risk ;;
+      *) fail "recover takes one pod, --new-store and --accept-fork-risk, but not $flag" ;;
+    esac
+  done
+  await_pod
+  # With one signer down, a mistyped name would take a second one away.
+  ready=$(kube get pod "$pod" --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}')
+  [ "$ready" != True ] || fail "$pod is ready, so it needs no recovery; find the broken pod with: kubectl get pods"
+  has_store=$(exists store)
+  if [ "$has_store$keeps_store" = yesyes ]; then
+    run "echo $risk >store/accept-lost-history; sync store/accept-lost-history store"
+    copy_application store
+  else
+    prepare_store "echo $risk >store.part/accept-lost-history; sync store.part/accept-lost-history"
+  fi
+  kube delete pod "$pod"
+}
+
+command=${1:-}
+if [ $# -gt 0 ]; then shift; fi
+case $command:$# in
+  start:[1-9]*) for pod; do start true; done ;;
+  join:[1-9]*) for pod; do start 'musig signer init --store store.part >/dev/null'; done ;;
+  recover:[1-9]*) pod=$1; shift; recover "$@" ;;
+  update:0)
+    missed=
+    for key in "$folder"/keys/*.json; do
+      pod=$(basename "$key" .json)
+      update || missed="$missed $pod"
+    done
+    [ -z "$missed" ] || fail "these pods were not updated:$missed; repeat the command when they run" ;;
+  *) echo "$usage" >&2; exit 2 ;;
+esac

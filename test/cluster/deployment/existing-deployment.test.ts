@@ -1,0 +1,111 @@
+// runs in CI
+// time limit: 300 s
+/** `musig deploy --update` changes the signers and the application, and nothing else. */
+import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { parse } from 'yaml'
+import { DeployedApplication } from './deployed-application.js'
+
+const [app, compose] = [new DeployedApplication('kubernetes'), new DeployedApplication('compose')]
+const refused = (reason: RegExp) => app.bench.refused([...app.deployArgs(), '--update'], 2, 'BAD_INPUT', reason)
+const keyFile = (name: string) => join(app.bench.home, 'keys', `${name}.json`)
+const keyIn = (pod: number) => app.read(`keys/bank-${pod}.json`)
+
+/** Moves a key out of the keyring, and returns the function that puts it back. */
+function removeKey(name: string): () => void {
+  renameSync(keyFile(name), app.at(name))
+  return () => renameSync(app.at(name), keyFile(name))
+}
+
+test.after(() => {
+  for (const { bench } of [app, compose]) bench.remove()
+})
+
+test('an upgrade and a replacement keep the pod template, the tokens and the other keys', async () => {
+  await app.create('--namespace=on', '--image=registry.example/musig:1')
+  app.edit('signers.yaml', '20Gi', '99Gi')
+  const access = join(app.folder, 'config/access.json')
+  await app.musig('access', 'add', 'alice', `--file=${access}`, `--out=${app.at('alice.token')}`)
+  const files = ['signers.yaml', 'kustomization.yaml', 'secrets/token', 'config/access.json', 'keys/bank-0.credential']
+  const kept = () => [...files.map((file) => app.read(file)), ...[0, 2, 3].map(keyIn)]
+  const [before, oldKey] = [kept(), keyIn(1)]
+  await app.listKey('successor', app.signerIn(1).address)
+  const steps = await app.deploy('--update', `--machine-file=${app.versions[1]}`)
+  assert.equal(kept(), before)
+  assert.is(parse(app.read('kustomization.yaml')).generatorOptions.disableNameSuffixHash, true)
+  assert.is(keyIn(1), readFileSync(keyFile('successor'), 'utf8'))
+  assert.is(app.read(join('removed-keys', ...readdirSync(join(app.folder, 'removed-keys')))), oldKey)
+  assert.is(JSON.parse(app.read('api.json'))[4].url, 'https://bank-1.bank.on.svc:7443')
+  assert.match(steps.join('\n'), /delete pod bank-1 --namespace on\n.*pods.sh join bank-1$/)
+  assert.not.match(String(await app.deploy('--update')), /delete|join/)
+})
+
+test('a new folder also gives a replacement the pod with its address', async () => {
+  await app.musig(...app.deployArgs(app.at('again')), `--machine-file=${app.versions[0]}`)
+  assert.is(readFileSync(app.at('again/config/addresses.json'), 'utf8'), app.read('config/addresses.json'))
+  assert.not.match(readFileSync(app.at('again/signers.yaml'), 'utf8'), 'LoadBalancer')
+})
+
+test('a signer with a new address takes a vacant pod, and no pod has two signers or none', async () => {
+  const [restoreFirst, restoreThird] = [removeKey(app.signerIn(0).name), removeKey(app.signerIn(2).name)]
+  await refused(/bank-0.*bank-2, but only one may leave/)
+  restoreFirst()
+  await refused(/bank-2 would have no signer/)
+  await app.listKey('elsewhere', 4)
+  await app.deploy('--update')
+  assert.is(keyIn(2), readFileSync(keyFile('elsewhere'), 'utf8'))
+  restoreThird()
+  await refused(/the key of bank-2 and the key that it replaced/)
+  removeKey(app.signerIn(2).name)
+})
+
+test('the StatefulSet grows and shrinks at its end, and opens to the first remote signer', async () => {
+  const before = app.statefulSet
+  await app.listKey('fifth', 5)
+  assert.not.match(String(await app.deploy('--update')), 'delete')
+  assert.equal(app.statefulSet, { ...before, replicas: 5 })
+  assert.match(app.read('kustomization.yaml'), 'keys/bank-4.json')
+  removeKey('fifth')
+  await app.deploy('--update')
+  assert.not.match(app.read('kustomization.yaml') + app.read('signers.yaml'), /bank-4|LoadBalancer/)
+  await app.listKey('remote', 5)
+  removeKey('remote')
+  await app.deploy('--update')
+  assert.equal(app.statefulSet, before)
+  assert.is(app.objects.filter(({ spec }) => spec.type === 'LoadBalancer').length, 4)
+  assert.equal(app.objects.find(({ kind }) => kind === 'NetworkPolicy').spec.ingress[0].from, [])
+})
+
+test('a deleted token is replaced, together with its credentials', async () => {
+  const before = app.read('keys/bank-0.credential')
+  rmSync(join(app.folder, 'secrets/token'))
+  await app.deploy('--update')
+  assert.is.not(app.read('keys/bank-0.credential'), before)
+})
+
+test('a folder that cannot be updated is refused with the reason', async () => {
+  app.edit('signers.yaml', 'kind: StatefulSet', 'kind: Deployment')
+  await refused(/has no StatefulSet bank/)
+  app.edit('signers.yaml', 'kind: Deployment', 'kind: [')
+  await refused(/signers.yaml is not valid YAML/)
+  rmSync(join(app.folder, 'pods.sh'))
+  await refused(/has no pods.sh/)
+})
+
+test('Compose gives a replacement its own service, and every service all versions', async () => {
+  await compose.create('--image=own:1')
+  compose.edit('compose.yaml', '10m', '77m')
+  await compose.listKey('successor', compose.signerIn(1).address)
+  const steps = await compose.deploy('--update', `--machine-file=${compose.versions[1]}`)
+  assert.match(String(steps), /signer init --store .*data\/bank-4\/store,.*--no-recreate/)
+  const { services } = parse(compose.read('compose.yaml'))
+  assert.equal(Object.keys(services), ['bank-0', 'bank-2', 'bank-3', 'bank-4'])
+  const { image, ports, command } = services['bank-4']
+  assert.equal([image, ports, command.includes('--joins')], ['own:1', ['127.0.0.1:7447:7443'], true])
+  assert.is(services['bank-0'].logging.options['max-size'], '77m')
+  for (const { args } of compose.mount()) assert.is(args.filter((arg) => arg.startsWith('--machine-file')).length, 2)
+})
+
+test.run()

@@ -1,0 +1,100 @@
+// runs in CI
+/** `pods.sh` and the init container, on folders that stand for the volumes of pods. */
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { listMachineFiles } from '../../../src/lib/execution/machine-files.js'
+import { readLossAcceptance } from '../../../src/lib/node/signer/loss-acceptance-file.js'
+import { isFirstStore } from '../../../src/lib/storage/first-store.js'
+import { DeployedApplication } from './deployed-application.js'
+
+const app = new DeployedApplication('kubernetes')
+const store = (pod: string) => app.volume(pod, 'store')
+const textOf = (path: string) => readFileSync(path, 'utf8')
+const hasVersions = (pod: string, versions: readonly string[]) =>
+  assert.ok(
+    String(
+      listMachineFiles(store(pod))
+        .map(({ path }) => textOf(path))
+        .sort(),
+    ) === String(versions.map(textOf).sort()),
+  )
+
+async function refused(words: string, reason: string): Promise<void> {
+  const { code, stderr, calls } = await app.shell(app.pods(words))
+  assert.equal([code > 0, calls], [true, []])
+  assert.match(stderr, reason)
+}
+
+test.before(async () => {
+  await app.create('--namespace=on')
+  app.mount()
+})
+test.after(() => app.bench.remove())
+
+test('a pod waits until the application and its initial values have arrived completely', async () => {
+  const cut = app.bench.file('containers/bank-0/cut', '')
+  await refused('start bank-0', 'arrived incomplete')
+  assert.not.ok(await app.initialize('bank-0'))
+  rmSync(cut)
+  assert.equal(await app.run(app.pods('start bank-0 bank-1')), [])
+  for (const pod of ['bank-0', 'bank-1']) assert.ok(await app.initialize(pod))
+  hasVersions('bank-0', [app.versions[0]])
+  assert.is(textOf(app.volume('bank-0', 'genesis.jsonl')), app.read('config/genesis.jsonl'))
+  assert.not.ok(isFirstStore(store('bank-0')))
+  assert.is(textOf(app.at('containers/namespace')), '--namespace=on\n')
+})
+
+test('update installs a version above 1 MiB, names the pods that it missed, and starts no pod', async () => {
+  await app.deploy('--update', `--machine-file=${app.versions[1]}`)
+  const cut = app.bench.file('containers/bank-0/cut', '')
+  await refused('update', 'not updated: bank-0;')
+  rmSync(cut)
+  hasVersions('bank-0', [app.versions[0]])
+  hasVersions('bank-1', app.versions)
+  assert.not.ok(await app.initialize('bank-2'))
+})
+
+test('recover restarts only its pod, and keeps the store unless it is told to move it aside', async () => {
+  writeFileSync(app.volume('bank-0', 'store/head'), 'old')
+  assert.equal(await app.run(app.pods('recover bank-0 --accept-fork-risk')), ['delete pod bank-0'])
+  assert.ok(await app.initialize('bank-0'))
+  assert.equal(await readLossAcceptance(store('bank-0')), { acceptsForkRisk: true })
+  assert.equal(await app.run(app.pods('recover bank-0 --new-store')), ['delete pod bank-0'])
+  assert.is(textOf(app.volume('bank-0', 'store/head')), 'old', 'the store stays in place while its signer may run')
+  assert.ok(await app.initialize('bank-0'))
+  assert.not.ok(existsSync(app.volume('bank-0', 'store/head')))
+  const aside = readdirSync(app.volume('bank-0')).find((name) => name.startsWith('old.')) ?? ''
+  assert.is(textOf(app.volume('bank-0', aside, 'store/head')), 'old')
+  assert.equal(await readLossAcceptance(store('bank-0')), { acceptsForkRisk: false })
+  hasVersions('bank-0', app.versions)
+})
+
+test('recover refuses a ready pod, an unknown pod and a second pod', async () => {
+  app.bench.file('containers/bank-1/ready', '')
+  await refused('recover bank-1 --new-store', 'bank-1 is ready')
+  await refused('recover bank-9', 'bank-9 is not a pod of this deployment')
+  await refused('recover bank-2 bank-3', 'but not bank-3')
+  await refused('recover', 'Usage')
+})
+
+test('only a pod in which no signer has run gets a first store', async () => {
+  app.bench.file('containers/bank-2/var/lib/musig-history/history', '')
+  for (const words of ['join bank-1', 'join bank-2', 'start bank-2']) await refused(words, 'a signer has run in')
+  await app.run(app.pods('join bank-3'))
+  assert.ok(await app.initialize('bank-3'))
+  assert.ok(isFirstStore(store('bank-3')))
+  hasVersions('bank-3', app.versions)
+})
+
+test('the pods of a built-in state machine start without the script', async () => {
+  await app.musig('manifest', 'create', 'bank', await app.newKey('plain', 0), `--out=${app.at('plain')}`)
+  rmSync(app.folder, { recursive: true })
+  const files = ['manifest', 'addresses'].map((name) => `--${name}=${app.at('plain', `${name}.json`)}`)
+  assert.not.match(await app.musig('deploy', 'kubernetes', ...files, `--out=${app.folder}`), 'pods.sh')
+  app.clearVolumes('bank-0')
+  assert.ok(await app.initialize('bank-0'))
+  await app.bench.refused([...app.deployArgs(), '--update'], 2, 'BAD_INPUT', /belongs to another cluster/)
+})
+
+test.run()
