@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 300 s
 /** A cluster passes through several engines, and a replay gives each transaction its own rules again. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
