@@ -368,4 +368,17 @@ export const BUGS: readonly Bug[] = [
     'true',
     'replicas',
   ],
+  [
+    'a signer leaves a ballot that no quorum has requested',
+    'core/recovery/ballots.ts',
+    'supporters >= this.ctx.manifest.quorum',
+    'supporters > this.ctx.byzantineBound && timeouts.size - supporters <= this.ctx.manifest.crashBound',
+  ],
+  [
+    'a reported manifest lowers the number of witnesses',
+    'core/model/witnesses.ts',
+    'Math.min(highestBound + 1, available)',
+    '0',
+    'replicas',
+  ],
 ]

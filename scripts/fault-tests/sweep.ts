@@ -17,7 +17,7 @@ import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
 import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { FailedSeeds } from './failed-seeds.js'
-import { FIRST_FOCUSED_SEED } from './general/focus.js'
+import { FIRST_RANDOM_SEED } from './general/focus.js'
 import { runSweep, type Sweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
 import { SWEEPS } from './sweeps.js'
 
@@ -45,7 +45,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   const minutes = Number(values.minutes ?? Number.POSITIVE_INFINITY)
   if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes} must be a positive number`)
   const [first, seeds] = [
-    Number(values.first ?? chosenSeed(randomInt(FIRST_FOCUSED_SEED, 2 * FIRST_FOCUSED_SEED))),
+    Number(values.first ?? chosenSeed(randomInt(FIRST_RANDOM_SEED, 2 * FIRST_RANDOM_SEED))),
     Number(values.seeds ?? (values.minutes ? 2 ** 32 : 100)),
   ]
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || first < 0 || seeds < 1)

@@ -7,7 +7,7 @@ import { timerSweep } from '../../test/replica/simulation/timer-sweep.js'
 import { coreSweep, type SweepPlan } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral } from './general/core-cluster.js'
-import { withFocus } from './general/focus.js'
+import { drawsPacer, withFocus } from './general/focus.js'
 import { variationOf } from './general/variation.js'
 import { drawsOneThird } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
@@ -103,7 +103,10 @@ const general: SweepPlan = {
   }),
   simulate: simulateGeneral,
   goal: 'executed batches',
-  evaluate: (_, history) => ({ count: executedBatches(history).size }),
+  evaluate: ({ scenario }, history) => ({
+    count: executedBatches(history).size,
+    traits: { 'an attacker that plays with time': scenario.liars > 0 && drawsPacer(scenario.seed) },
+  }),
 }
 
 /** All sweeps, by the name that `npm run sweep` takes. */

@@ -66,6 +66,8 @@ class CoreCluster implements Cluster {
     this.#run = startRun(scenario, {
       ...options,
       timing,
+      // Liveness must not depend on early recovery, which an attacker can delay with full batches.
+      ...(variation.focus?.isPaced && { rules: { ...options.rules, shortWaits: false } }),
       ...(variation.hasIndexes && { memory: compactMemory }),
       reconfigurations: [],
       delayMs: (from, to, message) => {

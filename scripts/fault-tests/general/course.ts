@@ -7,7 +7,9 @@ import { type Cluster, honestHosts, type Script, spawn, until } from './cluster.
 import { Contest } from './contest.js'
 import { Dice } from './dice.js'
 import { Faults } from './faults.js'
+import { drawsPacer } from './focus.js'
 import { Monitor } from './monitor.js'
+import { Pacer } from './pacer.js'
 import type { Scheduler } from './scheduler.js'
 import { Tangles } from './tangles.js'
 import type { Variation } from './variation.js'
@@ -24,6 +26,11 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   const faults = new Faults(cluster, variation, diceFor('crashes'))
   const adversary = new Adversary(cluster, diceFor('adversary'), scheduler)
   cluster.observers.add(new Monitor(cluster)).add(adversary)
+  if (drawsPacer(scenario.seed) && adversary.forger) {
+    const pacer = new Pacer(cluster, adversary, diceFor('pacer'))
+    cluster.observers.add(pacer)
+    spawn(cluster, pacer.run())
+  }
   const anySigner = () => dice.pick(cluster.hostsOf(cluster.manifest))
   for (let i = 0; i < variation.transactions; i++) {
     const keys = dice.pick([[HOT_KEY], [HOT_KEY], [HOT_KEY, 'hot:1'], ['hot:1'], [`own:${i}`], []])

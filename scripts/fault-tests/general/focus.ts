@@ -5,12 +5,19 @@
 import { Dice } from './dice.js'
 import { DELTA_MS, type Focus, type Variation } from './variation.js'
 
-/** Random seeds begin here. Lower ones have no focus, so that their runs stay the same. */
+/** Lower seeds have no focus, so that their runs stay the same. */
 export const FIRST_FOCUSED_SEED = 2_000_000_000
+/** Random seeds begin here. Lower ones have no `Pacer`, and no operators who change their minds. */
+export const FIRST_RANDOM_SEED = 4_000_000_000
+
+export function drawsPacer(seed: number): boolean {
+  return seed >= FIRST_RANDOM_SEED && new Dice(`has pacer/${seed}`).chance(0.75)
+}
 
 const NO_FOCUS: Focus = {
   tangles: 0,
   maxTangled: 0,
+  isPaced: false,
   renewalShare: 0,
   losesStore: false,
   attackersStop: false,
@@ -56,9 +63,13 @@ export function withFocus(broad: Variation): Variation {
       focus: { ...NO_FOCUS, tangles: 8, maxTangled: 1, renewalShare: 0.4 },
     }
   const losesStore = dice.chance(0.15)
+  // Mutated messages, and signers that forward along a tree, would spoil the attacker's timing.
+  const isPaced = drawsPacer(seed) && dice.chance(0.6)
   return {
     ...quiet,
     isLive: !losesStore,
+    scenario: { ...quiet.scenario, ...(isPaced && { topology: 'star' }) },
+    moves: { ...quiet.moves, hasMutations: !isPaced },
     // A vote lists few batches, or a promise carries one justification or none.
     limits: {
       ...broad.limits,
@@ -72,8 +83,9 @@ export function withFocus(broad: Variation): Variation {
       ...NO_FOCUS,
       tangles: losesStore ? 1 : 3,
       maxTangled: 5,
+      isPaced,
       losesStore,
-      attackersStop: dice.chance(0.5),
+      attackersStop: dice.chance(0.5) && !isPaced,
       attackedTypes: ['promise', 'blockers', 'order', 'refuse', 'justifications'],
     },
   }

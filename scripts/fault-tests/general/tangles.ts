@@ -50,7 +50,7 @@ export class Tangles {
       const tangles = KEYS.map((key) => this.#newTangle(forger, key))
       for (const batches of tangles) this.#supply(forger, batches, forger.honest)
       yield 5
-      for (const batches of tangles) spawn(cluster, this.#decideSome(forger, batches))
+      if (!focus.isPaced) for (const batches of tangles) spawn(cluster, this.#decideSome(forger, batches))
       if (focus.losesStore && round === 0) {
         const victim = dice.pick(forger.honest)
         cluster.loseStore(victim)
@@ -67,7 +67,7 @@ export class Tangles {
     const { dice, focus } = this
     const length = Math.min(focus.maxTangled, dice.pick([1, 3, 3, 3, 4, 5]))
     const batches = Array.from({ length }, () => forger.batch(forger.transaction([key])))
-    if (dice.chance(0.4)) for (const { id } of batches) this.scheduler.abandoned.add(id)
+    if (dice.chance(0.4) || focus.isPaced) for (const { id } of batches) this.scheduler.abandoned.add(id)
     return batches
   }
 

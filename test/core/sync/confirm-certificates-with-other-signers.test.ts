@@ -26,8 +26,8 @@ const crypto: Crypto = {
 }
 
 /** Signer 4 of five is offline and misses `MISSED` batches. */
-function away(): SmallCluster {
-  const cluster = new SmallCluster({ n: 5, deltaMs: 50, crypto, batchSize: 1 })
+function away(deltaMs = 50): SmallCluster {
+  const cluster = new SmallCluster({ n: 5, deltaMs, crypto, batchSize: 1 })
   cluster.crash(AWAY)
   for (let i = 0; i < MISSED; i++) cluster.submit(i % AWAY, cluster.transaction([`k${i}`]))
   assert.ok(cluster.runUntil(() => cluster.orderAt(0).length === MISSED))
@@ -133,6 +133,14 @@ test('a source that reconnects again and again cannot renew the wait for attesta
     cluster.join(AWAY, 0)
   }
   assert.is(cluster.orderAt(AWAY).length, MISSED)
+})
+
+test('one signer cannot attest to a certificate, even in an epoch that tolerates no Byzantine signer', () => {
+  const cluster = away(0)
+  cluster.delay = ({ from, message }) => (message.type === 'certified' && from !== 0 ? undefined : HOP_MS)
+  cluster.restart(AWAY)
+  assert.ok(cluster.runUntil(() => cluster.orderAt(AWAY).length === MISSED))
+  assert.ok(verified.count >= MISSED, `${verified.count} certificates were verified`)
 })
 
 test.run()

@@ -52,6 +52,11 @@ export class Operator {
     this.isBusy = false
   }
 
+  /** Approves a step without submitting it. */
+  approve(type: StepType, leaving: Host): Transaction {
+    return approvedByAll(this.cluster, this.#stepOf(type, leaving))
+  }
+
   #stepOf(type: StepType, { identity: { publicKey } }: Host, seconds?: number): ReconfigurationStep {
     const { manifest, keys, signers } = this.cluster
     if (type === 'evict') return { type, publicKey }

@@ -18,6 +18,7 @@ import type { Host } from './host.js'
 import { checkJoining, checkStores } from './last-checks.js'
 import { Liveness, QuorumLost, Stuck } from './liveness.js'
 import { Operator } from './operator.js'
+import { haveSecondThoughts } from './second-thoughts.js'
 import { runSingleFaults } from './single-faults.js'
 import { Subscriber } from './subscriber.js'
 import { watchTrials } from './trials.js'
@@ -31,6 +32,7 @@ import {
   withMoves,
   withMutations,
   withOneThird,
+  withSecondThoughts,
 } from './variation.js'
 
 const RUN_LIMIT_MS = 3_600_000
@@ -44,7 +46,7 @@ export const replicaSweep: Sweep = {
     let variation = withMutations(withMoves(variationOf(seed)))
     if (!losesStore) variation = withFocus(variation)
     if (isOneThird) variation = withOneThird(variation)
-    return simulateReplicas(losesStore ? withLostStore(variation) : variation, { trace })
+    return simulateReplicas(withSecondThoughts(losesStore ? withLostStore(variation) : variation), { trace })
   },
 }
 
@@ -54,6 +56,7 @@ export async function generalCourse(cluster: Cluster, client: Client): Promise<v
   const operator = new Operator(cluster)
   const faults = new Faults(cluster, operator)
   cluster.spawn(operator.attend())
+  if (cluster.variation.hasSecondThoughts) await haveSecondThoughts(cluster, operator)
   cluster.spawn(client.load())
   const lastVictim = await (isFocused
     ? runComingsAndGoings(cluster, client, operator, subscriber)

@@ -1,6 +1,6 @@
 /** Derives from a seed the cluster of a run: its size, features, timers and thresholds. */
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
-import { FIRST_FOCUSED_SEED } from '../../../scripts/fault-tests/general/focus.js'
+import { FIRST_FOCUSED_SEED, FIRST_RANDOM_SEED } from '../../../scripts/fault-tests/general/focus.js'
 import { ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
 import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import { FAIR_ORDER_ATTACKS, RANDOM_ATTACKS, type SoloAttackName } from '../../../src/lib/byzantine/attack-catalog.js'
@@ -63,6 +63,8 @@ export function variationOf(seed: number) {
     losesStore: false,
     /** If set, the application has timers, and reports this duration for each call. */
     handlerMs: undefined as number | undefined,
+    /** `withSecondThoughts` chooses this. */
+    hasSecondThoughts: false,
     /** Tables of the product, each with the entries that this run replaces. */
     overrides: [
       shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
@@ -156,6 +158,16 @@ export function withLostStore(variation: Variation): Variation {
   if (variation.tolerance === '1/3' && variation.n >= 7) return { ...variation, losesStore: true }
   const moves = { ...variation.moves, hasDeceiver: false }
   return { ...variation, moves, losesStore: true, attack: undefined, isSynchronous: false }
+}
+
+/** Lets operators abandon and undo steps. Of the attackers, only the mutating one can wait for that. */
+export function withSecondThoughts(variation: Variation): Variation {
+  const { seed, attack = 'mutate', spareSigners, isSynchronous } = variation
+  const dice = new Dice(`operators/${seed}`)
+  if (seed < FIRST_RANDOM_SEED || attack !== 'mutate' || dice.chance(0.5)) return variation
+  // With the guard, one attacker stays far below the bound of every signer set.
+  const deltaMs = isSynchronous || dice.chance(0.3) ? variation.deltaMs : 0
+  return { ...variation, deltaMs, hasSecondThoughts: true, spareSigners: spareSigners + 1 }
 }
 
 /** Applies the overrides, and returns a function that undoes this. */
