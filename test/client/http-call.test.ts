@@ -9,6 +9,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { ConnectionFailed, call } from '../../src/lib/client/http-call.js'
+import { within } from '../../src/lib/client/read-failover.js'
 import { API_LIMITS } from '../../src/lib/contract/api-constants.js'
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => void
@@ -81,6 +82,14 @@ test('the HTTP status of a proxy or another server is in the error', () => {
     assert.instance(gateway, ConnectionFailed, 'the client tries another signer')
     assert.match(String(gateway), 'HTTP status 502 Bad Gateway from a proxy')
     assert.match(await post().then(String, String), 'responded with HTTP status 404 Not Found')
+  })
+})
+
+test('a call ends if the server switches to another protocol', () => {
+  const switches: Answer = (_, response) => response.writeHead(101, { connection: 'upgrade', upgrade: 'other' }).end()
+  return withServer([switches], async ({ post }) => {
+    const outcome = await within(failureOf(post()), 10_000)
+    assert.equal(outcome ?? 'still waiting after its timeout', { begun: true })
   })
 })
 

@@ -136,6 +136,7 @@ function requestMetrics(
   return new Promise((resolve, reject) =>
     send(new URL('/metrics', url), { agent: nodeAgent(single), headers, signal }, resolve)
       .on('error', reject)
+      .on('close', () => reject(new Error('the connection was closed without a response')))
       .end(),
   )
 }

@@ -98,6 +98,11 @@ export function send(options: CallOptions): Promise<unknown> {
       else begin()
     })
     sent.on('error', (error) => reject(asFailure(error, url, mayHaveArrived, sent.reusedSocket)))
+    // Node.js would close the request with neither a response nor an error, so the call would never end.
+    sent.on('upgrade', (_, socket) => {
+      socket.destroy()
+      reject(new ConnectionFailed('the node switched to another protocol instead of responding', true))
+    })
     sent.on('close', () => clearTimeout(timer))
     if (!whenConnected) sent.end(content)
   })
