@@ -10,7 +10,7 @@ import { changeLink, healCluster, partitionCluster } from '../cluster/local/inje
 import { killNodes, pauseNodes, restartNodes, resumeNodes } from '../cluster/local/kill-pause-restart.js'
 import type { ClusterLocation } from '../cluster/open-cluster-client.js'
 import { admitSigner, evictSigner } from '../cluster/reconfiguration/reconfigure-local-cluster.js'
-import { submitOne, type TransactionInput } from '../cluster/submission/submit-one.js'
+import { type SubmitResult, submitOne, type TransactionInput } from '../cluster/submission/submit-one.js'
 import { deletePayload, documentsDraft } from '../machines/json-document-store.js'
 import { openPayload, transferPayload } from '../machines/ledger.js'
 import { typedName } from '../machines/parse-operation-payloads.js'
@@ -61,15 +61,25 @@ const submitting =
   (buildTransaction: (values: Values) => TransactionInput, machine?: string): ActionHandler =>
   async (location, values, signal) => {
     const getPassphrase = () => Promise.reject(new MusigError('BAD_INPUT', 'the cluster’s own key has no passphrase'))
-    const { txId, receipt, reason } = await submitOne(
+    const result = await submitOne(
       { ...location, wait: 'executed', timeoutMs: SUBMIT_MS, getPassphrase, signal },
       buildTransaction(values),
       machine,
     )
-    const failure = receipt?.ok === false ? receipt.reason : reason
-    const message = failure === undefined ? 'The transaction succeeded.' : `The transaction failed: ${plain(failure)}.`
-    return { ok: failure === undefined, message, path: `/tx/${txId}` }
+    return { ...describeSubmission(result), path: `/tx/${result.txId}` }
   }
+
+/** A rejection that is not definite must not read like a failure (CLIENT-10). */
+export function describeSubmission({
+  receipt,
+  reason,
+  definite,
+}: Pick<SubmitResult, 'receipt' | 'reason' | 'definite'>) {
+  const failure = receipt?.ok === false ? receipt.reason : reason
+  if (failure === undefined) return { ok: true, message: 'The transaction succeeded.' }
+  const outcome = definite === false ? 'was rejected, but may still be executed' : 'failed'
+  return { ok: false, message: `The transaction ${outcome}: ${plain(failure)}.` }
+}
 
 /** Creates a handler that acts on one signer and then says what the signer is now. */
 const onSigner =
