@@ -75,4 +75,35 @@ for (const [n, tolerance] of [
     assert.equal(requestsAfter(manifest.quorum - 2, 1), [1, 2])
   })
 
+test('GUARD-29: a signer that has committed a batch shows its request to one that asks for a lower ballot', () => {
+  const [helper, other, liar] = [0, 1, 4]
+  const attack = new Attack({ n: 5, liars: [liar], deltaMs: 50 })
+  const { cluster, honest } = attack
+  const { manifest, keys } = cluster
+  const batch = attack.batch(liar, [2, 3])
+  attack.arrive(batch, honest)
+  assert.ok(cluster.runUntil(() => !attack.committed(batch).includes(undefined)))
+  const requestsTo = (signer: number) =>
+    cluster
+      .sentOf('timeout')
+      .flatMap(({ from, to, message }) => (from === helper && to === signer ? message.ballot : []))
+  const request = (from: number, ballot: number) => {
+    const signature = FAKE.bls.sign(present(keys[from], 'keys').bls, timeoutDigest(manifest, batch.id, ballot))
+    cluster.inject(from, helper, { type: 'timeout', batchId: batch.id, ballot, signature })
+    cluster.run(manifest.timing.hopTimeoutMs)
+  }
+  // The liar leads the helper ahead while the others hear nothing of it.
+  attack.isHeld = () => true
+  for (let i = 0; i < 2; i++) request(liar, 1000)
+  const missed = present(requestsTo(liar).at(-1), 'a request')
+  attack.isHeld = () => false
+  cluster.forget()
+  request(other, missed - 1)
+  assert.equal(requestsTo(other), [missed])
+  // The signers do not go on helping each other.
+  cluster.forget()
+  cluster.run(40 * manifest.timing.recoveryTimeoutMs)
+  assert.equal(cluster.sentOf('timeout'), [])
+})
+
 test.run()
