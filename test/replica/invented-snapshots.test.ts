@@ -56,6 +56,20 @@ for (const [name, n, liars, prepare] of [
       assert.ok(s.cluster.traits['an invented snapshot'])
     }))
 
+test('the only signer that a peer follows cannot show an eviction to confirm its own snapshot', () =>
+  scenario({ n: 4, tolerance: '1/3' }, async (s) => {
+    await s.commit(0)
+    const changes = await abandonEviction(s)
+    const { network } = s.cluster
+    const plugIn = network.plugIn.bind(network)
+    network.plugIn = (...all) => ({ ...plugIn(...all), chosenSigners: () => [0] })
+    tellStories(s.cluster, [0], () => ({ changes, executed: 1000 }))
+    // The simulated links still reach the others, so the peer can get the true state afterwards.
+    await startPeer(s)
+    await s.expectCaughtUp('peer 0', 2)
+    assert.ok(s.cluster.traits['an invented snapshot'])
+  }))
+
 test('a snapshot of a later epoch cannot claim to have no batch', () =>
   scenario({ n: 4, tolerance: '1/3' }, async (s) => {
     await s.commit(0)
