@@ -25,6 +25,11 @@ export const NO_TIMER_DUE = 'no such timer is due'
 
 type Read = (key: string) => StoredValue
 
+/** A client that could submit a firing would choose the `position.txId` of its handler (TIMER-4). */
+export function refusalOfFiring(transaction: Transaction): string | undefined {
+  return isFiring(transaction) ? 'its payload is that of a timer’s firing, which only the signers submit' : undefined
+}
+
 /** `guard` is `guardKeyedMachine` with the caller's settings. */
 export function withTimers(
   machine: KeyedStateMachine,
@@ -50,10 +55,7 @@ export function withTimers(
 
   return {
     ...application,
-    check: (transaction) =>
-      isFiring(transaction)
-        ? 'its payload is that of a timer’s firing, which only the signers submit'
-        : application.check(transaction),
+    check: (transaction) => refusalOfFiring(transaction) ?? application.check(transaction),
     apply: (transaction, position, read) =>
       withKeyProblemAsReason(
         isFiring(transaction)

@@ -1,15 +1,18 @@
 // runs in CI
+import { writeFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { keyedFunctionsOf } from '../../../src/lib/execution/keyed/keyed-functions.js'
+import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
 import type { MachineHost } from '../../../src/lib/execution/threads/machine-host.js'
 import { inMemory } from '../../../src/lib/machines/in-memory-keyed-machine.js'
 import type { StateWithTimers } from '../../../src/lib/machines/keyed-state-machine.js'
 import { withTimeMs } from '../../../src/lib/machines/state-machine.js'
 import { QUICKJS3_RULES, SYNCHRONOUS_RULES } from '../../../src/lib/machines/state-machine-versions.js'
 import { firingOf, timerIn } from '../../../src/lib/machines/timers.js'
+import { newFolder, openValues, startPooled } from '../keyed/runtime-bench.js'
 import { loadSandbox } from './load-sandbox.js'
 
 const APPLY = `export const apply = ({ payload }, state, position) =>
@@ -179,6 +182,19 @@ test('an earlier engine reserves neither keys nor payloads', async () => {
   const code = `state.set('${KEY}', { atMs: 1, deps: ['count'] }); typeof state.setTimer`
   assert.equal(await execute(callOf(code), 100, earlier), { ok: true, result: 'undefined' })
   assert.equal(await execute(FIRING, 100, earlier), { ok: false, reason: 'unsigned' })
+})
+
+test('a node refuses a client’s firing even without `check`, but not under an earlier engine', async () => {
+  const file = `${newFolder()}/machine.mjs`
+  writeFileSync(file, `import 'musig:sandbox'\n${APPLY}\nexport function onTimer() {}`)
+  const [code, store] = [await readMachineCode(await machineFileName(file), file), await openValues()]
+  for (const version of [QUICKJS3_RULES, SYNCHRONOUS_RULES]) {
+    const runtime = await startPooled({ ...code, version }, { values: store })
+    const [ordinary, firing] = await runtime.check([callOf('1'), FIRING]).finally(() => runtime.stop())
+    assert.is(ordinary, undefined)
+    assert.is(/only the signers submit/.test(`${firing}`), version === QUICKJS3_RULES)
+  }
+  await store.close()
 })
 
 test('a module has timers in memory too', () => {

@@ -8,6 +8,8 @@ import { defaultKeysOf, startDefaultQuery } from '../../machines/default-keyed-q
 import { MAX_QUERY_READ_BYTES, unpagedKeysOf } from '../../machines/guard-keyed-machine.js'
 import type { EntryReader, QueryReads } from '../../machines/keyed-application.js'
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
+import { QUICKJS3_RULES } from '../../machines/state-machine-versions.js'
+import { refusalOfFiring } from '../../machines/with-timers.js'
 import { DEFAULT_MACHINE_WORKERS } from '../../machines/worker-counts.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
 import { sharesOf } from '../../system/process-limits.js'
@@ -77,7 +79,8 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
 
   /** A transaction on which `check` is fatal is rejected, so that it never halts the cluster. */
   async check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]> {
-    if (!this.pool.provides('check')) return []
+    if (!this.pool.provides('check'))
+      return this.pool.version >= QUICKJS3_RULES ? transactions.map(refusalOfFiring) : []
     const calls = transactions.map(
       (transaction): AddCall =>
         (group) =>
