@@ -117,6 +117,22 @@ test('a slow watcher skips values, and a failed proof is requested again', async
   assert.is(slow.values.length, 1)
 })
 
+test('a large value that finds no room is not measured again for each watcher', async () => {
+  const node = startNode()
+  node.write('a', '€'.repeat(300_000))
+  const { byteLength } = Buffer
+  let measured = 0
+  Buffer.byteLength = (text, encoding) => {
+    if (String(text).length > 300_000) measured++
+    return byteLength(text, encoding)
+  }
+  stops.push(() => Object.assign(Buffer, { byteLength }))
+  const stalled = await Promise.all(Array.from({ length: 100 }, () => node.watch('key=a')))
+  for (const channel of stalled) channel.send = () => {}
+  await sees(await node.watch('key=b'), 'b=null@0')
+  assert.ok(measured > 0 && measured <= node.certificates, `${measured} times`)
+})
+
 test('a node that is cut off ends its watches and admits none', async () => {
   const node = startNode()
   const watcher = await node.watch('key=a')

@@ -25,7 +25,7 @@ export interface Watcher {
   /** Whether earlier messages fill its buffer. */
   readonly isBusy: boolean
   /** Returns false if there is no room for the message now. */
-  offer(text: string): boolean
+  offer(text: string, bytes: number): boolean
 }
 
 interface Delivery {
@@ -123,9 +123,12 @@ export class ValueFeed {
     let [messages, nextTurnAt] = [0, MESSAGES_PER_TURN]
     for (const { value, watchers } of round) {
       const text = JSON.stringify({ ...value, proof: certificate.prove([subjectOf(value)]) } satisfies ProvedValue)
+      const bytes = Buffer.byteLength(text)
       for (const watcher of watchers) {
-        if (watcher.offer(text)) messages += weightOf(text)
-        else this.#queue(value.key, watcher)
+        const isSent = watcher.offer(text, bytes)
+        if (!isSent) this.#queue(value.key, watcher)
+        // Watchers that have filled the buffers could otherwise have a value prepared in every round for free.
+        messages += isSent || watcher === watchers[0] ? weightOf(text) : 1
         if (messages < nextTurnAt) continue
         nextTurnAt = messages + MESSAGES_PER_TURN
         await awaitTurn()

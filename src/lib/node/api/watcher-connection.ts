@@ -28,9 +28,8 @@ export class WatcherConnection implements Watcher {
     return !this.channel.isOpen || this.channel.bufferedBytes > MAX_BUFFERED_BYTES
   }
 
-  offer(text: string): boolean {
+  offer(text: string, bytes: number): boolean {
     if (this.isBusy) return false
-    const bytes = Buffer.byteLength(text)
     try {
       this.lease.take(bytes)
     } catch (error) {
