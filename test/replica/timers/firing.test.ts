@@ -81,6 +81,13 @@ test('slow timers that set themselves again go in small batches, and starve neit
     assert.ok(Math.max(...sizes) <= 16 && Math.max(...sizes.slice(-5)) <= 2, `${sizes}`)
   }))
 
+test('timers that keep setting themselves for a past time leave room in the index for later ones', () =>
+  scenario({ ...FOUR, overrides: [[TIMER_INDEX, { kept: 4 }]] }, async (s) => {
+    await set(s, namesOf('loop', 3), -1_000, { counter: 'count:loop', repeats: -1 })
+    await set(s, namesOf('t', 10), 1_000)
+    await expectCount(s, 10, 8_000)
+  }))
+
 test('no timer fires because all clocks jump ahead, until a client confirms the new time', () =>
   scenario({ ...FOUR, retentionSeconds: 0 }, async (s) => {
     await set(s, ['t'], 3_600_000)
