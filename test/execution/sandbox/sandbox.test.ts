@@ -292,7 +292,7 @@ for (const [version, more, digests] of [
   [
     QUICKJS3_RULES,
     [CYCLES, 'void Promise.reject(1)', ...HOST_WORK],
-    'b06d2d8d28d499a6151e045fca57bebf edf19682d04af35f590c68c32f006d69 ab84fd6f3c427388a5fece37fed17eeb',
+    'b06d2d8d28d499a6151e045fca57bebf edf19682d04af35f590c68c32f006d69 14ae829324884a50ef8142608d0c583f',
   ],
 ] as const)
   test(`the engine ${engineOf(version)} never changes`, () => {

@@ -23,7 +23,10 @@ interface Field {
   offset: number
 }
 
-/** Reads one value. Every method returns undefined to give up. */
+/**
+ * Reads one value. Every method returns undefined to give up. Parts are joined and not appended,
+ * because V8 would keep them apart, and 20 MB of written lists would fill 570 MB of the host's heap.
+ */
 export class JsonReader {
   #steps = 0
   readonly #fieldsByShape = new Map<number, Field[]>()
@@ -47,6 +50,11 @@ export class JsonReader {
     return this.#steps <= MAX_STEPS
   }
 
+  /** Pays for a text, less the units already paid for. Escapes can make it six times as long. */
+  #paid(text: string | undefined, paidUnits = 0): string | undefined {
+    return text !== undefined && this.#spend(STEPS.character * (text.length - paidUnits)) ? text : undefined
+  }
+
   #value(value: number, depth: number): string | undefined {
     const { heap } = this
     if (!this.#spend(STEPS.value)) return undefined
@@ -60,13 +68,13 @@ export class JsonReader {
       case TAG.string:
       case TAG.rope: {
         const text = this.#string(value, 0)
-        return text === undefined ? undefined : quoteIfValid(text)
+        return text === undefined ? undefined : this.#paid(quoteIfValid(text), text.length)
       }
       case TAG.object:
         return depth < MAX_VALUE_DEPTH ? this.#container(heap.word(value), depth + 1) : undefined
       default: {
         const number = heap.readFloat(value)
-        return Number.isFinite(number) ? String(number) : undefined
+        return Number.isFinite(number) ? this.#paid(String(number)) : undefined
       }
     }
   }
@@ -90,15 +98,15 @@ export class JsonReader {
     const fields = this.#fieldsOf(heap.word(object + OBJECT.shape))
     if (!fields) return undefined
     const values = heap.word(object + OBJECT.values)
-    let text = ''
-    for (const { name, label, offset } of fields) {
-      if (!this.#spend(STEPS.value + STEPS.character * name.length)) return undefined
+    const parts: string[] = []
+    for (const { label, offset } of fields) {
+      if (!this.#spend(STEPS.value + STEPS.character * label.length)) return undefined
       if (heap.tagOf(values + offset) === TAG.undefined) continue
       const item = this.#value(values + offset, depth)
       if (item === undefined) return undefined
-      text += `${text && ','}${label}${item}`
+      parts.push(label + item)
     }
-    return `{${text}}`
+    return `{${parts.join(',')}}`
   }
 
   /** The items of an array that is not dense, such as a frozen one, are ordinary properties. */
@@ -110,15 +118,15 @@ export class JsonReader {
     if (heap.tagOf(values) !== TAG.integer || (isDense && length !== heap.word(array + OBJECT.length))) return undefined
     const shape = heap.word(array + OBJECT.shape)
     const start = isDense ? heap.word(array + OBJECT.elements) : values
-    let text = ''
+    const parts: string[] = []
     for (let index = 0; index < length; index++) {
       const at = isDense ? index : this.#find(shape, index | ATOM.isIndex)
       if (!isDense && (at < 0 || heap.word(propertyAt(shape, at)) & PROPERTY.isComputed)) return undefined
       const item = this.#value(start + at * VALUE_BYTES, depth)
       if (item === undefined) return undefined
-      text += `${text && ','}${item}`
+      parts.push(item)
     }
-    return `[${text}]`
+    return `[${parts.join(',')}]`
   }
 
   /** Whether neither an object nor one of its prototypes has a say in its conversion. */
@@ -155,7 +163,7 @@ export class JsonReader {
       const name = atom !== ATOM.deleted && flags & PROPERTY.isEnumerable ? this.atoms.nameOf(atom) : undefined
       if (!this.#spend(STEPS.value + STEPS.character * (name?.length ?? 0))) return undefined
       if (name === undefined) continue
-      const quoted = quoteIfValid(name)
+      const quoted = this.#paid(quoteIfValid(name), name.length)
       if (quoted === undefined || flags & PROPERTY.isComputed) return undefined
       fields.push({ name, label: `${quoted}:`, offset: at * VALUE_BYTES })
     }
