@@ -82,7 +82,7 @@ export function withFocus(broad: Variation): Variation {
     focus: {
       ...NO_FOCUS,
       tangles: losesStore ? 1 : 3,
-      maxTangled: 5,
+      maxTangled: isPaced ? dice.pick([2, 2, 3, 5]) : 5,
       isPaced,
       losesStore,
       attackersStop: dice.chance(0.5) && !isPaced,

@@ -18,7 +18,9 @@ import type { Dice } from './dice.js'
 import type { Forger } from './forger.js'
 import { type Aim, Rigger } from './rigger.js'
 
-const STOCKED_TYPES: readonly Message['type'][] = ['order', 'prepare', 'lock', 'refuse', 'notice']
+/** The messages that can restart a timer. */
+const PROGRESS_TYPES: readonly Message['type'][] = ['order', 'prepare', 'lock']
+const STOCKED_TYPES: readonly Message['type'][] = [...PROGRESS_TYPES, 'refuse', 'notice']
 /** These limits only save time. */
 const MAX_PLAYS = 16
 const REPEATED_MESSAGES = 3
@@ -36,6 +38,8 @@ interface Tactic {
   hurried: number[]
   /** The messages that the hurried signers get. */
   types: Message['type'][]
+  /** Whether they get only the oldest of these, because a newer one would make them ignore it. */
+  isStale: boolean
   /** How far the attackers' requests are ahead of the highest honest one. */
   lead: number
 }
@@ -82,7 +86,14 @@ export class Pacer implements Observer {
     const { forger } = this.adversary
     if (!forger?.honest.includes(host)) return
     if (record.type === 'promise') this.#onTimerStarted(record.batchId, host)
-    if (record.type === 'accept' || record.type === 'endorse') this.#onTimerStarted(record.order.batchId, host)
+    if (record.type === 'accept' || record.type === 'endorse') {
+      const { order } = record
+      this.#onTimerStarted(order.batchId, host)
+      // Another attack may have sent this ORDER, and a second one would expose its coordinator.
+      const play = this.#plays.get(order.batchId)
+      const from = play?.coordinatorOf(order.ballot)
+      if (from !== undefined && forger.liars.includes(from)) play?.add(from, { type: 'order', order })
+    }
     if (record.type !== 'batch' || record.batch.epoch !== forger.manifest.epoch) return
     if (this.#plays.size < MAX_PLAYS) getOrAdd(this.#plays, record.batch.id, () => this.#newPlay(forger, record.batch))
     this.#onTimerStarted(record.batch.id, host)
@@ -125,6 +136,7 @@ export class Pacer implements Observer {
     const tactic = this.#rivalsOf(batch)[0]?.tactic ?? {
       hurried: dice.shuffled(forger.honest).slice(0, dice.pick([1, 1, 1, 2])),
       types: dice.chance(0.5) ? ['order'] : STOCKED_TYPES.filter(() => dice.chance(0.5)),
+      isStale: dice.chance(0.7),
       lead: dice.pick([dice.upTo(1), 10, 1000, MAX_BALLOT]),
     }
     return new Play(forger, batch, tactic)
@@ -173,8 +185,8 @@ export class Pacer implements Observer {
 
   #hurry({ forger, batch, stock, highestRequest, tactic }: Play, host: number): void {
     const chosen = [...stock.values()].filter(({ message }) => tactic.types.includes(message.type))
-    for (const { from, message } of this.dice.shuffled(chosen).slice(0, REPEATED_MESSAGES))
-      forger.send(message, [host], from)
+    const repeated = tactic.isStale ? chosen.slice(0, 1) : this.dice.shuffled(chosen).slice(0, REPEATED_MESSAGES)
+    for (const { from, message } of repeated) forger.send(message, [host], from)
     const ballot = Math.min(highestRequest + tactic.lead, MAX_BALLOT)
     for (const liar of forger.liars) {
       const { crypto, blsSecretKey } = forger.keysOf(liar)
@@ -188,7 +200,7 @@ export class Pacer implements Observer {
     const { now } = this.cluster.timeline
     const { since = now, expiries = 0 } = timers.get(host) ?? {}
     if (now + 2 * tickMs < since + forger.manifest.timing.recoveryTimeoutMs * 2 ** Math.min(expiries, 4)) return
-    const all = [...stock.values()]
+    const all = [...stock.values()].filter(({ message }) => PROGRESS_TYPES.includes(message.type))
     const next = all.findLast(({ shownTo }) => !shownTo.has(host)) ?? all.at(-1)
     if (!next) return
     next.shownTo.add(host)

@@ -50,7 +50,7 @@ export class Tangles {
       const tangles = KEYS.map((key) => this.#newTangle(forger, key))
       for (const batches of tangles) this.#supply(forger, batches, forger.honest)
       yield 5
-      if (!focus.isPaced) for (const batches of tangles) spawn(cluster, this.#decideSome(forger, batches))
+      for (const batches of tangles) spawn(cluster, this.#decideSome(forger, batches))
       if (focus.losesStore && round === 0) {
         const victim = dice.pick(forger.honest)
         cluster.loseStore(victim)
@@ -82,8 +82,9 @@ export class Tangles {
 
   *#decideSome(forger: Forger, batches: readonly Batch[]): Script {
     const { dice } = this
-    for (const batch of dice.shuffled(batches)) {
-      if (batches.length > 1 && dice.chance(0.5)) continue
+    const { isPaced } = this.focus
+    for (const [i, batch] of dice.shuffled(batches).entries()) {
+      if (isPaced ? i > 0 : batches.length > 1 && dice.chance(0.5)) continue
       const mutate = (view: ArrivalView) => (dice.chance(0.7) ? this.#mutate(view) : view)
       const certificate =
         batches.length === 1 || dice.chance(0.15)
