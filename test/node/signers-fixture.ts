@@ -26,7 +26,7 @@ export async function startSigner(
 ): Promise<RunningSigner> {
   const config = files.configs[index]
   if (!config) throw new Error(`no signer ${index}`)
-  const loaded = await loadConfig(config, crypto, new ManifestCache(crypto))
+  const loaded = await loadConfig(config, crypto, new ManifestCache(crypto), (message) => log.warn(message))
   return RunningSigner.start({
     config: loaded,
     crypto,

@@ -5,6 +5,7 @@
  * key's certificate. The file is reloaded when it changes, because such certificates are valid for
  * only a few weeks.
  */
+import { X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type TlsOptions } from 'node:tls'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { readLimitedSync } from '../../system/size-limited-read.js'
@@ -32,17 +33,26 @@ export function preferWebCertificate(sniCallback: SniCallback): TlsOptions {
 /**
  * Loads a PEM file with a certificate, its chain and its private key, and reloads it when it
  * changes. If a later version is unusable, `warn` is called and the previous certificate stays in
- * use. Throws `BAD_INPUT` if the first version is unusable.
+ * use. `warn` is also called once for a certificate that is served after its expiry. Throws
+ * `BAD_INPUT` if the first version is unusable.
  */
 export function webCertificate(file: string, warn: (message: string) => void): SniCallback {
-  const watched = new WatchedFile(file, loadSecureContext, (error, last) => {
+  const watched = new WatchedFile(file, loadCertificate, (error, last) => {
     warn(`${error instanceof Error ? error.message : String(error)}; browsers still get the previous certificate`)
     return last
   })
-  return (_host, done) => done(null, watched.content)
+  let reported: SecureContext | undefined
+  return (_host, done) => {
+    const { context, validTo } = watched.content
+    if (context !== reported && Date.now() > Date.parse(validTo)) {
+      reported = context
+      warn(`the certificate from ${file} expired on ${validTo}, so browsers reject it; put a renewed one in that file`)
+    }
+    done(null, context)
+  }
 }
 
-function loadSecureContext(file: string): SecureContext {
+function loadCertificate(file: string): { context: SecureContext; validTo: string } {
   let pem: Buffer
   try {
     pem = readLimitedSync(file)
@@ -50,7 +60,7 @@ function loadSecureContext(file: string): SecureContext {
     throw new MusigError('BAD_INPUT', `cannot read the certificate file ${file}: ${reasonOf(cause)}`, { cause })
   }
   try {
-    return createSecureContext({ cert: pem, key: pem })
+    return { context: createSecureContext({ cert: pem, key: pem }), validTo: new X509Certificate(pem).validTo }
   } catch (cause) {
     throw new MusigError('BAD_INPUT', `${file} does not contain a certificate and its private key in PEM format`, {
       cause,

@@ -15,7 +15,7 @@ import { machineWorkersCodec } from '../../machines/worker-counts.js'
 import { readSinks, type SinkSpec, sinksCodec } from '../../replica/sinks/sink-flag-parser.js'
 import { loopbackUrl } from '../../system/address-validation.js'
 import { loadOrCreatePeerKey, type PeerKey } from '../keys/peer-key.js'
-import { type AddressBook, readAddressBook, readAddresses, readJsonFile } from '../process/config-files.js'
+import { type AddressBook, followAddressBook, readAddresses, readJsonFile } from '../process/config-files.js'
 import { ManifestCache } from '../process/manifest-cache.js'
 
 const PATH_CHARACTERS = 4096
@@ -112,7 +112,11 @@ export async function readPeerConfig(file: string): Promise<PeerConfig> {
  * Validates a peer's configuration, loads the files that it names, and installs its state machine
  * files. Throws `NOT_FOUND`, `BAD_INPUT`, `BAD_ENCODING` or `STORE_FAILED`.
  */
-export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promise<LoadedPeer> {
+export async function loadPeer(
+  config: PeerConfig,
+  crypto: LoadedCrypto,
+  warn: (message: string) => void = () => undefined,
+): Promise<LoadedPeer> {
   const manifest = await new ManifestCache(crypto).load(config.manifest)
   const { n, quorum } = manifest
   const follow = [...new Set(config.follow ?? manifest.signers.keys())].sort((a, b) => a - b)
@@ -152,7 +156,7 @@ export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promis
     name,
     manifest,
     key,
-    addresses: () => readAddressBook(config.addresses, manifest),
+    addresses: followAddressBook(config.addresses, manifest, warn),
     url,
     store: config.store,
     machineFile,

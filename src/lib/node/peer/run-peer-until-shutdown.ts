@@ -14,7 +14,7 @@ import { RunningPeer } from './running-peer.js'
  */
 export function runPeer(peer: PeerConfig, options: ProcessOptions): Promise<number> {
   return runNodes(options, async ({ crypto, log, version, failed }) => {
-    const config = await loadPeer(peer, crypto)
+    const config = await loadPeer(peer, crypto, (message) => log.warn(message))
     const own = log.child({ self: config.name })
     const discovered = {}
     const start: NodeSupervisorOptions['start'] = async ({ restarts, startsOver: restart }) =>

@@ -39,6 +39,28 @@ export async function readAddressBook(path: string, manifest: Pick<Manifest, 'si
 }
 
 /**
+ * Returns a function that reads an addresses file again at each call. Once a call has succeeded, an
+ * unusable file only causes a warning. All nodes read it when an epoch begins, so a typo in a file
+ * that they share would otherwise end all of them at the same moment, hours after it was made.
+ */
+export function followAddressBook(
+  path: string,
+  manifest: Pick<Manifest, 'signers'>,
+  warn: (message: string) => void,
+): () => Promise<AddressBook> {
+  let last: AddressBook | undefined
+  return async () => {
+    try {
+      last = await readAddressBook(path, manifest)
+    } catch (error) {
+      if (!last) throw error
+      warn(`the previous addresses stay in use until ${path} is fixed: ${reasonOf(error)}`)
+    }
+    return last
+  }
+}
+
+/**
  * Validates an addresses file: it must have one entry per key, only connectable addresses, and a
  * different address for each signer of the manifest. An entry for another key may repeat an
  * address, because that signer may have replaced one of the manifest. `parse` parses one address.

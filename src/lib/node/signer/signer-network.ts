@@ -7,7 +7,6 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { Links, Network } from '../../replica/options.js'
 import { hostOf } from '../../system/address-validation.js'
-import { webCertificate } from '../api/browser-tls-certificate.js'
 import { createApiServer } from '../api/http-server.js'
 import type { PeerTransport } from '../links/connections-from-peer-to-signers.js'
 import { createLinkServer } from '../links/link-tls.js'
@@ -31,11 +30,9 @@ export class SignerNetwork implements Network {
   manifests: () => readonly Manifest[] = () => []
   #transport: LinkTransport | undefined
 
-  /** Throws if the certificate for browsers cannot be used. */
   constructor(private readonly options: Pick<RunningSignerOptions, 'config' | 'crypto' | 'log' | 'local' | 'makers'>) {
-    const { url, linkUrl = url, key, webCertificate: file } = options.config
-    const byHost = file === undefined ? undefined : webCertificate(file, (why) => options.log.warn(why))
-    this.apiServer = createApiServer(url, key.linkSecretKey, byHost, [url, linkUrl].map(hostOf))
+    const { url, linkUrl = url, key, certificateByHost } = options.config
+    this.apiServer = createApiServer(url, key.linkSecretKey, certificateByHost, [url, linkUrl].map(hostOf))
     this.manifest = options.config.manifest
     this.self = options.config.self
   }
