@@ -51,10 +51,14 @@ export class EpochsFixture {
     return { type: 'evict', publicKey: this.#signers.publicKeys[signer] as Uint8Array }
   }
 
-  /** Starts the next epoch with a step that `count` signers approve (default: a quorum). */
-  take(step: ReconfigurationStep, version: ReconfigurationVersion = 2, count = this.epochs.manifest.quorum): this {
+  /** Ends the epoch of `manifest` with a step that `count` signers approve (default: a quorum). */
+  take(
+    step: ReconfigurationStep,
+    version: ReconfigurationVersion = 2,
+    count = this.epochs.manifest.quorum,
+    manifest = this.epochs.manifest,
+  ): this {
     const { crypto } = this
-    const { manifest } = this.epochs
     const keys = this.secretKeysOf(manifest).slice(0, count)
     const approvals = new Map(keys.map((key, signer) => [signer, approve(crypto.bls, manifest, step, key, version)]))
     const transaction = makeReconfigurationTransaction(crypto, manifest, step, approvals, Uint8Array.of(0), version)

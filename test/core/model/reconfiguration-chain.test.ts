@@ -1,6 +1,7 @@
 /** Tests the chain with which clients follow reconfigurations (protocol/epochs.md, EPOCH-52). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { renewedManifest } from '../../../src/lib/core/model/reconfiguration.js'
 import { chainBetween, followChain } from '../../../src/lib/core/model/reconfiguration-chain.js'
 import { listReconfigurations } from '../../../src/lib/node/api/serve-chain-of-reconfigurations.js'
 import { FAKE } from '../small-cluster.js'
@@ -30,6 +31,20 @@ test('renewals under retention add nothing to a chain, and garbage collection do
   assert.is(cluster.epochs.reconfigurations.length, 3)
   assert.equal(chains(), before)
   assert.equal(followChain(FAKE, cluster.genesis, before[3], 1001), cluster.epochs.manifest)
+})
+
+test('after 100,000 epochs with 100 upgrades, a node lists 200, and a client follows from the first', () => {
+  const cluster = new EpochsFixture(FAKE, 4, 60)
+  for (let upgrade = 1; upgrade <= 100; upgrade++) {
+    const later = renewedManifest(cluster.epochs.manifest, 1000 * upgrade - 4)
+    cluster.take({ type: 'renew', time: 1000 * upgrade }, 2, later.quorum, later).renew(2)
+    cluster.take({ type: 'upgrade', machine: `sha256:${String(upgrade).padStart(64, '0')}/keyed` })
+    cluster.epochs.dropCollected(() => true)
+  }
+  assert.is(cluster.epochs.reconfigurations.length, 200)
+  const chain = chainBetween(cluster.epochs, 0, 100_000)
+  assert.is(chain.length, 100)
+  assert.equal(followChain(FAKE, cluster.genesis, chain, 100_000), cluster.epochs.manifest)
 })
 
 test('a step that fewer signers than a quorum approved is rejected', () => {
