@@ -1,23 +1,29 @@
 /**
- * Shows that disk and memory level off under retention. Runs five signer processes under a steady
- * load on a fixed set of keys, with no operator action. One signer is killed for the middle third of
- * the run, and then simply restarted. Prints each signer's peak disk and memory use per minute.
+ * Shows that nothing grows with uptime under retention. Four signer processes run a sandboxed
+ * application under a steady load on a fixed set of keys, while clients and subscribers come and go.
+ * One signer is killed for the middle third of the run, and then simply restarted. Prints each
+ * signer's peak disk and memory use per minute, and at the end each measured quantity by thirds.
  *
- * Exits with 0 if disk and memory levelled off, the signer returned, all signers agree, and no
+ * Exits with 0 if every quantity levelled off, the signer returned, all signers agree, and no
  * acknowledged transaction was lost or executed twice; with 1 otherwise; with 2 on a usage error.
  *
- *   npm run soak:retention -- --minutes 30 --retention 60
+ *   npm run soak:retention -- --minutes 60 --retention 10
  */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { openBenchTarget } from '../../src/lib/bench/benchmark.js'
 import { Client } from '../../src/lib/client/client.js'
 import { TemporaryCluster } from '../fault-tests/chaos/temporary-cluster.js'
 import { awaitAgreement } from './soak/await-agreement.js'
-import { CountedLoad } from './soak/counted-load.js'
+import { COUNTING_MACHINE, CountedLoad } from './soak/counted-load.js'
+import { Growth, tableOf } from './soak/growth.js'
+import { measureSigner } from './soak/measure-signer.js'
 import { memoryOfSigners, storeBytes } from './soak/samples.js'
+import { visitRepeatedly } from './soak/visitors.js'
 
-const SIGNERS = 5
+const SIGNERS = 4
 const ABSENT = SIGNERS - 1
 const SAMPLE_MS = 2_000
 /**
@@ -48,7 +54,7 @@ function readOptions() {
       options: {
         minutes: { type: 'string', default: '30' },
         /** The retention period in seconds. */
-        retention: { type: 'string', default: '60' },
+        retention: { type: 'string', default: '10' },
         /** Transactions per second. */
         rate: { type: 'string', default: '400' },
         keys: { type: 'string', default: '2000' },
@@ -83,12 +89,16 @@ function peaks(samples: readonly Sample[], kind: 'disk' | 'memory', fromMs: numb
 /** Samples the signers until the time is over, and prints a row per minute. */
 async function watch(cluster: TemporaryCluster, load: CountedLoad, signal: AbortSignal) {
   const [samples, rows, startedAt] = [[] as Sample[], [] as object[], performance.now()]
+  const growth = new Growth(20_000 * options.minutes)
   const column = (values: number[]) => values.map((value) => (value ? value.toFixed(1) : '-').padStart(7)).join('')
   log(`minute  acknowledged  ${'peak disk of each signer, MiB'.padStart(35)}  ${'peak memory, MiB'.padStart(35)}`)
   while (rows.length < options.minutes && !signal.aborted) {
     await sleep(SAMPLE_MS)
     const atMs = performance.now() - startedAt
     samples.push({ atMs, disk: await storeBytes(cluster.folder), memory: await memoryOfSigners(cluster.folder) })
+    // The absent signer's restart would hide its growth.
+    for (const { index, url, store } of cluster.folder.read().signers.slice(0, ABSENT))
+      growth.add(atMs, index, await measureSigner(url, cluster.folder.resolve(store)))
     const minute = rows.length + 1
     if (atMs < 60_000 * minute) continue
     const [disk = [], memory = []] = (['disk', 'memory'] as const).map((kind) =>
@@ -97,7 +107,7 @@ async function watch(cluster: TemporaryCluster, load: CountedLoad, signal: Abort
     rows.push({ minute, acknowledged: load.acknowledged, disk, memory })
     log(`${String(minute).padStart(6)}${String(load.acknowledged).padStart(14)}  ${column(disk)}  ${column(memory)}`)
   }
-  return { samples, rows }
+  return { samples, rows, quantities: growth.rows() }
 }
 
 /** Kills a signer for the middle third. Returns the time that it then took to vote again. */
@@ -130,19 +140,27 @@ function growthOf(samples: readonly Sample[], kind: 'disk' | 'memory', thirdMs: 
 
 async function run(cluster: TemporaryCluster, signal: AbortSignal) {
   const { minutes, retention, rate, keys } = options
-  await cluster.up(['-n', String(SIGNERS), '--pack', '1', '--machine', 'append', '--retention', `${retention}s`])
+  const machine = join(cluster.home, 'counters.mjs')
+  writeFileSync(machine, COUNTING_MACHINE)
+  const rules = ['--tolerance', '1/3', '--machine', machine, '--retention', `${retention}s`]
+  await cluster.up(['-n', String(SIGNERS), '--pack', '1', ...rules])
   const { manifest, addresses, token } = openBenchTarget(cluster.home, cluster.cluster)
   const client = new Client({ addresses: [...addresses], token })
   const [load, over, thirdMs] = [new CountedLoad(client, manifest, keys), new AbortController(), 20_000 * minutes]
   try {
     const loading = load.run(rate, over.signal)
+    const visiting = visitRepeatedly(() => new Client({ addresses: [...addresses], token, manifest }), over.signal)
     const returning = absence(cluster, client, thirdMs, over.signal).catch((error: unknown) => {
       log(`signer ${ABSENT} DID NOT return: ${error instanceof Error ? error.message : String(error)}`)
       return null
     })
-    const { samples, rows } = await watch(cluster, load, signal)
+    const { samples, rows, quantities } = await watch(cluster, load, signal)
     over.abort()
     await loading
+    const visits = await visiting
+    log(
+      `${visits.completed} clients came and went, ${visits.failed} failed, and subscribers got ${visits.received} transactions`,
+    )
     const [returnMs, areAlike, problems] = [await returning, await awaitAgreement(cluster, log), await load.check()]
     const { acknowledged, unknown, repeated } = load
     const { epoch } = await client.briefStatus({ from: 0 })
@@ -150,9 +168,11 @@ async function run(cluster: TemporaryCluster, signal: AbortSignal) {
     log(areAlike ? 'all signers have the same digests' : 'the signers DO NOT agree')
     log(problems.slice(0, 10).join('\n') || 'nothing acknowledged was lost or executed twice')
     const [disk, memory] = [growthOf(samples, 'disk', thirdMs), growthOf(samples, 'memory', thirdMs)]
-    const isCorrect = acknowledged > 0 && areAlike && problems.length === 0 && returnMs !== null
+    log(tableOf(quantities, minutes))
+    const hadLoad = acknowledged > 0 && visits.completed > 0 && visits.received > 0
+    const isCorrect = hadLoad && areAlike && problems.length === 0 && returnMs !== null
     const counts = { epoch, acknowledged, unknown, repeated }
-    const passed = isCorrect && disk.isLevel && memory.isLevel
+    const passed = isCorrect && disk.isLevel && memory.isLevel && quantities.every(({ isLevel }) => isLevel)
     return {
       schema: 1,
       minutes,
@@ -166,6 +186,8 @@ async function run(cluster: TemporaryCluster, signal: AbortSignal) {
       problems,
       disk,
       memory,
+      visits,
+      quantities,
       passed,
     }
   } finally {

@@ -1,7 +1,7 @@
 // time limit: 600 s
 // alone
 /**
- * Five signer processes prune by themselves under load, also while one of them is killed. That one
+ * Four signer processes prune by themselves under load, also while one of them is killed. That one
  * returns by state sync when it is restarted, and nothing acknowledged is lost or executed twice.
  */
 import { spawnSync } from 'node:child_process'

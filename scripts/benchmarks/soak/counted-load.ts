@@ -1,5 +1,5 @@
 /**
- * A steady load on a fixed set of keys of the `append` state machine. That machine counts the
+ * A steady load on a fixed set of keys of a sandboxed state machine. That machine counts the
  * transactions of each key, so the final counts show whether any was lost or executed twice.
  */
 import { randomBytes, randomInt } from 'node:crypto'
@@ -16,6 +16,17 @@ const PAYLOAD_BYTES = 256
 const REPEAT_EVERY = 10
 const MAX_REPEATABLE_GROUPS = 100
 const RETRY_MS = 500
+
+export const COUNTING_MACHINE = `import 'musig:sandbox'
+export function apply({ deps }, state) {
+  const counts = deps.map((key) => {
+    const count = (state.get(key)?.count ?? 0) + 1
+    state.set(key, { count })
+    return count
+  })
+  return { ok: true, result: { counts } }
+}
+`
 
 export class CountedLoad {
   acknowledged = 0
@@ -88,7 +99,7 @@ export class CountedLoad {
     const problems: string[] = []
     for (const [key, { counts, unknown }] of this.#keys) {
       if (counts.length === 0) continue
-      const { count } = (await this.client.query(`log:${key}`)) as { count: number }
+      const { count } = (await this.client.query(key)) as { count: number }
       if (new Set(counts).size < counts.length || counts.some((acknowledged) => acknowledged > count))
         problems.push(`${key} lost acknowledged transactions: it has ${count}, and ${counts.length} were acknowledged`)
       else if (count > counts.length + unknown)

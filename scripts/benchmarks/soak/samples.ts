@@ -31,6 +31,18 @@ export async function storeBytes(folder: ClusterFolder): Promise<number[]> {
   })
 }
 
+/** The bytes in each file or folder of a store, and in LevelDB's MANIFEST and LOG. Numbers become N. */
+export function bytesByFile(store: string): Map<string, number> {
+  const sizes = new Map<string, number>()
+  for (const path of readdirSync(store, { recursive: true, encoding: 'utf8' })) {
+    const file = statSync(join(store, path), { throwIfNoEntry: false })
+    if (!file?.isFile()) continue
+    const name = (/\/(MANIFEST|LOG)/.test(path) ? path : path.replace(/\/.*/, '/')).replace(/\d+/g, 'N')
+    sizes.set(name, (sizes.get(name) ?? 0) + file.size)
+  }
+  return sizes
+}
+
 function unnamedFiles(pid: number): { path: string; bytes: number }[] {
   const fds = `/proc/${pid}/fd`
   return (existsSync(fds) ? readdirSync(fds) : []).flatMap((fd) => {
