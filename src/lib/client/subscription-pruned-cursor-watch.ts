@@ -86,7 +86,8 @@ export class PrunedCursorWatch {
       this.stop()
       // The subscriber has read the state after the first report, but the node may since have
       // moved the cursor past a newer transaction without sending it.
-      if (hasUnwitnessed) gap('other signers can serve its cursor again, but a single node has led it there')
+      if (hasUnwitnessed)
+        gap('other signers can serve its cursor again, but a single node has led it past the batches that they pruned')
       return
     }
     // An outage must not cost a cursor that is known to have no gap.
