@@ -1,11 +1,12 @@
-/** Runs an application for its tests: in the real sandbox, without a cluster, on a clock that the test moves. */
-import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
+/** Runs an application in the real sandbox, without a cluster, on a clock that a test moves. */
+
 import { compareText, fromHex, utf8 } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { MusigError } from '../base/errors.js'
 import { parseExactly } from '../base/json-depth.js'
 import { jsonPayload } from '../client/submit-new.js'
 import { checkDataVersion } from '../cluster/reconfiguration/check-data-version.js'
+import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
 import { EPOCH_KEY, normalizeKeys } from '../core/model/dependency-keys.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
@@ -202,7 +203,10 @@ function clientKeys(keys: readonly string[]): string[] {
   if (keys.includes(EPOCH_KEY)) throw new MusigError('BAD_INPUT', `the key “${EPOCH_KEY}” is reserved`)
   const normalized = normalizeKeys(keys)
   if (normalized.length <= LIMITS.keysPerTransaction) return normalized
-  throw new MusigError('BAD_INPUT', `a transaction may have ${LIMITS.keysPerTransaction} keys, not ${normalized.length}`)
+  throw new MusigError(
+    'BAD_INPUT',
+    `a transaction may have ${LIMITS.keysPerTransaction} keys, not ${normalized.length}`,
+  )
 }
 
 function checkMilliseconds(value: number, what: string): void {

@@ -2,7 +2,7 @@
  * Turns initial values into a state export, which then becomes the genesis state like any other
  * (state-machines.md, *Initial values*).
  */
-import { requireTimerIn } from '../../machines/timers.js'
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -18,6 +18,7 @@ import { digestOfEntries } from '../../machines/keyed-state-digest.js'
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
 import { isKeyedMachine, newestName } from '../../machines/state-machine-versions.js'
 import { toStoredText, validateStoredEntry } from '../../machines/stored-values.js'
+import { requireTimerIn } from '../../machines/timers.js'
 import { Keyring, readPublicKey } from '../../node/keys/keyring.js'
 import { readJsonFile } from '../../node/process/config-files.js'
 import { DEFAULTS } from '../local/start-cluster.js'
