@@ -34,7 +34,9 @@ export interface WorkloadRequest {
   onResponse?: () => void
 }
 
-/** A fault of the workload itself. It ends the benchmark, whereas errors of requests are counted. */
+/**
+ * A fault of the workload itself. It ends the benchmark, whereas errors of requests are counted.
+ */
 export class WorkloadError extends MusigError {
   constructor(message: string, cause?: unknown) {
     super('BAD_INPUT', message, { cause })

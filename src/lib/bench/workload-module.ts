@@ -1,4 +1,6 @@
-/** Takes the transactions of a benchmark from a user's module (performance.md, *Your application*). */
+/**
+ * Takes the transactions of a benchmark from a user's module (performance.md, *Your application*).
+ */
 import { statSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { MusigError, reasonOf } from '../base/errors.js'
@@ -82,7 +84,9 @@ class ModuleWorkload implements Workload {
   }
 }
 
-/** The client validates the values. A misspelled `secretKey` would measure unsigned transactions. */
+/**
+ * The client validates the values. A misspelled `secretKey` would measure unsigned transactions.
+ */
 function submissionOf(given: unknown): Submission {
   if (typeof given !== 'object' || given === null || !('payload' in given) || !('deps' in given))
     throw new TypeError('it must return an object with “payload” and “deps”')

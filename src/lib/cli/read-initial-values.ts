@@ -14,7 +14,9 @@ const PUBLIC_KEY_TAG = '!publicKey'
 /** The parser takes quadratic time to expand aliases. */
 const MAX_ALIASES = 1000
 const STRING_TAG = 'tag:yaml.org,2002:str'
-/** YAML would read `007` as 7, `1.10` as 1.1 and `12e3` as 12000, but the author may mean a text. */
+/**
+ * YAML would read `007` as 7, `1.10` as 1.1 and `12e3` as 12000, but the author may mean a text.
+ */
 const PLAIN_NUMBER = /^(?!-0$)-?(0|[1-9]\d*)(\.\d*[1-9])?$/
 const COMMA_ADVICE = 'write a number without commas, and put a text with a comma in quotes'
 

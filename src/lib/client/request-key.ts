@@ -19,7 +19,9 @@ export interface KeyReply {
   isProved: boolean
   /** Which code gives paths their meaning (`key-of-path.ts`). */
   queries: string
-  /** Whether the state machine's `keysOf` leaves the key to the default queries, if the node says. */
+  /**
+   * Whether the state machine's `keysOf` leaves the key to the default queries, if the node says.
+   */
   isDefaultPath: boolean | undefined
   /** The node's cluster time, if it has one. */
   timeMs: number | undefined

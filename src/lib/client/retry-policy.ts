@@ -53,7 +53,9 @@ export function errorForCaller(error: Error, mayBeSubmitted: boolean, isTimeDepe
   return new MusigError(code, message, { isMaybe: true })
 }
 
-/** Whether a rejection may only mean that the time or the epoch of a valid transaction has passed. */
+/**
+ * Whether a rejection may only mean that the time or the epoch of a valid transaction has passed.
+ */
 export function mayHaveLapsed({ deps, expiry }: Transaction, rejection: Error): boolean {
   return isReconfiguration(deps) || (expiry !== null && rejection.message.includes('expiry'))
 }

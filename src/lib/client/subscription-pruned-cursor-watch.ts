@@ -10,7 +10,9 @@ import type { Endpoint } from './endpoints.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { type Disconnection, SubscriptionSocket } from './subscription-socket.js'
 
-/** A node gets another period only if it has moved the cursor and delivered this many in the last. */
+/**
+ * A node gets another period only if it has moved the cursor and delivered this many in the last.
+ */
 const MIN_TRANSACTIONS_PER_PERIOD = 100
 const MAX_PERIODS = 30
 

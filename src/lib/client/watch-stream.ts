@@ -58,7 +58,9 @@ export class WatchStream {
     return this.#accepted.size === this.options.keys.length
   }
 
-  /** Whether the node has yet to send a change. A height can rise while the value stays the same. */
+  /**
+   * Whether the node has yet to send a change. A height can rise while the value stays the same.
+   */
   lacks(value: KeyValue): boolean {
     const own = this.#accepted.get(value.key)
     return !own || (isBefore(own, value) && own.text !== value.text)

@@ -19,9 +19,13 @@ import { type WatchedValue, WatchedValues } from './watched-values.js'
 
 /** How often the connections are checked. A node has one such period to send what it owes. */
 const CHECK_MS = 2_000
-/** After this long without a message, another node is tried, and after the second the node is left. */
+/**
+ * After this long without a message, another node is tried, and after the second the node is left.
+ */
 const [SILENT_MS, DEAD_MS] = [2 * API_LIMITS.watchHeartbeatMs, 30_000]
-/** The longest pause before a node that has failed is tried again. Random pauses spread the load. */
+/**
+ * The longest pause before a node that has failed is tried again. Random pauses spread the load.
+ */
 const RETRY_MS = 4_000
 /** How long too few nodes may serve the watch before the caller is warned. */
 const WARN_MS = 5_000

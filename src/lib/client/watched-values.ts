@@ -40,7 +40,9 @@ export class WatchedValues {
     return [...this.#latest.values()]
   }
 
-  /** Takes a value if it is newer than the latest one of its key. Throws if its proof is invalid. */
+  /**
+   * Takes a value if it is newer than the latest one of its key. Throws if its proof is invalid.
+   */
   async accept(sender: Endpoint, proved: ProvedValue): Promise<void> {
     const { key, text } = proved
     if (!this.#isNewer(proved)) return

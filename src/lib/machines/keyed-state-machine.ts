@@ -92,6 +92,8 @@ export interface KeyedResult {
   writes: ReadonlyMap<string, StoredValue>
   /** The key whose use failed the transaction, because the transaction does not declare it. */
   undeclaredKey?: string
-  /** What is wrong with an invalid key that made the transaction fail, unless the receipt says it. */
+  /**
+   * What is wrong with an invalid key that made the transaction fail, unless the receipt says it.
+   */
   keyProblem?: string
 }

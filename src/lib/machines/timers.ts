@@ -95,7 +95,9 @@ function firingPayloadOf(name: string): Uint8Array {
   return utf8(JSON.stringify({ [FIRING_FIELD]: name }))
 }
 
-/** Whether a transaction claims to be a firing. Only its execution shows whether it is a valid one. */
+/**
+ * Whether a transaction claims to be a firing. Only its execution shows whether it is a valid one.
+ */
 export function isFiring({ payload }: Pick<Transaction, 'payload'>): boolean {
   return FIRING_START.every((byte, i) => payload[i] === byte)
 }

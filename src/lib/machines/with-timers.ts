@@ -25,7 +25,9 @@ export const NO_TIMER_DUE = 'no such timer is due'
 
 type Read = (key: string) => StoredValue
 
-/** A client that could submit a firing would choose the `position.txId` of its handler (TIMER-4). */
+/**
+ * A client that could submit a firing would choose the `position.txId` of its handler (TIMER-4).
+ */
 export function refusalOfFiring(transaction: Transaction): string | undefined {
   return isFiring(transaction) ? 'its payload is that of a timer’s firing, which only the signers submit' : undefined
 }

@@ -93,7 +93,9 @@ class ManifestFile {
     return bytes > from
   }
 
-  /** A power loss can leave zeros at the end. Zeros with records after them have replaced others. */
+  /**
+   * A power loss can leave zeros at the end. Zeros with records after them have replaced others.
+   */
   async verifyRest(): Promise<void> {
     for (let at = this.#offset; this.#hasReachedZeros; at += PIECE_BYTES) {
       const piece = this.#pieceAt(at)

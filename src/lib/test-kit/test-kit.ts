@@ -55,7 +55,9 @@ export class TestKit {
   #transactions = 0
   readonly #heights = new Map<string, number>()
 
-  /** Loads the file that `--machine` would get. Throws `BAD_INPUT`, `NOT_FOUND` or `MACHINE_FAILED`. */
+  /**
+   * Loads the file that `--machine` would get. Throws `BAD_INPUT`, `NOT_FOUND` or `MACHINE_FAILED`.
+   */
   static async open(file: string, { initialValues, timeMs = START_MS }: TestKitOptions = {}): Promise<TestKit> {
     checkMilliseconds(timeMs, 'timeMs')
     return new TestKit(await openVersion(file, initialValues), timeMs)
@@ -77,7 +79,10 @@ export class TestKit {
     return timers.sort((a, b) => a.atMs - b.atMs || compareText(a.name, b.name))
   }
 
-  /** Executes a transaction whose payload is bytes or a JSON value. One that `check` rejects fails too. */
+  /**
+   * Executes a transaction whose payload is bytes or a JSON value. One that `check` rejects fails
+   * too.
+   */
   submit(payload: unknown, { as, deps = 'auto' }: TestSubmitOptions = {}): Receipt {
     const bytes = payload instanceof Uint8Array ? payload : jsonPayload(payload)
     if (bytes.length > LIMITS.payloadBytes)
@@ -126,7 +131,9 @@ export class TestKit {
     return fired
   }
 
-  /** Switches to another file as `musig machine upgrade` does. If that throws, nothing has changed. */
+  /**
+   * Switches to another file as `musig machine upgrade` does. If that throws, nothing has changed.
+   */
   async upgrade(file: string): Promise<void> {
     const [old, next] = [this.#version.machine, await openVersion(file)]
     try {
@@ -142,7 +149,9 @@ export class TestKit {
     old.close()
   }
 
-  /** Releases the application. A sandboxed one does not keep the process alive even without this. */
+  /**
+   * Releases the application. A sandboxed one does not keep the process alive even without this.
+   */
   close(): void {
     this.#version.machine.close()
   }

@@ -1,4 +1,6 @@
-/** Reads the folder of a Compose or Kubernetes deployment for `--update`, and replaces its files. */
+/**
+ * Reads the folder of a Compose or Kubernetes deployment for `--update`, and replaces its files.
+ */
 import { existsSync } from 'node:fs'
 import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'

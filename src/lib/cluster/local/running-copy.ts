@@ -8,7 +8,9 @@ import { activeSigners, ClusterFolder, type ClusterRecord, clusterFlagSuffix } f
 import { isRemoteCluster } from '../remote-cluster.js'
 import { clusterProcesses } from './process-control.js'
 
-/** Throws `UNREACHABLE` if the same cluster runs from another folder on one of this folder's ports. */
+/**
+ * Throws `UNREACHABLE` if the same cluster runs from another folder on one of this folder's ports.
+ */
 export async function refuseRunningCopy(folder: ClusterFolder, record: ClusterRecord = folder.read()): Promise<void> {
   if (isRemoteCluster(record)) return
   const { own, others } = await clusterProcesses(folder)

@@ -6,7 +6,9 @@
 const FIRST_INTERVAL_MS = 10_000
 const INTERVAL_GROWTH = 10
 
-/** Each reason has its own intervals, or a few repairs would keep a lost store waiting for hours. */
+/**
+ * Each reason has its own intervals, or a few repairs would keep a lost store waiting for hours.
+ */
 const REASONS = ['loss', 'any'] as const
 export type RenewalReason = (typeof REASONS)[number]
 

@@ -52,7 +52,9 @@ export interface KeyedFunctions {
   check(transaction: Transaction): Eventually<string | undefined>
   apply(transaction: Transaction, position: Position, read: (key: string) => StoredValue): Eventually<KeyedResult>
   keysOf(path: string): Eventually<QueryReads>
-  /** Whether the state machine's `keysOf`, which must exist, leaves a path to the default queries. */
+  /**
+   * Whether the state machine's `keysOf`, which must exist, leaves a path to the default queries.
+   */
   isDefaultPath(path: string): Eventually<boolean>
   query(path: string, entries: readonly StoredEntry[]): Eventually<unknown>
   migrate(key: string, value: string): Eventually<StoredEntry[] | undefined>

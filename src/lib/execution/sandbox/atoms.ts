@@ -1,4 +1,6 @@
-/** Translates between the names of properties and *atoms*, the numbers that QuickJS uses for them. */
+/**
+ * Translates between the names of properties and *atoms*, the numbers that QuickJS uses for them.
+ */
 import type { EngineHeap } from './engine-heap.js'
 import { RUNTIME, STRING } from './memory-layout.js'
 

@@ -19,7 +19,9 @@ import { sortItems } from './sort-items.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB
-/** What `quickjs3` adds to the steps of the top level for each character, to pay for compiling it. */
+/**
+ * What `quickjs3` adds to the steps of the top level for each character, to pay for compiling it.
+ */
 const COMPILE_STEPS = 10_000
 /** The position of the argument of a request that `readJson` reads. */
 const JSON_ARGUMENT = 3
@@ -158,7 +160,9 @@ export class Engine {
     if (left < 0) trap('no steps are left')
   }
 
-  /** Returns the last argument of the current request as JSON, or undefined unless it is plain data. */
+  /**
+   * Returns the last argument of the current request as JSON, or undefined unless it is plain data.
+   */
   readJson(isCanonical: boolean): string | undefined {
     return new JsonReader(this.#heap, this.#atoms, this.charge, isCanonical).read(
       this.#request + JSON_ARGUMENT * VALUE_BYTES,

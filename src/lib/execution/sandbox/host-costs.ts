@@ -1,4 +1,7 @@
-/** The steps that work of the host costs (SANDBOX-10). They decide receipts, so they must never change. */
+/**
+ * The steps that work of the host costs (SANDBOX-10). They decide receipts, so they must never
+ * change.
+ */
 export const STEPS = {
   request: 1000,
   /** A byte or a UTF-16 unit that crosses the boundary. */

@@ -9,7 +9,9 @@ import { STEPS } from './host-costs.js'
 import { OBJECT, TAG, VALUE_BYTES } from './memory-layout.js'
 import { type QuickJs, trap } from './quickjs-build.js'
 
-/** A value that enters the engine as objects and arrays. It has at most `MAX_VALUE_DEPTH` levels. */
+/**
+ * A value that enters the engine as objects and arrays. It has at most `MAX_VALUE_DEPTH` levels.
+ */
 export class ParsedJson {
   constructor(readonly value: Json) {}
 }

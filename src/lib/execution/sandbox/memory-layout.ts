@@ -33,7 +33,9 @@ export const FLOAT = { firstOtherTag: -9, lastOtherTag: 7, offset: 0x7ff8000a }
 export const ROPE = { left: 16, right: 24 }
 /** A `JSShape` lists the properties of objects. Its hash table lies in the words before it. */
 export const SHAPE = { hashMask: 24, count: 32, prototype: 44, properties: 48 }
-/** An entry of that list is a word with flags and the next entry of its bucket, and then an atom. */
+/**
+ * An entry of that list is a word with flags and the next entry of its bucket, and then an atom.
+ */
 export const PROPERTY = { bytes: 8, atom: 4, next: (1 << 26) - 1, isEnumerable: 4 << 26, isComputed: 48 << 26 }
 /** The size of the `ValueSlot` in which `sort` keeps an item. */
 export const SORT_ITEM_BYTES = 24

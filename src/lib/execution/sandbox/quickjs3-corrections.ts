@@ -27,7 +27,10 @@ const FUNCTIONS_IN_BUILD = 1340
 /** The calls of the first three added functions. */
 const [FIND_PARAMETER, FIND_BINDING, REDECLARE] = [0, 1, 2].map((index) => `call ${FUNCTIONS_IN_BUILD + index}`)
 
-/** The address of the `JSVarDef` whose index is in the local 2, in the `JSFunctionDef` of the local 0. */
+/**
+ * The address of the `JSVarDef` whose index is in the local 2, in the `JSFunctionDef` of the local
+ * 0.
+ */
 const VARIABLE = 'get 0 load 112, get 2 const 20 mul, add'
 /** A value of `func_pool_idx`, which a parameter does not use. */
 const REDECLARED = -2
@@ -75,7 +78,9 @@ export const ADDED_FUNCTIONS = {
   newArray: added(2, `get 0, get 1 extend, ${CALL.allocateArray} wrap`),
   /** (context, object, atom): the address for the value of a new, ordinary property. */
   addField: added(3, `get 0 get 1 get 2 const 7 ${CALL.addProperty}`),
-  /** (context, object, string): the same for a name that may not be an atom. It frees the string. */
+  /**
+   * (context, object, string): the same for a name that may not be an atom. It frees the string.
+   */
   addNamedField: added(
     3,
     `get 0, get 1, get 0 load 16 get 2 ${CALL.newAtom} tee 2, const 7, ${CALL.addProperty}

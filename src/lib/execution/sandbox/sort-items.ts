@@ -1,4 +1,6 @@
-/** Orders the items of an array for `quickjs3`, which calls back into the engine to compare them. */
+/**
+ * Orders the items of an array for `quickjs3`, which calls back into the engine to compare them.
+ */
 import type { EngineHeap } from './engine-heap.js'
 import { STEPS } from './host-costs.js'
 import { SORT_ITEM_BYTES } from './memory-layout.js'

@@ -2,7 +2,9 @@
 import { present } from '../../base/errors.js'
 import { integer, OP, TYPE } from './wasm-binary.js'
 
-/** The bytes before the immediate. A load or a store includes its alignment, and takes an offset. */
+/**
+ * The bytes before the immediate. A load or a store includes its alignment, and takes an offset.
+ */
 const INSTRUCTIONS: Record<string, number[]> = {
   block: [OP.block, TYPE.none],
   loop: [OP.loop, TYPE.none],
@@ -43,7 +45,9 @@ const INSTRUCTIONS: Record<string, number[]> = {
   'i64.shr_u': [OP.i64ShiftRight],
 }
 
-/** Names are written without `local.` and `i32.`, and commas may group them: `get 0 load 16, eqz`. */
+/**
+ * Names are written without `local.` and `i32.`, and commas may group them: `get 0 load 16, eqz`.
+ */
 export function assemble(text: string): number[] {
   return (text.match(/[^\s,]+/g) ?? []).flatMap((word, at, words) => {
     if (!/^-?\d+$/.test(word)) return present(INSTRUCTIONS[word], `the instruction ${word}`)

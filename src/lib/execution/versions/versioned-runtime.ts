@@ -354,7 +354,10 @@ export class VersionedRuntime implements MachineRuntime {
     return this.version.runtime.usedUndeclaredKey?.(txId) === true
   }
 
-  /** Only the version that runs at the call may answer, because a client ties the answer to an epoch. */
+  /**
+   * Only the version that runs at the call may answer, because a client ties the answer to an
+   * epoch.
+   */
   async isDefaultPath(path: string, signal?: AbortSignal): Promise<boolean | undefined> {
     const { runtime, name } = this.version
     const isSettled = () => this.#steps.size === 0 && this.version.name === name

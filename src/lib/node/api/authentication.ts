@@ -48,7 +48,9 @@ export class TokenCheck {
   /** What each connection presented last, so that its signature is verified only once. */
   readonly #latest = new WeakMap<object, { text: Uint8Array; digest: Uint8Array }>()
 
-  /** Credentials for `linkKey` stand for their tokens. Throws `BAD_INPUT` if `token` is too short. */
+  /**
+   * Credentials for `linkKey` stand for their tokens. Throws `BAD_INPUT` if `token` is too short.
+   */
   constructor(
     token: string,
     private readonly linkKey?: Uint8Array,

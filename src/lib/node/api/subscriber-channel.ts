@@ -15,7 +15,9 @@ export interface SubscriberMessage {
   cursor?: (() => string) | undefined
 }
 
-/** Starts to serve an admitted request. Returns the function to call when the channel has closed. */
+/**
+ * Starts to serve an admitted request. Returns the function to call when the channel has closed.
+ */
 export type StartStream = (channel: SubscriberChannel) => () => void
 
 /** The connection to one subscriber. */

@@ -37,7 +37,9 @@ export class ValueFeed {
   /** Why the latest round has sent nothing, and when the rounds began to fail. */
   failure: { reason: string; since: number } | undefined
   readonly #watchers = new Map<string, Set<Watcher>>()
-  /** The watchers that lack the latest value of each key. The key that has waited longest is first. */
+  /**
+   * The watchers that lack the latest value of each key. The key that has waited longest is first.
+   */
   readonly #due = new Map<string, Set<Watcher>>()
   #isRunning = false
   readonly #unsubscribe: () => void

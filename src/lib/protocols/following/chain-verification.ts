@@ -79,7 +79,9 @@ export class ReconfigurationChain {
     })?.epoch
   }
 
-  /** How many signers of the last epoch must confirm a claim. `own` has the node's own manifests. */
+  /**
+   * How many signers of the last epoch must confirm a claim. `own` has the node's own manifests.
+   */
   witnessesNeeded(isMember: boolean, own: readonly Manifest[] = []): number {
     return witnessesNeeded(this.manifest, [...own, ...this.#earlier], isMember)
   }

@@ -139,7 +139,9 @@ export class DueTimers {
   }
 }
 
-/** Returns a client's default expiry, rounded up so that signers with similar clocks agree on it. */
+/**
+ * Returns a client's default expiry, rounded up so that signers with similar clocks agree on it.
+ */
 export function commonExpiry(manifest: Manifest, timeMs: number): number | null {
   const lifetime = defaultExpiry(manifest, 0)
   if (lifetime === null) return null

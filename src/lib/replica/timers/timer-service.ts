@@ -1,4 +1,7 @@
-/** Decides when a signer submits the firings of due timers (protocol/timers.md, *Submitting firings*). */
+/**
+ * Decides when a signer submits the firings of due timers (protocol/timers.md, *Submitting
+ * firings*).
+ */
 import { MusigError } from '../../base/errors.js'
 import { ClockJumps, MIN_JUMP_MS } from '../../core/model/clock-jumps.js'
 import { MACHINE_FENCE_KEYS } from '../../core/model/dependency-keys.js'
@@ -114,7 +117,9 @@ export class TimerService {
     return timeMs
   }
 
-  /** Signers need not agree on who is connected: each has its turns, and an overlap does no harm. */
+  /**
+   * Signers need not agree on who is connected: each has its turns, and an overlap does no harm.
+   */
   #hasTurn(timeMs: number): boolean {
     const { connected, signer } = this.role
     const rank = [...connected].filter((other) => other < signer.self).length

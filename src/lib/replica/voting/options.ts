@@ -24,7 +24,9 @@ export type SteppedSigner = Pick<Signer, 'step' | 'wakeAt' | 'restore' | 'connec
 export interface Findings {
   /** The epoch that evicted the signer, if it has learned that from the signers of a later one. */
   evictedIn?: number
-  /** Whether the signer has stopped for a snapshot since it was last level, so that it now replays. */
+  /**
+   * Whether the signer has stopped for a snapshot since it was last level, so that it now replays.
+   */
   hasTriedSnapshot?: boolean
 }
 
