@@ -105,7 +105,6 @@ test('a restored quorum is used immediately, however long the timeouts have grow
   const [root = 0, next = 0, ...others] = permutation
   const [alone = 0, ...together] = others
   for (const gone of [root, next]) cluster.crash(gone)
-  for (const other of together) cluster.cut(alone, other)
   // Two consecutive ballots have an unreachable coordinator, and the other signers' attempts are
   // lost, so resending messages does not help in these ballots.
   const isGivenUp = (signer: number): boolean => {
@@ -113,6 +112,8 @@ test('a restored quorum is used immediately, however long the timeouts have grow
     return ballot > 0 && ballot % 9 === 0
   }
   assert.ok(cluster.runUntil(() => together.every(isGivenUp), 1_000 * TIMING.recoveryTimeoutMs))
+  // The quorum is lost only now, because ballots do not advance without one.
+  for (const other of together) cluster.cut(alone, other)
   cluster.run(TIMING.recoveryTimeoutMs)
   const begun = cluster.now
   for (const other of together) cluster.join(alone, other)

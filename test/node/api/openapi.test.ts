@@ -229,7 +229,7 @@ test('a signer over TLS that has evidence and no quorum', async () => {
     await check(`${url}/api/query?path=a&fresh&timeoutMs=1`, 504)
     await check(`${url}/api/signer-set`, 200)
     await check(`${url}/api/values?key=a`, 501)
-    await check(`${url}/api/watch?key=a`, 501)
+    await check(`${url}/api/watch?key=a`, 503)
     await check(`${url}/api/machine`, 404)
     await check(`${url}/api/status`, 401, { headers: { authorization: '' } })
     await check(`${url}/healthz`, 503, { headers: { authorization: '' } })

@@ -22,7 +22,7 @@ import { VirtualTime } from '../../replica/simulation/virtual-time.js'
 import { until } from '../../until.js'
 import { listen, startNode, stopAll, testCluster } from '../links/mesh.js'
 
-// Five signers without the guard tolerate no Byzantine one, so one witness is enough.
+// Five signers without the guard tolerate no Byzantine one, so two witnesses are enough.
 const cluster = testCluster(5)
 const { manifest } = cluster
 const entryOf = (signer: number) => present(manifest.signers[signer], 'a signer')
@@ -50,15 +50,24 @@ function refuseAs(signer: number, server: Server) {
   return startNode(cluster, signer, { server, addresses: noAddresses, peerList })
 }
 
-/** Lets signer 0 ask at the address of signer 1, and returns the eviction that it then believes. */
+/**
+ * Lets signer 0 ask at the address of signer 1, and returns the eviction that it then believes.
+ * Signer 4 is the other witness.
+ */
 async function evictionBelievedAt({ server, port }: { server: Server; port: number }): Promise<number | undefined> {
+  const witness = await listenAsSigner1()
+  await refuseAs(4, witness.server)
   const discovered: Discovered = {}
   const journal = new Journal(manifest)
   const signer = { ...entryOf(0), mayBeEvicted: () => true, linkCount: () => 0 }
   const discovery = new SignerDiscovery({
     crypto: { bls: fake, ed25519: nodeEd25519 },
     log: pino({ level: 'silent' }),
-    addresses: async () => new Map([[toHex(entryOf(1).publicKey), `http://127.0.0.1:${port}`]]),
+    addresses: async () =>
+      new Map([
+        [toHex(entryOf(1).publicKey), `http://127.0.0.1:${port}`],
+        [toHex(entryOf(4).publicKey), `http://127.0.0.1:${witness.port}`],
+      ]),
     journal: () => journal,
     discovered,
     // The responders stay in epoch 0, where they would admit the real key of signer 0.
