@@ -66,7 +66,7 @@ async function subscribe(count: number, arePruned: boolean, isStuck: boolean) {
   )
   afterTest(() => subscription.close())
   const refusals = () => warnings.filter((text) => text.includes(`leaves ${archive.place.name}`)).length
-  await until('an outcome', () => received.length > count || gaps.length > 0 || refusals() > 2, 120_000)
+  await until('an outcome', () => received.length > count || gaps.length > Number(arePruned) || refusals() > 2, 120_000)
   return { txIds, received, gaps }
 }
 
@@ -85,7 +85,11 @@ for (const [name, count, arePruned, isStuck = false] of [
     assert.is(received.length, txIds.length)
     const expected = isStuck && !arePruned ? [...txIds.slice(1, -1), txIds[0], txIds.at(-1)] : txIds
     assert.equal(received, expected)
-    assert.equal(gaps, [])
+    // Nobody has named the archive node, so the subscriber is told that it relies on one (READ-29).
+    assert.equal(
+      gaps.map((gap) => gap.includes('a single node sends them')),
+      arePruned ? [true] : [],
+    )
   })
 
 test('READ-16: a repeat is recognized after its id is forgotten and the cursor has dropped its place', () => {

@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 300 s
 /** A signer that has missed much is level only once it has caught up, and takes the cheaper way there. */
 import { mock } from 'node:test'
 import { test } from 'uvu'

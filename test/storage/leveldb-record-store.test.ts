@@ -187,13 +187,13 @@ test('a lost or damaged head is rejected', async () => {
   await rejects(
     openStore(folder, identity),
     'STORE_FAILED',
-    /head file, which is damaged, .*; .* Keep it, .* only into an empty folder/,
+    /head file, which is damaged, .*; .* Keep it, .* never replace it with an older one/,
   )
   await rm(join(folder, 'head'))
   await rejects(
     openStore(folder, identity),
     'STORE_FAILED',
-    /lost its head file, .*; .* Keep it, .* only into an empty folder/,
+    /lost its head file, .*; .* Keep it, .* never replace it with an older one/,
   )
 })
 
