@@ -474,7 +474,7 @@ export class Client extends InspectionClient {
    * `UNREACHABLE` or `TIMED_OUT` if too few of them serve the watch.
    *
    * @example
-   * const stop = await client.watch(['acct:alice'], ({ key, value }) => console.log(key, value))
+   * const stop = await client.watch(['acct:alice'], ({ key, value }) => balances.set(key, value))
    */
   async watch<T = unknown>(
     keys: readonly string[],

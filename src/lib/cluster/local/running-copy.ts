@@ -2,6 +2,7 @@
  * A copy of a local cluster's folder has the original's ports, keys and token. While only the
  * original runs, a command in the copy would reach the original's signers, and change their state.
  */
+import { existsSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { MusigError } from '../../base/errors.js'
 import { activeSigners, ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
@@ -12,7 +13,8 @@ import { clusterProcesses } from './process-control.js'
  * Throws `UNREACHABLE` if the same cluster runs from another folder on one of this folder's ports.
  */
 export async function refuseRunningCopy(folder: ClusterFolder, record: ClusterRecord = folder.read()): Promise<void> {
-  if (isRemoteCluster(record)) return
+  // A folder without stores has no state of its own, and serves only to reach the original.
+  if (isRemoteCluster(record) || !record.signers.some(({ store }) => existsSync(folder.resolve(store)))) return
   const { own, others } = await clusterProcesses(folder)
   const running = new Set(own.map(({ pid }) => pid))
   const vacant = new Set(nodesOf(record).flatMap(({ pid, url }) => (pid !== null && running.has(pid) ? [] : url)))
