@@ -1,9 +1,10 @@
 /**
  * Reads the folder of a Compose or Kubernetes deployment for `--update`, and replaces its files.
  */
+
 import { existsSync } from 'node:fs'
 import { readdir, rename, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { type Document, parseAllDocuments } from 'yaml'
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
@@ -90,6 +91,8 @@ export async function applyDraft(draft: string, folder: string, leavers: Existin
     await rm(join(folder, 'keys', `${name}.credential`), { force: true })
   }
   const move = async (parent: string): Promise<void> => {
+    // After a loss, the operator creates a signer's folder again, with any mode. `data` protects it.
+    if (dirname(parent) === 'data' && existsSync(join(folder, parent))) return
     await makePrivateFolder(join(folder, parent))
     // The addresses in config/ move before keys/. If the command is repeated after a crash, it
     // would otherwise take the new key in a container's file for the key that leaves.
