@@ -111,12 +111,12 @@ test('a watch survives the loss of its nodes, with or without verifying', async 
   assert.equal(verified.seen, ['moved=undefined', 'moved=on'])
 })
 
-test('a watch warns while the nodes refuse its token, and then goes on', async () => {
+test('a watch warns while the honest nodes refuse its token, and then goes on', async () => {
   const codes: string[] = []
   const { sees } = await watch(cluster.connect().client, ['outage'], { warning: ({ code }) => codes.push(code) })
   for (const proxy of cluster.proxies) {
     proxy.reset()
-    proxy.lies.subscribe = () => 401
+    proxy.lies.subscribe = () => (proxy === cluster.liar ? 503 : 401)
   }
   await cluster.put('outage', 'over')
   await until('the caller is warned', () => codes.length > 0)

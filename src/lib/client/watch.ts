@@ -201,6 +201,10 @@ export class Watch {
     const [shared = 'UNREACHABLE', ...others] = new Set(problems.map((problem) => problem.code))
     const need = this.#needed === 1 ? 'no node serves it' : `fewer than ${this.#needed} signers serve it`
     const message = [`${summary}, because ${need}`, ...problems.map(({ text }) => text)].join('; ')
-    return new MusigError(code ?? (others.length === 0 ? shared : 'UNREACHABLE'), message, { isMaybe: false })
+    // A node that has dropped its connection may not have been asked again yet. It must not hide
+    // that enough others refuse the token, because the caller is warned only once.
+    const isRefused = problems.filter((problem) => problem.code === 'BAD_INPUT').length >= this.#needed
+    const mixed = isRefused ? 'BAD_INPUT' : 'UNREACHABLE'
+    return new MusigError(code ?? (others.length === 0 ? shared : mixed), message, { isMaybe: false })
   }
 }
