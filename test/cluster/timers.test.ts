@@ -42,14 +42,18 @@ export const migrate = () => [['musig:timer:added', { atMs: 0, deps: ['fired:add
   await withCounters('first', async (cluster) => {
     await cluster.musig('cluster', 'up', '-n', '1', '--machine', machine, '--peers', '1', '--sink', `jsonl:${sink}`)
     const { client } = cluster
-    const streamed: unknown[] = []
+    const streamed: ({ ok: boolean } | null)[] = []
     await client.subscribe(({ receipt }) => streamed.push(receipt), { prefixes: ['fired:'] })
     await client.submitJson({ broken: 0, soon: 300, distant: 86_400_000 }, { deps: 'auto' })
     await until('two firings are streamed', () => streamed.length === 2, LIMIT_MS)
-    assert.equal(streamed, [
-      { ok: false, reason: 'the state machine failed' },
-      { ok: true, result: 'handled soon' },
-    ])
+    // On a busy machine both timers are due together, and their firings share no key.
+    assert.equal(
+      streamed.toSorted((a, b) => Number(a?.ok) - Number(b?.ok)),
+      [
+        { ok: false, reason: 'the state machine failed' },
+        { ok: true, result: 'handled soon' },
+      ],
+    )
     assert.equal((await client.list({ key: 'fired:soon' }))[0]?.json, { 'musig:timer': 'soon' })
     await until('the sink has the firing', () => readFileSync(sink, 'utf8').includes('handled soon'), LIMIT_MS)
     await cluster.musig('machine', 'upgrade', withoutHandler)

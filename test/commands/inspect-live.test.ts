@@ -15,33 +15,13 @@ import { type Spoil, withLies } from './byzantine-apis.js'
 import { everyCommand, PLANT } from './every-command.js'
 import { LiveCluster, type TxDocument } from './live-cluster.js'
 
-const SIGNERS = [0, 1, 2, 3]
 const cluster = new LiveCluster()
 let slow: TxDocument | undefined
 test.before(async () => {
   await cluster.up('ledger', ['--regions', PLANT])
-  slow = await findSlowBatch()
+  slow = (await cluster.quarrelWithoutRecovery()).slow
 })
 test.after(() => cluster.end())
-
-/**
- * Returns a slow-path batch whose votes and accepts every signer holds. On a busy machine a further
- * ballot can begin, and a signer that promised it may lack the votes that belong to its certificate.
- */
-async function findSlowBatch(): Promise<TxDocument> {
-  const client = cluster.client()
-  try {
-    for (let attempt = 0; attempt < 5; attempt++)
-      for (const tx of (await cluster.quarrel()).slow) {
-        await untilExecuted(tx.txId, SIGNERS)
-        const copies = await Promise.all(SIGNERS.map((from) => client.batch(tx.batchId, { from })))
-        if (copies.every(({ path, ballot, promised }) => path === 'slow' && promised === ballot)) return tx
-      }
-  } finally {
-    client.close()
-  }
-  throw new Error('in five attempts, a further ballot began for every slow-path batch')
-}
 
 /** A command returns once some signers have executed a transaction, and the others may lag. */
 async function untilExecuted(txId: string, signers: readonly number[]): Promise<void> {

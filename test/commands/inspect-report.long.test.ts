@@ -12,7 +12,7 @@ const cluster = new LiveCluster()
 let slow: TxDocument | undefined
 test.before(async () => {
   await cluster.up()
-  slow = (await cluster.quarrel()).slow[0]
+  slow = (await cluster.quarrelWithoutRecovery()).slow
 })
 test.after(() => cluster.end())
 

@@ -18,8 +18,8 @@ let slow: TxDocument | undefined
 let all: TxDocument[] = []
 test.before(async () => {
   await cluster.up()
-  const quarrel = await cluster.quarrel()
-  slow = quarrel.slow[0]
+  const quarrel = await cluster.quarrelWithoutRecovery()
+  slow = quarrel.slow
   all = quarrel.all
 })
 test.after(() => cluster.end())

@@ -2,9 +2,11 @@
  * A small packed cluster for tests of commands: four signers in one process, in a state folder of
  * its own.
  */
+
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import { Client } from '../../src/lib/client/client.js'
+import { until } from '../until.js'
 import { Bench, endedWell, jsonOf, type Outcome } from './musig.js'
 
 /** The output of `tx submit --json` and similar commands. */
@@ -86,5 +88,31 @@ export class LiveCluster extends Bench {
       if (slow.length > 0) return { slow, all }
     }
     throw new Error('five quarrels, and none of them took the slow path')
+  }
+
+  /**
+   * Repeats `quarrel` until all signers have executed a transfer on the slow path of ballot 0. On a
+   * busy machine, the recovery timeout often starts a further ballot. The batch then has another
+   * coordinator, and a signer that promised may lack the votes that belong to its certificate.
+   */
+  async quarrelWithoutRecovery(): Promise<{ slow: TxDocument; all: TxDocument[] }> {
+    const client = this.client()
+    const isInBallotZero = async ({ txId, batchId }: TxDocument, from: number): Promise<boolean> => {
+      await until(`signer ${from} executes`, async () => (await client.show(txId, { from })).status === 'executed')
+      const { path, ballot, promised } = await client.batch(batchId, { from })
+      return path === 'slow' && ballot === 0 && promised === 0
+    }
+    try {
+      for (let attempt = 0; attempt < 20; attempt++) {
+        const { slow, all } = await this.quarrel()
+        for (const one of slow) {
+          const verdicts = await Promise.all([0, 1, 2, 3].map((from) => isInBallotZero(one, from)))
+          if (verdicts.every(Boolean)) return { slow: one, all }
+        }
+      }
+    } finally {
+      client.close()
+    }
+    throw new Error('in twenty attempts, a further ballot began for every slow-path batch')
   }
 }

@@ -24,8 +24,7 @@ let slowTx = ''
 let manifestFile = ''
 test.before(async () => {
   await cluster.up()
-  const quarrel = await cluster.quarrel()
-  slowTx = quarrel.slow[0]?.txId ?? ''
+  slowTx = (await cluster.quarrelWithoutRecovery()).slow.txId
   const calm = await cluster.tx(['open', 'calm', '1'])
   const client = cluster.client()
   fast = (await client.certificate(calm.txId)) as typeof fast
