@@ -1,4 +1,3 @@
-// alone
 // time limit: 400 s
 /** Garbage-collection epochs under load, with real processes. One signer is killed during each. */
 import { test } from 'uvu'

@@ -1,4 +1,3 @@
-// alone
 // time limit: 900 s
 /**
  * Two peers share one database and one file under a load of transfers. A seed chooses the faults:

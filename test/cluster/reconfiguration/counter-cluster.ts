@@ -46,7 +46,10 @@ export class CounterCluster {
 
   /** Runs a command that must succeed, and returns its JSON result and its warnings. */
   async musig<T = Record<string, unknown>>(...args: string[]): Promise<T & { stderr: string }> {
-    const outcome = await bench.process([...args, '--cluster', this.name, '--json'], { limitMs: 2 * LIMIT_MS })
+    const words = [...args, '--cluster', this.name, '--json']
+    // These commands only set the scene, and starting a process costs more than most of them do.
+    const isRoutine = /^cluster (status|up|down|kill|restart) /.test(words.join(' '))
+    const outcome = await (isRoutine ? bench.here(words) : bench.process(words, { limitMs: 2 * LIMIT_MS }))
     assert.is(outcome.code, 0, `musig ${args.join(' ')}: ${outcome.stdout}${outcome.stderr}`)
     return { ...(jsonOf(outcome) as T), stderr: outcome.stderr }
   }
