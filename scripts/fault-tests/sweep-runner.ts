@@ -8,6 +8,7 @@ import type { FailedSeeds } from './failed-seeds.js'
 
 /** The traits that the release check reports for every sweep. */
 export const BYZANTINE = 'Byzantine signers'
+export const MUTATING = 'the mutating attacker'
 export const ONE_THIRD = 'the tolerance 1/3'
 export const PROGRESS_REQUIRED = 'required progress'
 

@@ -13,7 +13,7 @@ import { drawsOneThird } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
 import { reconfigurationRun } from './reconfiguration-scenarios.js'
 import { resultRun } from './result-scenarios.js'
-import type { Sweep } from './sweep-runner.js'
+import { MUTATING, type Sweep } from './sweep-runner.js'
 import { timeRun } from './time-scenarios.js'
 
 function executedBatches({ signers }: History): Set<string> {
@@ -105,7 +105,11 @@ const general: SweepPlan = {
   goal: 'executed batches',
   evaluate: ({ scenario }, history) => ({
     count: executedBatches(history).size,
-    traits: { 'an attacker that plays with time': scenario.liars > 0 && drawsPacer(scenario.seed) },
+    traits: {
+      'an attacker that plays with time': scenario.liars > 0 && drawsPacer(scenario.seed),
+      [MUTATING]:
+        scenario.liars > 0 && withFocus(variationOf(scenario.seed, scenario.tolerance === '1/3')).moves.hasMutations,
+    },
   }),
 }
 

@@ -38,6 +38,7 @@ function sweepTable(rows: ReadonlyMap<string, Row>): string {
     figure(row, 'stuck'),
     count(row, 'inconclusive'),
     figure(row, 'byzantine'),
+    figure(row, 'mutating'),
     figure(row, 'live'),
     figure(row, 'oneThird'),
   ]
@@ -48,7 +49,12 @@ function sweepTable(rows: ReadonlyMap<string, Row>): string {
     `${figure(row, 'count')} ${SWEEPS[name]?.goal}`,
   ])
   const headings = ['Sweep', 'What it simulates', 'Runs', 'ok', 'Unsafe', 'Stuck', 'Inconclusive']
-  const traits = ['ok with Byzantine signers', 'ok with required progress', 'ok with the tolerance 1/3']
+  const traits = [
+    'ok with Byzantine signers',
+    'ok with the mutating attacker',
+    'ok with required progress',
+    'ok with the tolerance 1/3',
+  ]
   return table([...headings, ...traits, 'Checked in the ok runs'], 2, [
     ...lines,
     ['**All**', '', ...verdicts([...rows.values()].flat()), ''],

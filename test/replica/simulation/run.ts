@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import { drawsOneThird } from '../../../scripts/fault-tests/one-third.js'
 import {
   BYZANTINE,
+  MUTATING,
   ONE_THIRD,
   type Outcome,
   PROGRESS_REQUIRED,
@@ -140,6 +141,7 @@ function summarize({
       [ONE_THIRD]: manifest.hasLockRound,
       'the synchrony guard': variation.deltaMs > 0,
       [BYZANTINE]: variation.attack !== undefined,
+      [MUTATING]: variation.attack === 'mutate',
       'more than f_a Byzantine signers': variation.isSynchronous,
       'a focus': variation.isFocused,
       'a subscriber': variation.hasSubscriber,
