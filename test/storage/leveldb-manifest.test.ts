@@ -7,6 +7,7 @@ import { ClassicLevel } from 'classic-level'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { ManifestReader } from '../../src/lib/storage/leveldb-manifest.js'
+import { scrubDatabase } from '../../src/lib/storage/leveldb-verification.js'
 
 const KIB = 1024
 let folder: string
@@ -58,6 +59,23 @@ test('reopening the database removes what was appended', async () => {
   await level.open()
   assert.equal(await tablesOf(reader), tablesOnDisk())
   assert.ok(reader.appendedBytes < KIB)
+})
+
+test('the background check reaches every table although each reopening interrupts it', async () => {
+  const addTable = (key: string) => level.put(key, key).then(() => level.compactRange(key, key))
+  for (const key of 'lmno') await addTable(key)
+  const tables = tablesOnDisk()
+  truncateSync(join(folder, `${String(tables[2]).padStart(6, '0')}.ldb`), 10)
+  const interruption = new Error('the store is closed')
+  await rejects(async () => {
+    for (const table of tables) {
+      let verified = 0
+      await scrubDatabase(new ManifestReader(folder), () => verified++ > 0 && Promise.reject(interruption)).catch(
+        (error: unknown) => error === interruption || Promise.reject(error),
+      )
+      await addTable(`p${table}`)
+    }
+  }, /has 10 bytes/)
 })
 
 test('neither its size nor zeros at its end make a MANIFEST damaged', async () => {

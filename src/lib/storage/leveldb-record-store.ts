@@ -35,7 +35,7 @@ import type { Indexes } from './indexes/indexes.js'
 import type { Store } from './interfaces.js'
 import { deleteLegacyFiles } from './legacy-store-migration.js'
 import { ManifestReader } from './leveldb-manifest.js'
-import { areLogsIntact, liveTables, verifyDatabase } from './leveldb-verification.js'
+import { areLogsIntact, liveTables, scrubDatabase, verifyDatabase } from './leveldb-verification.js'
 import {
   chainKey,
   chainOf,
@@ -560,7 +560,7 @@ export class SignerStore implements Store, RecordReader {
       runInBackground(diskOf(this.opened.folder).clock, this.#closing.signal, async (yieldPoint) => {
         // Deleting triggers a compaction, which would copy damaged data and give it a valid
         // checksum, or abort the process.
-        await this.#verifyTables(yieldPoint)
+        await this.#verifyTables(verifyDatabase, yieldPoint)
         await deleteRecords(this.opened.database, first, yieldPoint)
       })
     if (first > 0) this.#queues.deletions(work).catch(() => {})
@@ -575,15 +575,15 @@ export class SignerStore implements Store, RecordReader {
     const pause = () => sleep(clock, this.opened.scrubPauseMs, signal, true).then(() => signal.throwIfAborted())
     while (!this.#stopReason)
       await pause()
-        .then(() => this.#verifyTables(pause))
+        .then(() => this.#verifyTables(scrubDatabase, pause))
         // Ignore errors. If damage was found, the store has already been stopped. Other errors,
         // such as too many open files, may be temporary.
         .catch(() => {})
   }
 
-  async #verifyTables(beforeTable: () => unknown): Promise<void> {
+  async #verifyTables(verify: typeof verifyDatabase, beforeTable: () => unknown): Promise<void> {
     const { folder, advice } = this.opened
-    await verifyDatabase(this.opened.manifest, beforeTable).catch((error: unknown) => {
+    await verify(this.opened.manifest, beforeTable).catch((error: unknown) => {
       throw isDamage(error) ? this.#stopForDamage(damagedStoreError(folder, error, advice)) : error
     })
     this.opened.unverified.clear()

@@ -24,6 +24,25 @@ export async function verifyDatabase(manifest: ManifestReader, beforeTable: () =
   }
 }
 
+/** For each database of this process, the number of the table that `scrubDatabase` verified last. */
+const lastScrubbed = new Map<string, number>()
+
+/**
+ * Like `verifyDatabase`, but begins where the previous call ended. A slow pass over a large store
+ * takes longer than the store stays open, and would otherwise never reach its last tables. It goes
+ * from newer tables to older ones, so that new tables cannot keep it from reaching the end either.
+ */
+export async function scrubDatabase(manifest: ManifestReader, beforeTable: () => unknown): Promise<void> {
+  const last = lastScrubbed.get(manifest.folder) ?? 0
+  const tables = (await liveTables(manifest)).sort((a, b) => b.number - a.number)
+  const [due, done] = [tables.filter(({ number }) => number < last), tables.filter(({ number }) => number >= last)]
+  for (const table of [...due, ...done]) {
+    await beforeTable()
+    await verifyLiveTable(manifest, table)
+    lastScrubbed.set(manifest.folder, table.number)
+  }
+}
+
 /** Returns the tables that the MANIFEST lists. Throws `DamagedFile` if one is missing. */
 export async function liveTables(manifest: ManifestReader): Promise<LiveTable[]> {
   const tables = [...(await manifest.read()).tables.values()]
