@@ -28,6 +28,8 @@ export interface Findings {
    * Whether the signer has stopped for a snapshot since it was last level, so that it now replays.
    */
   hasTriedSnapshot?: boolean
+  /** How many snapshots the signer has installed while its records were lost. */
+  snapshotsAfterLoss?: number
 }
 
 export interface VotingOptions {
