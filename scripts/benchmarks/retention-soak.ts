@@ -20,7 +20,7 @@ import { awaitAgreement } from './soak/await-agreement.js'
 import { COUNTING_MACHINE, CountedLoad } from './soak/counted-load.js'
 import { Growth, tableOf } from './soak/growth.js'
 import { measureSigner } from './soak/measure-signer.js'
-import { memoryOfSigners, storeBytes } from './soak/samples.js'
+import { pidsOfSigners, residentBytes, storeBytes } from './soak/samples.js'
 import { visitRepeatedly } from './soak/visitors.js'
 
 const SIGNERS = 4
@@ -95,10 +95,11 @@ async function watch(cluster: TemporaryCluster, load: CountedLoad, signal: Abort
   while (rows.length < options.minutes && !signal.aborted) {
     await sleep(SAMPLE_MS)
     const atMs = performance.now() - startedAt
-    samples.push({ atMs, disk: await storeBytes(cluster.folder), memory: await memoryOfSigners(cluster.folder) })
+    const pids = await pidsOfSigners(cluster.folder)
+    samples.push({ atMs, disk: await storeBytes(cluster.folder), memory: pids.map(residentBytes) })
     // The absent signer's restart would hide its growth.
     for (const { index, url, store } of cluster.folder.read().signers.slice(0, ABSENT))
-      growth.add(atMs, index, await measureSigner(url, cluster.folder.resolve(store)))
+      growth.add(atMs, index, await measureSigner(url, cluster.folder.resolve(store), pids[index]))
     const minute = rows.length + 1
     if (atMs < 60_000 * minute) continue
     const [disk = [], memory = []] = (['disk', 'memory'] as const).map((kind) =>

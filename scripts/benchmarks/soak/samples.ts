@@ -1,16 +1,26 @@
-/** External measurements for the soak test: the signers' memory and disk use. */
+/** External measurements for the soak test: the signers' use of memory, disk and cores. */
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
 import { processesOf } from '../../../src/lib/cluster/local/process-control.js'
 
-/** The resident memory of each signer's own process in bytes, or 0 if it has none. */
-export async function memoryOfSigners(folder: ClusterFolder): Promise<number[]> {
+export async function pidsOfSigners(folder: ClusterFolder): Promise<(number | undefined)[]> {
   const pids = new Map((await processesOf(folder)).map(({ name, pid }) => [name, pid]))
-  return folder.read().signers.map(({ index }) => residentBytes(pids.get(String(index))))
+  return folder.read().signers.map(({ index }) => pids.get(String(index)))
 }
 
-function residentBytes(pid: number | undefined): number {
+/** For how long a process's main thread has run, and has waited for a core. Both are 0 if unknown. */
+export function schedulingOf(pid: number | undefined): { ranNs: number; waitedNs: number } {
+  try {
+    const [ranNs = 0, waitedNs = 0] = readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ').map(Number)
+    return { ranNs, waitedNs }
+  } catch {
+    return { ranNs: 0, waitedNs: 0 }
+  }
+}
+
+/** Returns 0 if the process does not run. */
+export function residentBytes(pid: number | undefined): number {
   try {
     return 1024 * Number(/^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1] ?? 0)
   } catch {
