@@ -8,7 +8,8 @@ import { printNote } from './terminal-output.js'
 /** One step of a long-running command. `run` reports its progress through the callback. */
 export interface Step {
   title: string
-  run(report: (detail: string) => void): Promise<void>
+  /** Without a terminal, a detail is shown only if it explains a long wait (`isSlow`). */
+  run(report: (detail: string, isSlow?: boolean) => void): Promise<void>
   /** If false, the step is skipped. */
   when?: boolean
 }
@@ -34,7 +35,12 @@ function canRedraw(): boolean {
 async function runPlainly(steps: readonly Step[]): Promise<void> {
   for (const step of steps) {
     printNote(step.title)
-    await step.run(() => {})
+    let shown: string | undefined
+    await step.run((detail, isSlow) => {
+      if (!isSlow || detail === shown) return
+      shown = detail
+      printNote(`  ${detail}`)
+    })
   }
 }
 

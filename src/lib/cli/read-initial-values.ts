@@ -10,6 +10,8 @@ import { nameOf, readTextInput } from './read-input.js'
 /** Returns a client's public key in hex. A path in `reference` is relative to `folder`. */
 export type PublicKeyFinder = (reference: string, folder: string) => Promise<string>
 
+/** Checking and hashing a longer file takes more than a second. */
+const LARGE_LENGTH = 5_000_000
 const PUBLIC_KEY_TAG = '!publicKey'
 /** The parser takes quadratic time to expand aliases. */
 const MAX_ALIASES = 1000
@@ -26,7 +28,7 @@ export async function readInitialValues(path: string, findPublicKey: PublicKeyFi
   const isJson = /\.json$/i.test(path) || (!/\.ya?ml$/i.test(path) && /^\s*[{[]/.test(text))
   const folder = path.startsWith('/dev/') ? '.' : dirname(path)
   const json = isJson ? readJsonText(text, file) : await readYaml(text, file, (name) => findPublicKey(name, folder))
-  return { file, json }
+  return { file, json, isLarge: text.length > LARGE_LENGTH }
 }
 
 async function readYaml(text: string, file: string, publicKeyOf: (name: string) => Promise<string>): Promise<unknown> {

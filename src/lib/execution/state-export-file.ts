@@ -6,10 +6,13 @@ import { type ExportedState, type ExportTrailer, encodeExport, type OpenState } 
 import { type ExportListeners, readExport } from '../contract/state-export-reader.js'
 import { systemCode, writePrivateFile } from '../system/private-files.js'
 
+/** Receives the share of the file that has been read, from 0 to 1. */
+type OnProgress = (share: number) => void
+
 /** Opens an export. Throws `NOT_FOUND`, or the errors of `readExport`. */
 export async function openExportFile(
   file: string,
-  { onProgress, ...listeners }: ExportListeners & { onProgress?: () => void } = {},
+  { onProgress, ...listeners }: ExportListeners & { onProgress?: OnProgress } = {},
 ): Promise<OpenState> {
   const chunks = chunksOf(file, onProgress)
   const close = async () => void (await chunks.return(undefined))
@@ -21,13 +24,15 @@ export async function openExportFile(
   }
 }
 
-async function* chunksOf(file: string, onProgress?: () => void): AsyncGenerator<Uint8Array> {
+async function* chunksOf(file: string, onProgress?: OnProgress): AsyncGenerator<Uint8Array> {
   try {
+    const stats = await stat(file)
     // An import reads its file more than once, which a pipe does not allow.
-    if (!(await stat(file)).isFile()) throw new Error('it is not a regular file')
-    for await (const chunk of createReadStream(file)) {
+    if (!stats.isFile()) throw new Error('it is not a regular file')
+    const stream = createReadStream(file)
+    for await (const chunk of stream) {
       yield chunk
-      onProgress?.()
+      onProgress?.(stream.bytesRead / stats.size)
     }
   } catch (error) {
     if (systemCode(error) === 'ENOENT') throw new MusigError('NOT_FOUND', `${file} does not exist`)

@@ -118,9 +118,14 @@ async function openGenesisState(config: GenesisConfig, log: Logger): Promise<Ope
   const file = sourceOf(config)
   if (!existsSync(file)) throw missingGenesisState(config)
   const check = (found: ExportHeader | ExportTrailer) => requireGenesisState(config.manifest, found, file)
+  let genesisPercent = 0
+  const logProgress = restoreProgressLogger(log, (genesisChunksRead) => ({ genesisChunksRead, genesisPercent }))
   return openExportFile(file, {
     onHeader: check,
     onTrailer: check,
-    onProgress: restoreProgressLogger(log, (genesisChunksRead) => ({ genesisChunksRead })),
+    onProgress: (share) => {
+      genesisPercent = Math.floor(100 * share)
+      logProgress()
+    },
   })
 }

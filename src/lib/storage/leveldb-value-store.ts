@@ -278,13 +278,15 @@ export class LevelValueStore implements DurableValueStore {
   async #build(groups: EntryGroups, adopt: (values: number, built: Pick<ValuePoint, 'bytes' | 'sum'>) => void) {
     const values = this.#head.generations
     const [prefix, digest] = [valuePrefix(values), new KeyedStateDigest()]
-    let bytes = 0
+    let [bytes, highestKey] = [0, '']
     this.#unfinished.add(values)
     this.#setHead({ ...this.#head, generations: values + 1 })
     try {
       for await (const group of groups) {
         for (const [key, value] of group) {
-          if (this.database.get(prefix + key) !== undefined)
+          // Exports and snapshots are sorted, so they hardly ever need the slow lookup.
+          if (key > highestKey) highestKey = key
+          else if (this.database.get(prefix + key) !== undefined)
             throw new MusigError('BAD_INPUT', `the new state has the key “${shorten(key, 128)}” twice`)
           const hash = valueHash(key, value)
           digest.add(hash)

@@ -15,11 +15,12 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { ClusterFolder, type ClusterRecord } from '../../../src/lib/cluster/cluster-folder.js'
 import { awaitReady } from '../../../src/lib/cluster/local/await-ready.js'
+import { RESTORING } from '../../../src/lib/replica/checkpoints/restore-progress.js'
 
 /** Starts a fake signer that reports these statuses in turn, and then repeats the last one. */
 async function answersUntilReady(
   said: readonly { health: string; undecided: number; executed: number; connected?: number[] }[],
-  { n = 1, stallMs = 60_000 } = {},
+  { n = 1, stallMs = 60_000, loadingPolls = 0, percents = [] as (number | undefined)[] } = {},
 ): Promise<number> {
   const home = mkdtempSync(join(tmpdir(), 'musig-ready-'))
   const folder = new ClusterFolder(home, 'default')
@@ -28,6 +29,10 @@ async function answersUntilReady(
   const publicKey = new Uint8Array(48)
   let answers = 0
   const server = createServer((_, response) => {
+    if (percents.length < loadingPolls) {
+      writeFileSync(folder.resolve('0.log'), JSON.stringify({ genesisPercent: percents.length, msg: RESTORING }))
+      return void response.end('{}')
+    }
     const status = said[Math.min(answers++, said.length - 1)]
     response.end(JSON.stringify({ publicKey: toHex(publicKey), connected: [], epoch: 0, ...status }))
   }).listen(0, '127.0.0.1')
@@ -61,7 +66,7 @@ async function answersUntilReady(
         quorum: n,
         stallMs,
         signal: new AbortController().signal,
-        onProgress: () => {},
+        onProgress: (_, percent) => percents.push(percent),
       }),
       0,
     )
@@ -108,6 +113,12 @@ test('a new signer without a quorum of links is awaited for as long as it execut
   const options = { n: 2, stallMs: 200 }
   assert.is(await answersUntilReady([...joining, { ...ready, connected: [1] }], options), 42)
   assert.match(await answersUntilReady(joining.slice(0, 4), options).then(String, String), /has made no progress/)
+})
+
+test('a signer is awaited for as long as it loads the genesis state, and its progress is reported', async () => {
+  const percents: (number | undefined)[] = []
+  await answersUntilReady([ready], { stallMs: 500, loadingPolls: 20, percents })
+  assert.equal(percents, [...Array(20).keys(), undefined])
 })
 
 test.run()

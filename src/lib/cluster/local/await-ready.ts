@@ -35,8 +35,8 @@ export interface ReadyOptions {
   started: readonly StartedProcess[]
   quorum: number
   signal: AbortSignal
-  /** Called with the number of ready signers. */
-  onProgress: (ready: number) => void
+  /** Called with the number of ready signers, and the slowest one's progress in a large genesis. */
+  onProgress: (ready: number, genesisPercent: number | undefined) => void
   /** Called now and then with the progress of a signer that is catching up. */
   onCatchingUp?: ((line: string) => void) | undefined
   /** The time without any progress after which the start has failed. Default: a minute. */
@@ -106,7 +106,8 @@ export async function awaitReady(
       if (links > maxLinks) [maxLinks, grownAt] = [links, performance.now()]
       // A new signer starts with the genesis manifest, of whose signers few may be left to link to.
       const lines = signers.flatMap(({ signer, progress }) => (progress ? `Signer ${signer.index} ${progress}.` : []))
-      stalled.observe(`${maxLinks} ${lines} ${restoreProgress(folder, unresponsive)}`)
+      const logged = restoreProgress(folder, unresponsive)
+      stalled.observe(`${maxLinks} ${lines} ${logged}`)
       if (performance.now() >= reportAt) {
         for (const line of lines) onCatchingUp?.(line)
         reportAt = performance.now() + REPORT_MS
@@ -119,13 +120,18 @@ export async function awaitReady(
       if (!late) linkedAt = Math.min(linkedAt, performance.now())
       fewestSettling = Math.min(fewestSettling, settling().length)
       unsettled.observe(`${late === undefined} ${fewestSettling}`)
-      onProgress(signers.length - Math.max(settling().length, lacking(quorum).length))
+      onProgress(signers.length - Math.max(settling().length, lacking(quorum).length), lowestGenesisPercent(logged))
       if (!isOver()) await sleep(pollMs)
     }
     return settling().length
   } finally {
     client.close()
   }
+}
+
+function lowestGenesisPercent(logLines: string): number | undefined {
+  const percents = [...logLines.matchAll(/"genesisPercent":(\d+)/g)].map(([, percent]) => Number(percent))
+  return percents.length > 0 ? Math.min(...percents) : undefined
 }
 
 /** A timer that expires when the observed state has not changed for a given time. */
