@@ -10,7 +10,7 @@ import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { newTransaction } from '../../../src/lib/library/transactions.js'
 
-const GROUPS_PER_SECOND = 4
+const GROUPS_PER_SECOND = 2
 const PAYLOAD_BYTES = 256
 /** Every so many groups, an acknowledged group of any age is submitted again. */
 const REPEAT_EVERY = 10

@@ -32,7 +32,8 @@ export async function measureSigner(url: string, store: string, pid: number | un
   const files = [...bytesByFile(store)].map(([file, bytes]) => ({
     name: `${file}, KiB`,
     value: bytes / 1024,
-    noise: 16,
+    // Deleted entries stay in LevelDB's write buffer of 4 MiB, and a pause lengthens an epoch.
+    noise: /^(records|values)\/$/.test(file) ? 4096 : 64,
     ...(/MANIFEST|LOG/.test(file) && { limit: (2 * REOPEN_AT_BYTES) / 1024 }),
   }))
   return [

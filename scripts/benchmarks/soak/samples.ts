@@ -46,7 +46,8 @@ export function bytesByFile(store: string): Map<string, number> {
   const sizes = new Map<string, number>()
   for (const path of readdirSync(store, { recursive: true, encoding: 'utf8' })) {
     const file = statSync(join(store, path), { throwIfNoEntry: false })
-    if (!file?.isFile()) continue
+    // A sample catches a file that is being written only by chance.
+    if (!file?.isFile() || path.endsWith('.new')) continue
     const name = (/\/(MANIFEST|LOG)/.test(path) ? path : path.replace(/\/.*/, '/')).replace(/\d+/g, 'N')
     sizes.set(name, (sizes.get(name) ?? 0) + file.size)
   }
