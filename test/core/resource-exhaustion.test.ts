@@ -136,7 +136,7 @@ test('a certificate with a vote from before a key’s whole history is invalid, 
   const certificate = { type: 'fast' as const, epoch: 0, batchId: batch.id, votes }
   for (const to of [0, 1, 2, 3, 4, 5]) cluster.inject(6, to, { type: 'certificate', certificate })
   const known = cluster.signers[0]?.journal.get(batch.id)
-  assert.is(known?.lock ?? known?.committed, undefined)
+  assert.is(known?.provisional ?? known?.committed, undefined)
   assert.ok(cluster.settle(batch.id))
 })
 

@@ -77,7 +77,7 @@ test('a contested batch waits for a silent signer until that one is stopped, and
     CURRENT.map((signer) => cluster.orderAt(signer)),
     [[id], [id], []],
   )
-  assert.ok(cluster.signers[3]?.journal.get(id)?.lock)
+  assert.ok(cluster.signers[3]?.journal.get(id)?.provisional)
   cluster.submit(1, change(cluster, replacementOf(cluster, DYING), cluster.manifest, 2).transaction)
   assert.not.ok(reachesNextEpoch(cluster, 60_000))
   cluster.crash(DYING)

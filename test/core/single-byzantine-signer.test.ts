@@ -628,7 +628,7 @@ longTest('FINALS that list one batch a thousand times cause it to be checked onc
       round: { type: 'order', valueDigest, proofDigest, signature },
     })
   }
-  assert.ok(cluster.runUntil(() => cluster.signers[1]?.journal.get(batchId)?.lock !== undefined, 1000))
+  assert.ok(cluster.runUntil(() => cluster.signers[1]?.journal.get(batchId)?.provisional !== undefined, 1000))
   const finals = (length: number): Message => ({
     type: 'finals',
     items: Array.from({ length }, () => ({ batchId, valueDigest: newId() })),

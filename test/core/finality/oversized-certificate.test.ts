@@ -83,7 +83,7 @@ test('with the guard, a ballot carries a padded certificate that is not final', 
     story.isHeld = (sent) => sent.message.type === 'promise'
     assert.ok(cluster.runUntil(() => cluster.sentOf('promise', batch.id).length === story.honest.length))
     story.give(message.certificate, story.honest)
-    assert.ok(story.honest.every((signer) => cluster.signers[signer]?.journal.get(batch.id)?.lock))
+    assert.ok(story.honest.every((signer) => cluster.signers[signer]?.journal.get(batch.id)?.provisional))
     story.isHeld = (sent) => isTooLarge(sent.message)
     return cluster.runUntil(executedBy(story, batch.id), 15_000)
   }

@@ -320,7 +320,7 @@ for (const areLinksSlow of [false, true])
     story.run(DELTA_MS)
     story.inject(8, 0, { type: 'certificate', certificate })
     story.run(3 * DELTA_MS)
-    assert.ok(story.journalOf(0).get(b.id)?.lock)
+    assert.ok(story.journalOf(0).get(b.id)?.provisional)
     assert.not.ok(story.journalOf(0).isDecided(b.id))
   })
 
@@ -338,7 +338,7 @@ for (const deltas of [4, 15])
     story.run(10)
     const certificate = { type: 'fast', epoch: 1, batchId: b.id, votes: story.votes(b, ACCEPTORS) } as const
     story.inject(4, 0, { type: 'certificate', certificate })
-    const { value } = present(story.journalOf(0).get(b.id)?.lock, 'a lock')
+    const { value } = present(story.journalOf(0).get(b.id)?.provisional, 'a lock')
     assert.not.equal(value.predecessors, order.value.predecessors)
     const items = [{ batchId: b.id, valueDigest: valueDigest(story.manifest.clusterId, value) }]
     for (const liar of LIARS) story.inject(liar, 0, { type: 'finals', items })
@@ -437,7 +437,7 @@ function commitVoid(isExecuted: boolean) {
   const order = story.order(u, [], [0, 1, 2, 3, 6])
   const have = { type: 'have', batch: b, certificate } as const
   story.inject(8, 0, have)
-  const digest = valueDigest(manifest.clusterId, present(story.journalOf(0).get(b.id)?.lock, 'a lock').value)
+  const digest = valueDigest(manifest.clusterId, present(story.journalOf(0).get(b.id)?.provisional, 'a lock').value)
   const report = (from: number, valueDigest = digest) =>
     story.inject(from, 0, { type: 'finals', items: [{ batchId: b.id, valueDigest }] })
   if (!isExecuted) report(12)

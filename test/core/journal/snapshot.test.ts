@@ -52,14 +52,14 @@ function openState(journal: Journal): object {
 
 /** The seed of the runs that are known to cover every part of a snapshot. */
 const FIXED_SEED = 7
-const seen = { vote: 0, accepted: 0, promised: 0, orders: 0, lock: 0, committed: 0, forgotten: 0, executed: 0 }
+const seen = { vote: 0, accepted: 0, promised: 0, orders: 0, provisional: 0, committed: 0, forgotten: 0, executed: 0 }
 
-function look({ vote, accepted, promised, orders, lock, committed, isForgotten }: KnownBatch): void {
+function look({ vote, accepted, promised, orders, provisional, committed, isForgotten }: KnownBatch): void {
   if (vote) seen.vote++
   if (accepted) seen.accepted++
   if (promised > 0) seen.promised++
   if (orders.size > 0) seen.orders++
-  if (lock) seen.lock++
+  if (provisional) seen.provisional++
   if (committed) seen.committed++
   if (isForgotten) seen.forgotten++
 }

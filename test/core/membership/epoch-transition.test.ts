@@ -300,7 +300,7 @@ test('a node outside the signer set keeps requesting a batch that arrived withou
   newcomer.step({ type: 'message', now: 1, from: 0, message: { type: 'have', batch, certificate: null } })
   assert.not.ok(newcomer.journal.hasArrived(id))
   newcomer.step({ type: 'message', now: 2, from: 1, message: { type: 'have', batch, certificate } })
-  assert.is(newcomer.journal.get(id)?.lock?.certificate.batchId, id)
+  assert.is(newcomer.journal.get(id)?.provisional?.certificate.batchId, id)
 })
 
 test('a node outside the signer set that sent its request during log verification repeats it until it learns what is final', () => {

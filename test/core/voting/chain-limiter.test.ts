@@ -162,7 +162,7 @@ test('the NOTICE of a distrusted signer suspends fast finality once more when it
     attack.inject(from, 0, attack.noticeFor(batchId))
     const { id } = attack.propose(0, [`k${attack.now}`])
     attack.run(3.9 * deltaMs)
-    const isLocked = attack.signers[0]?.journal.get(id)?.lock !== undefined
+    const isLocked = attack.signers[0]?.journal.get(id)?.provisional !== undefined
     assert.ok(attack.runUntil(() => attack.orderAt(0).includes(id)))
     return isLocked
   }

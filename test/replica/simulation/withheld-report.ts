@@ -17,9 +17,9 @@ export interface Standing {
 /** Returns the standings of the running signers, for each contested batch. */
 export function contestedBatches(replicas: readonly Replica<Voting>[]): Standing[][] {
   const contested = replicas.flatMap(({ journal, role }) =>
-    [...journal.unexecutedBatches()].filter(({ batch, lock, committed }) => {
+    [...journal.unexecutedBatches()].filter(({ batch, provisional, committed }) => {
       const notice = role.signer.components.guard.noticeOf(batch.id)
-      return lock && !committed && notice && notice.ballot > rankOf(lock.certificate)
+      return provisional && !committed && notice && notice.ballot > rankOf(provisional.certificate)
     }),
   )
   return contested.map(({ batch }) =>

@@ -42,14 +42,14 @@ function lived(seed: string, deltaMs: number): SmallCluster {
 
 /** Returns everything that a journal reports about a batch. */
 function toldOf(
-  { batch, vote, accepted, promised, orders, lock, committed }: KnownBatch | undefined = {} as KnownBatch,
+  { batch, vote, accepted, promised, orders, provisional, committed }: KnownBatch | undefined = {} as KnownBatch,
 ): object {
   const decision = ({ certificate, value } = {} as NonNullable<typeof committed>) => ({ certificate, value })
   const { id, epoch, initiator, sequence, time, keys, txIds, transactions } = batch
   return {
     batch: { id, epoch, initiator, sequence, time, keys, txIds, transactions },
     said: { vote, accepted, promised, orders: [...orders] },
-    decided: { lock: decision(lock), committed: decision(committed) },
+    decided: { provisional: decision(provisional), committed: decision(committed) },
   }
 }
 

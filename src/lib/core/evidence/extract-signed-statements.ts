@@ -147,8 +147,8 @@ export function* statementsOfPromise(
  * justifications in an ORDER message are left out, because an invalid one does not prevent an accept.
  */
 export function* recordedStatementsOf(manifest: Manifest, known: KnownBatch): Generator<SignedStatement> {
-  const { batch, committed, lock, acceptedLock, orders } = known
-  for (const held of [committed, lock]) if (held) yield statementOfCertificate(manifest, held.certificate)
+  const { batch, committed, provisional, acceptedLock, orders } = known
+  for (const held of [committed, provisional]) if (held) yield statementOfCertificate(manifest, held.certificate)
   if (acceptedLock) yield endorsed(batch.id, ballotValueOf(manifest, acceptedLock), acceptedLock.endorsements)
   for (const order of [...supportedOrdersOf(known).toReversed(), ...orders.values()])
     yield* statementsOfOrder(manifest, stripOrder(order))

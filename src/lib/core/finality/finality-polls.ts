@@ -35,12 +35,12 @@ export class FinalityPolls {
   constructor(private readonly ctx: SignerContext) {}
 
   /** Begins a poll at a report, or at a timeout, whose TIMEOUT or INQUIRE asks for the reports. */
-  begin({ batch, lock }: KnownBatch): void {
+  begin({ batch, provisional }: KnownBatch): void {
     const { manifest, journal, connected, self, timers, now, upcalls } = this.ctx
-    if (!lock || this.#polls.has(batch.id)) return
+    if (!provisional || this.#polls.has(batch.id)) return
     const absent = new Set([...manifest.signers.keys()].filter((signer) => signer !== self && !connected.has(signer)))
     if (absent.size + this.#lagging.size === 0) return
-    const digest = valueDigest(manifest.clusterId, lock.value)
+    const digest = valueDigest(manifest.clusterId, provisional.value)
     const maxAbsent = absent.size > manifest.crashBound ? 1 : absent.size
     const poll: Poll = { digest, absent, maxAbsent, reporters: new Set(), pruned: journal.pruned, isOver: false }
     this.#polls.set(batch.id, poll)

@@ -223,7 +223,7 @@ export class GuardMessages implements NoticeUpcalls {
    * it also sends a FINALS message to say so.
    */
   sendCertificate(to: number, known: KnownBatch): void {
-    const held = known.committed ?? known.lock
+    const held = known.committed ?? known.provisional
     if (!held || to === this.ctx.self) return
     this.ctx.send(to, this.#messageWith(held.certificate))
     const items = this.#finalsOf(known)
@@ -277,8 +277,8 @@ export class GuardMessages implements NoticeUpcalls {
    * Asks all signers for the outcome of an undecided batch. The request may need repeating, because
    * signers that are verifying their logs after a restart do not report outcomes.
    */
-  inquireAboutBatch({ batch, lock }: KnownBatch): void {
-    if (this.ctx.isGuarded) return this.#queueInquiry(batch.id, lock ? rankOf(lock.certificate) + 1 : 0)
+  inquireAboutBatch({ batch, provisional }: KnownBatch): void {
+    if (this.ctx.isGuarded) return this.#queueInquiry(batch.id, provisional ? rankOf(provisional.certificate) + 1 : 0)
     // A batch that an epoch left unexecuted is in no log, but a reconfiguration may wait for it.
     const isAwaited = [...this.ctx.journal.waiting.values()].some((on) => 'batchId' in on && on.batchId === batch.id)
     if (isAwaited) for (const signer of this.ctx.connected) this.ctx.send(signer, { type: 'fetch', ids: [batch.id] })
@@ -327,7 +327,7 @@ export class GuardMessages implements NoticeUpcalls {
       if (!known) continue
       listed.push({ id: batchId, keys: known.batch.keys })
       if (journal.undecided.has(batchId)) undecided.push(known)
-      const held = known.committed ?? known.lock
+      const held = known.committed ?? known.provisional
       if (held && rankOf(held.certificate) + 1 > rank) this.ctx.send(from, this.#messageWith(held.certificate))
       finals.push(...this.#finalsOf(known))
     }
@@ -401,9 +401,9 @@ export class GuardMessages implements NoticeUpcalls {
     const items = []
     for (const batchId of journal.undecided) {
       if (!this.guard.isInquiredAbout(batchId)) continue
-      const lock = journal.get(batchId)?.lock
-      if (lock) this.ctx.send(signer, { type: 'certificate', certificate: lock.certificate })
-      items.push({ batchId, rank: lock ? rankOf(lock.certificate) + 1 : 0 })
+      const provisional = journal.get(batchId)?.provisional
+      if (provisional) this.ctx.send(signer, { type: 'certificate', certificate: provisional.certificate })
+      items.push({ batchId, rank: provisional ? rankOf(provisional.certificate) + 1 : 0 })
     }
     this.#sendInquiries([signer], items)
     this.certificates.missedBallots.onConnected(signer)

@@ -119,7 +119,7 @@ export class Concessions {
     const known = this.ctx.journal.get(batchId)
     const kept = this.#kept.get(batchId)
     if (!known?.accepted || !kept || kept.ballot <= known.accepted.ballot) return undefined
-    if (known.committed || known.lock || !this.ctx.maySign(known) || !this.admits(known, kept)) return undefined
+    if (known.committed || known.provisional || !this.ctx.maySign(known) || !this.admits(known, kept)) return undefined
     return this.ctx.isGuarded && this.#mayBeFinal(known.accepted) ? undefined : kept
   }
 

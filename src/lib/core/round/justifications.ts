@@ -92,14 +92,17 @@ export class Justifications {
    */
   standingValuesOf(known: KnownBatch): StandingValue[] {
     const { isGuarded, rules } = this.ctx
-    const { committed, lock, superseded = [], endorsed = [] } = known
+    const { committed, provisional, superseded = [], endorsed = [] } = known
     const standing = this.standingValueOf(known)
     const values = standing ? [standing] : []
     if (committed || (isGuarded && !rules.acceptsKept)) return values
-    if (lock?.certificate.type === 'slow')
-      values.push({ value: lock.value, justification: { type: 'certificate', certificate: lock.certificate } })
+    if (provisional?.certificate.type === 'slow')
+      values.push({
+        value: provisional.value,
+        justification: { type: 'certificate', certificate: provisional.certificate },
+      })
     const earlier = isGuarded
-      ? superseded.filter(({ ballot }) => !lock || ballot > rankOf(lock.certificate))
+      ? superseded.filter(({ ballot }) => !provisional || ballot > rankOf(provisional.certificate))
       : endorsed.slice(rules.endorsementsKept ? 0 : -1)
     const own = this.ownOrderOf(known)
     for (const order of own ? [...earlier, own] : earlier)

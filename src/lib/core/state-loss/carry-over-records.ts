@@ -100,9 +100,9 @@ class RecordReader {
     this.#loss = isIntact || hasRejoined ? 'none' : 'unacknowledged'
     this.#firstSafeEpoch = firstSafeEpoch ?? 0
     this.#sequences.restore(sequences)
-    for (const { committed, lock, records: _, ...known } of open) {
+    for (const { committed, provisional, records: _, ...known } of open) {
       this.#enter(known)
-      if (lock) this.#onBatchRecord({ type: 'lock', certificate: lock.certificate })
+      if (provisional) this.#onBatchRecord({ type: 'lock', certificate: provisional.certificate })
       if (committed) this.#onBatchRecord({ type: 'certificate', certificate: committed.certificate })
     }
   }

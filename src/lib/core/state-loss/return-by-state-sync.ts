@@ -87,12 +87,12 @@ export function judgeWithinEpoch(
 
 /**
  * A snapshot cannot hold a committed batch that it lets execute, so the signer keeps its
- * certificate as a lock, and commits it again. No other running signer may have that certificate.
+ * certificate as provisional, and commits it again. It may hold the last copy of that certificate.
  */
 function reopened({ hasRejoined }: Journal, { committed, records, ...known }: KnownBatch): KnownBatch {
   if (!committed) return known
   const isForgotten = known.isForgotten === true || (hasRejoined && !known.vote)
-  return { ...known, isForgotten, lock: committed }
+  return { ...known, isForgotten, provisional: committed }
 }
 
 /**

@@ -145,7 +145,7 @@ export class ChainLimiter {
 
   #hasCertifiedFence(): boolean {
     const { journal } = this.ctx
-    return journal.fences.some((fenceId) => journal.isDecided(fenceId) || journal.get(fenceId)?.lock)
+    return journal.fences.some((fenceId) => journal.isDecided(fenceId) || journal.get(fenceId)?.provisional)
   }
 
   /** Whether a committed batch waits for a batch of this root signer that arrived much later. */
