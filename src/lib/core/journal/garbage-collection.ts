@@ -16,8 +16,9 @@ import { HEAD_BYTES } from '../ordering/storage-for-dependency-key-logs.js'
 import type { KnownBatch } from './batch-state.js'
 import type { Epochs } from './epochs.js'
 import type { ExecutedIds } from './executed-transactions.js'
+import { applyHistoryEntry } from './execution-history.js'
 import type { EntrySummary, HistoryEntry } from './execution-history-entries.js'
-import { applyHistoryEntry, type Journal } from './journal.js'
+import type { Journal } from './journal.js'
 import { type JournalMemory, PLAIN_MEMORY } from './storage-interfaces.js'
 
 /**

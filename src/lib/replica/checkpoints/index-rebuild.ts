@@ -5,8 +5,9 @@
 
 import { invariant, present } from '../../base/errors.js'
 import type { ExecutedIds } from '../../core/journal/executed-transactions.js'
+import { applyHistoryEntry } from '../../core/journal/execution-history.js'
 import type { HistoryEntry, RestorableSummary } from '../../core/journal/execution-history-entries.js'
-import { applyHistoryEntry, type Journal } from '../../core/journal/journal.js'
+import type { Journal } from '../../core/journal/journal.js'
 import { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import type { StartHeights } from '../../execution/applied-heights.js'
 import type { Executor } from '../../execution/executor.js'
