@@ -2,7 +2,7 @@
  * Derives the tree of signers along which a batch is broadcast and votes are aggregated
  * (protocol/batches.md, *The tree*). Every signer computes the same pseudo-random permutation of
  * the signers, and each subtree covers a contiguous range of that permutation.
- * `aggregation-tree-rounds.ts` decides how to route around a signer that is down.
+ * `subtree-requests.ts` decides how to route around a signer that is down.
  */
 
 import { fromHex, type Id, utf8 } from '../../base/bytes.js'
