@@ -1,7 +1,7 @@
 // runs in CI
 // time limit: 300 s
 /** `musig deploy --update` changes the signers and the application, and nothing else. */
-import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -106,6 +106,31 @@ test('Compose gives a replacement its own service, and every service all version
   assert.equal([image, ports, command.includes('--joins')], ['own:1', ['127.0.0.1:7447:7443'], true])
   assert.is(services['bank-0'].logging.options['max-size'], '77m')
   for (const { args } of compose.mount()) assert.is(args.filter((arg) => arg.startsWith('--machine-file')).length, 2)
+})
+
+test('Compose is updated after the operator has created a lost signer’s folder again', async () => {
+  const data = join(compose.folder, 'data/bank-2')
+  rmSync(data, { recursive: true })
+  mkdirSync(join(data, 'store'), { recursive: true })
+  chmodSync(data, 0o755)
+  writeFileSync(join(data, 'store/accept-lost-history'), '')
+  await compose.deploy('--update')
+  assert.equal(readdirSync(join(data, 'store')), ['accept-lost-history'])
+})
+
+test('Compose gives the passphrase to every service whose key an update leaves encrypted', async () => {
+  const passphrase = compose.bench.file('passphrase', 'correct horse battery staple\n', 0o600)
+  await compose.listKey('locked', 4)
+  for (const name of ['locked', 'successor'])
+    await compose.musig('keys', 'passwd', name, `--new-passphrase-file=${passphrase}`)
+  await compose.deploy('--update', `--passphrase-file=${passphrase}`)
+  // The folder now has the passphrase.
+  await compose.deploy('--update')
+  assert.is(compose.read('secrets/passphrase'), readFileSync(passphrase, 'utf8'))
+  const { services } = parse(compose.read('compose.yaml'))
+  const encrypted = Object.keys(services).filter((name) => compose.read(`keys/${name}.json`).includes('"kdf"'))
+  assert.ok(encrypted.includes('bank-5'))
+  for (const name of encrypted) assert.match(String(services[name].volumes), './secrets/passphrase:', name)
 })
 
 test.run()

@@ -30,8 +30,6 @@ export async function writeCompose(work: DeploymentContext): Promise<void> {
   const services = deployed.flatMap(({ name: member, index }) => {
     const documents = fillTemplate(template, { name, image, user, member, apiPort: apiPortOf(index) })
     if (index >= work.manifest.n) documents[0]?.addIn(['services', member, 'command'], '--joins')
-    for (const file of secrets)
-      documents[0]?.addIn(['services', member, 'volumes'], `./secrets/${file}:/run/secrets/${file}:ro`)
     return documents
   })
   const generated = mergeDocuments(services, 'services')
@@ -42,6 +40,11 @@ export async function writeCompose(work: DeploymentContext): Promise<void> {
     const command = document.getIn(['services', member, 'command'])
     if (!isSeq(command)) throw missingPart(FILE, `list “command” in the service ${member}`)
     for (const flag of machineFlags) if (!command.toJSON().includes(flag)) command.add(flag)
+    // An update also copies the key of a running service, which may have been encrypted meanwhile.
+    const volumes = document.getIn(['services', member, 'volumes'])
+    for (const file of secrets)
+      if (isSeq(volumes) && !JSON.stringify(volumes).includes(`/run/secrets/${file}`))
+        volumes.add(`./secrets/${file}:/run/secrets/${file}:ro`)
   }
   await writePrivateFile(join(draft, FILE), yamlText([document]))
 }
