@@ -2,8 +2,10 @@
  * Admits a signer to a local cluster. `epochs-under-load.long.test.ts` adds evictions, load and
  * crashes.
  */
+import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { present } from '../../src/lib/base/errors.js'
 import { ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 
@@ -23,6 +25,14 @@ test('the admitted signer’s port follows its cluster’s ports, so clusters wi
   const [first = 0, , admitted = 0] = signers.map(({ url }) => Number(new URL(url).port))
   // The search wraps around after 20,701 ports, and skips ports that are in use.
   assert.ok((admitted - first + 20_701) % 20_701 < 100, `ports ${first} and ${admitted}`)
+})
+
+test('the admitted signer labels its log and its metrics with its number', async () => {
+  const folder = new ClusterFolder(cluster.home, 'default')
+  const { log, url } = present(folder.read().signers[2], 'the admitted signer')
+  const metrics = await (await fetch(new URL('/metrics', url), { headers: { connection: 'close' } })).text()
+  assert.equal([...new Set(metrics.match(/self="[^"]*"/g))], ['self="2"'])
+  assert.equal([...new Set(readFileSync(folder.resolve(log), 'utf8').match(/"self":[^,]*/g))], ['"self":2'])
 })
 
 test.run()
