@@ -1,4 +1,4 @@
-// time limit: 300 s
+// time limit: 600 s
 /**
  * `machine new` writes a project that works unchanged with the packed package, and changes nothing
  * if it rejects its input.

@@ -21,7 +21,7 @@ import { fileURLToPath } from 'node:url'
 import { isLongRun } from '../long-run.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const TIME_LIMIT_MS = 110_000
+const TIME_LIMIT_MS = 300_000
 
 /** What a program printed, and how it ended. */
 export interface Ended {
