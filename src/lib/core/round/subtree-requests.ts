@@ -5,6 +5,7 @@
  */
 
 import { hasBit, unionOf } from '../../base/bitmap.js'
+import { invariant } from '../../base/errors.js'
 import { isTimestampChecked } from '../model/batch-time.js'
 import { isFence } from '../model/dependency-keys.js'
 import type { Message } from '../model/message.js'
@@ -113,11 +114,12 @@ export class SubtreeRequests {
   }
 
   forwardCertificate(round: Round, signers: readonly number[]): void {
+    invariant(round.passed, 'only a round that has ended forwards a certificate')
     for (const signer of signers) {
       const isConnected = this.ctx.connected.has(signer)
       // An unresponsive signer would forward the certificate late, so also send it to its children.
       if (!isConnected || this.#unresponsive.has(signer)) this.forwardCertificate(round, round.tree.childrenOf(signer))
-      if (isConnected && round.passed) {
+      if (isConnected) {
         const { targets, message, isOwn } = round.passed
         targets.add(signer)
         this.#sendDown(signer, message, isOwn)
