@@ -1,7 +1,7 @@
 /**
  * Where a signer stands after a loss of its records, and how each record changes that
- * (protocol/loss.md). A loss that the operator has not acknowledged leaves no record, so the journal
- * does not know of it.
+ * (protocol/loss.md). A loss leaves no record until the operator acknowledges it, so the journal
+ * does not know of it before then.
  */
 
 import { unreachable } from '../../base/errors.js'
@@ -35,7 +35,7 @@ interface Recovered {
   readonly firstSigningEpoch: number
   /** Before this epoch, the signer signs although it may have lost statements (LOSS-36). */
   readonly firstSafeEpoch: number
-  /** False if a later state sync has dropped the acknowledgement, and kept only `firstSafeEpoch`. */
+  /** False if a later state sync dropped the acknowledgement, and kept only `firstSafeEpoch`. */
   readonly isAcknowledged: boolean
 }
 

@@ -1,5 +1,5 @@
 /**
- * Keeps the state of each round until it is no longer needed, and bounds the memory that a Byzantine
+ * Keeps the state of each round while it is needed, and bounds the memory that a Byzantine
  * signer can fill with rounds that never end (protocol/messages.md, *Held messages*).
  */
 

@@ -83,7 +83,7 @@ export class ShareCollector {
     if (this.#isWellFormed(round, from, share)) this.#add(round, phase, from, share)
   }
 
-  /** Adds those shares of a SHARES message that have no signer in common with the collected ones. */
+  /** Adds the shares of a SHARES message that have no signer in common with the collected ones. */
   addShares(round: Round, from: number, { votes, accepts, endorsements = [] }: MessageOf<'shares'>): void {
     for (const set of votes)
       if (!set.entries.some(({ signers }) => overlaps(signers, round.votes.gathered))) this.addVotes(round, from, set)
