@@ -45,6 +45,26 @@ export async function countAsyncSteps(work: () => Promise<unknown>): Promise<num
   return steps
 }
 
+/** Runs synchronous work, and returns the URLs of the modules of which it has called a function. */
+export function modulesCalledBy(work: () => void): string[] {
+  const called: string[] = []
+  const session = new Session()
+  session.connect()
+  session.post('Profiler.enable')
+  session.post('Profiler.startPreciseCoverage', { callCount: true })
+  try {
+    work()
+    session.post('Profiler.takePreciseCoverage', (error, coverage) => {
+      for (const { url, functions } of error ? [] : coverage.result)
+        if (functions.some(({ ranges }) => ranges[0]?.count)) called.push(url)
+    })
+  } finally {
+    session.post('Profiler.stopPreciseCoverage')
+    session.disconnect()
+  }
+  return called
+}
+
 /** Returns the function that ends the count and returns the number of steps. */
 function startCounting(): () => number {
   let steps = 0

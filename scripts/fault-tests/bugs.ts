@@ -2,7 +2,7 @@
 
 /**
  * A bug replaces an expression in a file of `src/lib`. Neither expression may have side effects.
- * The wrong one may call `validateCertificate` as `problemOf`, even if its file lacks that import.
+ * The wrong one may call `rebaseView`, and `validateCertificate` as `problemOf`, without an import.
  * Rows with the same name are one bug. `sweep` should find it, and is `general` by default.
  */
 export type Bug = [name: string, file: string, right: string, wrong: string, sweep?: string]
@@ -17,7 +17,7 @@ export const BUGS: readonly Bug[] = [
   ],
   [
     'an accept waits Δ instead of 2Δ',
-    'core/finality/synchrony-guard.ts',
+    'core/guard/link-waits.ts',
     'const roundTripMs = 2 * this.ctx.manifest.deltaMs',
     'const roundTripMs = this.ctx.manifest.deltaMs',
   ],
@@ -47,33 +47,28 @@ export const BUGS: readonly Bug[] = [
   ],
   [
     'the guard lacks unexecutedRechecked',
-    'core/finality/handle-incoming-certificates.ts',
+    'core/guard/provisional-certificates.ts',
     'rules.unexecutedRechecked',
     'false',
   ],
+  ['the guard lacks inquiryWarned', 'core/guard/objections.ts', 'this.ctx.rules.inquiryWarned', 'false'],
+  ['the guard lacks noticeAnsweredAgain', 'core/guard/objections.ts', 'rules.noticeAnsweredAgain', 'false'],
   [
-    'the guard lacks inquiryWarned',
-    'core/finality/synchrony-guard-messages.ts',
-    'this.ctx.rules.inquiryWarned',
+    'the guard lacks objectionsReadAtOnce',
+    'core/guard/provisional-certificates.ts',
+    'rules.objectionsReadAtOnce',
     'false',
   ],
-  [
-    'the guard lacks noticeAnsweredAgain',
-    'core/finality/synchrony-guard-messages.ts',
-    'rules.noticeAnsweredAgain',
-    'false',
-  ],
-  ['the guard lacks objectionsReadAtOnce', 'core/finality/synchrony-guard.ts', 'rules.objectionsReadAtOnce', 'false'],
   [
     'the guard lacks unevaluatedKept',
-    'core/finality/handle-incoming-certificates.ts',
+    'core/guard/provisional-certificates.ts',
     'this.ctx.rules.unevaluatedKept',
     'false',
   ],
-  ['the guard lacks voidingLocksInquired', 'core/finality/synchrony-guard.ts', 'rules.voidingLocksInquired', 'false'],
+  ['the guard lacks voidingLocksInquired', 'core/guard/accept-conditions.ts', 'rules.voidingLocksInquired', 'false'],
   [
     'the batch of a NOTICE is fetched from one signer only',
-    'core/finality/early-notices.ts',
+    'core/guard/early-notices.ts',
     'this.certificates.missing.isFetching(batchId)',
     'false',
   ],
@@ -103,14 +98,14 @@ export const BUGS: readonly Bug[] = [
   ],
   [
     'deadlock: entering an epoch needs a quorum',
-    'core/membership/epoch-transition.ts',
+    'core/guard/guarded-epochs.ts',
     'manifest.syncByzantineBound + 1',
     'manifest.quorum',
     'replicas',
   ],
   [
     'deadlock: verifying a log needs f_s + 1 others',
-    'core/finality/log-verification.ts',
+    'core/guard/log-verification.ts',
     'Math.min(required, syncByzantineBound, canVouch ? level.length : required)',
     'required',
     'replicas',
@@ -124,7 +119,7 @@ export const BUGS: readonly Bug[] = [
   ],
   [
     'a signer without links to a quorum does not poll',
-    'core/finality/finality-polls.ts',
+    'core/guard/finality-polls.ts',
     'Math.min(poll.absent.size, poll.maxAbsent)',
     'poll.absent.size > manifest.crashBound ? 0 : poll.absent.size',
     'replicas',
@@ -315,49 +310,49 @@ export const BUGS: readonly Bug[] = [
   ],
   [
     '0.3.0: a rebuilt view gets lower heights',
-    'core/voting/voter.ts',
-    'this.#withVerdict(batch, rebuildView(journal, known))',
-    'this.#withVerdict(batch, [rebuildView(journal, known)].map((view) => view && rebaseView(view, batch.keys, this.references.get(batch.id)?.heights ?? this.referenceHeights(batch.keys), journal.logs))[0])',
+    'core/guard/guarded-recovery.ts',
+    'isForgotten ? rebuildView(journal, known) : this.voter.viewForPromise(known)',
+    'isForgotten ? [rebuildView(journal, known)].map((view) => view && rebaseView(view, batch.keys, this.voter.references.get(batch.id)?.heights ?? this.voter.referenceHeights(batch.keys), journal.logs))[0] : this.voter.viewForPromise(known)',
   ],
   [
     '0.3.0: a vote is not restated after a rollback',
     'core/round/acceptor.ts',
-    'certificate ? undefined : this.voter.restate(known, vote.view)',
+    'certificate ? undefined : finality.recovery?.restate(known, vote.view)',
     'undefined',
   ],
   [
     '0.3.0: a replaced certificate waits for log verification',
     'core/signer.ts',
-    'this.components.certificates.replaced',
-    'this.#ctx.isVerifyingLog && this.components.certificates.replaced.rollback ? {} : this.components.certificates.replaced',
+    'this.components.finality.listener?.rollback',
+    'this.#ctx.isVerifyingLog ? undefined : this.components.finality.listener?.rollback',
   ],
   [
     '0.3.0: a replaced certificate waits for log verification',
-    'core/finality/replaced-certificates.ts',
+    'core/guard/replaced-certificates.ts',
     'this.rollback === undefined',
     'this.rollback === undefined || this.ctx.isVerifyingLog',
   ],
   [
     '0.3.0: a running signer ignores a replaced certificate',
-    'core/finality/replaced-certificates.ts',
+    'core/guard/replaced-certificates.ts',
     'rankOf(certificate) <= rankOf(held ?? committed.certificate)',
     'rankOf(certificate) <= rankOf(held ?? committed.certificate) || (!isVerifyingLog && !areEquivalent(committed.value, certificate.value, batch.keys, journal.historyOf(batch)))',
   ],
   [
     '0.3.0: a running signer ignores a replaced certificate',
-    'core/finality/replaced-certificates.ts',
+    'core/guard/replaced-certificates.ts',
     '!this.ctx.isVerifyingLog',
     'false',
   ],
   [
     '0.3.0: a running signer ignores a replaced certificate',
-    'core/finality/missed-ballots.ts',
+    'core/guard/missed-ballots.ts',
     '!rules.replacementsTaken',
     'true',
   ],
   [
     '0.3.0: a certificate that nobody can count forbids every accept',
-    'core/finality/synchrony-guard.ts',
+    'core/guard/finality-conditions.ts',
     'entriesWithDoubtfulHeights(certificate.votes, manifest).length > 0',
     'false',
   ],

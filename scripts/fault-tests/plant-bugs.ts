@@ -7,7 +7,9 @@
  * Each seed first runs with all remaining bugs together. A bug counts as found only if the seed
  * also fails with that bug alone, and passes without it.
  */
+
 import { isDeepStrictEqual } from 'node:util'
+import { rebaseView } from '../../src/lib/core/model/arrival-view.js'
 import { validateCertificate } from '../../src/lib/core/model/certificate.js'
 import { SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { BUGS } from './bugs.js'
@@ -29,7 +31,7 @@ function planted(name: string, right: unknown, wrong: unknown): unknown {
   return wrong
 }
 
-Object.assign(globalThis, { planted, problemOf: validateCertificate })
+Object.assign(globalThis, { planted, rebaseView, problemOf: validateCertificate })
 const unplanted = new Set(bugs)
 const bundle = await loadSweep(sweep, (path, source) =>
   bugs.reduce((text, bug) => {

@@ -9,6 +9,7 @@
  */
 import { parseArgs } from 'node:util'
 import { fake, fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
+import { createIdleContext } from '../../src/lib/core/assemble-signer.js'
 import type { Event } from '../../src/lib/core/events-and-effects.js'
 import { EquivocationDetector } from '../../src/lib/core/evidence/equivocation-detector.js'
 import { EvidenceVerifier } from '../../src/lib/core/evidence/evidence-verifier.js'
@@ -16,7 +17,6 @@ import { type Evidence, verifyEvidence } from '../../src/lib/core/model/evidence
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { boundsOf } from '../../src/lib/core/model/manifest.js'
 import type { Message } from '../../src/lib/core/model/message.js'
-import { SignerContext } from '../../src/lib/core/shared-signer-state.js'
 import { chooseByzantineSigners } from '../../src/lib/simulator/choose-byzantine-signers.js'
 import { ATTACK_CHOICES, DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
@@ -88,7 +88,7 @@ function namesOf(manifest: Manifest, evidence: readonly Evidence[]): Set<string>
 /** The evidence of one witness that received everything. */
 function pooledEvidence(manifest: Manifest, received: readonly Received[]): Evidence[] {
   const nobody = { blsSecretKey: new Uint8Array(32), linkSecretKey: new Uint8Array(32), check: () => undefined }
-  const ctx = new SignerContext({ self: 0, manifest, crypto: FAKE, ...nobody })
+  const ctx = createIdleContext({ self: 0, manifest, crypto: FAKE, ...nobody })
   const witness = new EquivocationDetector(ctx, new EvidenceVerifier(ctx, () => {}), () => {})
   for (const { message } of received)
     if ((message.type === 'propose' || message.type === 'have') && !ctx.journal.get(message.batch.id))

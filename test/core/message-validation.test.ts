@@ -6,6 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../src/lib/base/bitmap.js'
+import { createIdleContext } from '../../src/lib/core/assemble-signer.js'
 import {
   type Certificate,
   type Order,
@@ -23,7 +24,6 @@ import {
 } from '../../src/lib/core/model/signed-statement-digests.js'
 import { type Batch, makeBatch } from '../../src/lib/core/model/transaction.js'
 import { promiseSetOf } from '../../src/lib/core/recovery/aggregate-promises-into-proof.js'
-import { SignerContext } from '../../src/lib/core/shared-signer-state.js'
 import { Attack } from './attack.js'
 import { FAKE, HOP_MS } from './small-cluster.js'
 
@@ -106,7 +106,7 @@ function ofPromises(
   const promises = new Map<number, SignedPromise>([6, 7].map((liar) => [liar, story.promise(liar, b, 1, [])]))
   for (const { from, to, message } of story.cluster.sentOf('promise', b.id))
     if (to === 7 && from >= left) promises.set(from, message.promise)
-  const ctx = new SignerContext({
+  const ctx = createIdleContext({
     self: 7,
     manifest,
     crypto: FAKE,

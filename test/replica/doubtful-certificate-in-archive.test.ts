@@ -2,11 +2,11 @@
 /** Too few signers hold a batch to report its doubtful certificate as final (GUARD-40, EPOCH-36). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { SynchronyGuard } from '../../src/lib/core/finality/synchrony-guard.js'
+import { FinalityConditions } from '../../src/lib/core/guard/finality-conditions.js'
 import { scenario } from './simulation/scenario.js'
 
-const { isDoubtful } = SynchronyGuard.prototype
-test.after.each(() => void Object.assign(SynchronyGuard.prototype, { isDoubtful }))
+const { isDoubtful } = FinalityConditions.prototype
+test.after.each(() => void Object.assign(FinalityConditions.prototype, { isDoubtful }))
 
 test('a signer fetches the ended epoch from the only holder, while too few have pruned it for state sync', () =>
   scenario({ deltaMs: 50, retentionSeconds: 2 }, async (s) => {
@@ -25,7 +25,7 @@ test('a signer fetches the ended epoch from the only holder, while too few have 
     await s.commitUntilPruned(2)
     s.kill(4)
     // This stands in for a Byzantine signer that gave the archive signer a doubtful copy.
-    SynchronyGuard.prototype.isDoubtful = function (certificate) {
+    FinalityConditions.prototype.isDoubtful = function (certificate) {
       return certificate.batchId === missed || isDoubtful.call(this, certificate)
     }
     await s.start(0)

@@ -6,7 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import { mergeMultiSignatures, singleSignature } from '../../../src/lib/bls/multi-signature.js'
-import { SynchronyGuard } from '../../../src/lib/core/finality/synchrony-guard.js'
+import { createIdleContext } from '../../../src/lib/core/assemble-signer.js'
 import type { KnownBatch } from '../../../src/lib/core/journal/batch-state.js'
 import type { ExecutedBatchSummary } from '../../../src/lib/core/journal/snapshot.js'
 import { snapshotAfterStateSync } from '../../../src/lib/core/journal/snapshot.js'
@@ -16,9 +16,10 @@ import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests
 import { type Batch, makeBatch } from '../../../src/lib/core/model/transaction.js'
 import { voteSetOf } from '../../../src/lib/core/model/vote-set.js'
 import type { Value } from '../../../src/lib/core/model/vote-tally.js'
-import { SignerContext } from '../../../src/lib/core/shared-signer-state.js'
+import type { SignerContext } from '../../../src/lib/core/shared-signer-state.js'
 import { evaluateJustification } from '../../../src/lib/core/voting/derive-value-from-votes.js'
 import { getSigners, type SecretKeys } from '../../../src/lib/simulator/signer-keys.js'
+import { guardOf } from '../guard/parts.js'
 import { FAKE, SmallCluster } from '../small-cluster.js'
 
 const { manifest, keys } = getSigners(FAKE, { n: 5, tolerance: '1/2', deltaMs: 50, fanout: 2, regions: [], timing: {} })
@@ -53,7 +54,7 @@ function emptyVotes(one: typeof manifest, secrets: readonly SecretKeys[], batchI
 }
 
 function contextWith(...past: ExecutedBatchSummary[]): SignerContext {
-  const context = new SignerContext({
+  const context = createIdleContext({
     self: 0,
     manifest,
     crypto: FAKE,
@@ -85,12 +86,14 @@ test('a fast certificate that omits a pruned batch is not final, and is void if 
     votes: emptyVotes(manifest, keys, batch.id),
   }
   for (const isFast of [true, false]) {
-    const guard = new SynchronyGuard(contextWith(outline(earlier, isFast)))
-    assert.is(guard.isFinal(known, certificate, nothingBefore), false)
-    assert.is(guard.isVoid(known, { certificate, value: nothingBefore }), !isFast)
+    const { finality } = contextWith(outline(earlier, isFast))
+    const isFinal = (value: Value) => guardOf(finality).conditions.isFinal(known, { certificate, value })
+    const isVoid = (value: Value) => !finality.bindingOf({ ...known, provisional: { certificate, value } })
+    assert.is(isFinal(nothingBefore), false)
+    assert.is(isVoid(nothingBefore), !isFast)
     const behind: Value = { base: new Map([['a', 1]]), predecessors: [], tallies: null }
-    assert.is(guard.isFinal(known, certificate, behind), true)
-    assert.is(guard.isVoid(known, { certificate, value: behind }), false)
+    assert.is(isFinal(behind), true)
+    assert.is(isVoid(behind), false)
   }
 })
 

@@ -2,10 +2,12 @@
  * Recognizes the one stall that a Byzantine signer may cause (protocol/waiting.md, *A contested
  * batch*): too few honest signers can report a contested batch as final, and no ballot can succeed.
  */
+
 import { rankOf } from '../../../src/lib/core/model/certificate.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import type { Replica } from '../../../src/lib/replica/replica.js'
 import type { Voting } from '../../../src/lib/replica/voting/voting.js'
+import { guardOf } from '../../core/guard/parts.js'
 
 /** How an honest signer stands towards a batch that another one holds as contested. */
 export interface Standing {
@@ -18,7 +20,7 @@ export interface Standing {
 export function contestedBatches(replicas: readonly Replica<Voting>[]): Standing[][] {
   const contested = replicas.flatMap(({ journal, role }) =>
     [...journal.unexecutedBatches()].filter(({ batch, provisional, committed }) => {
-      const notice = role.signer.components.guard.noticeOf(batch.id)
+      const notice = provisional && guardOf(role.signer.components.finality).notices.highestOf(batch.id)
       return provisional && !committed && notice && notice.ballot > rankOf(provisional.certificate)
     }),
   )

@@ -33,9 +33,8 @@ export function gossipContentOf(ctx: SignerContext, batchId: Id, { statements }:
   const isRecovered = all.some(({ statement }) => statement.type === 'promise')
   const needsGossip = (one: Statement): boolean => {
     const isContradicted = (by: Statement) => all.some(({ statement }) => contradict(by, statement))
-    // With the synchrony guard on, ORDER messages need no gossip, because NOTICE messages already
-    // announce each ORDER to all signers.
-    if (one.type === 'order') return !ctx.isGuarded && !isDecidedWithoutContest(ctx, batchId, one)
+    // An ORDER message that is announced to all signers needs no gossip.
+    if (one.type === 'order') return !ctx.finality.announcements && !isDecidedWithoutContest(ctx, batchId, one)
     // A signer may have endorsed both ORDER messages of a coordinator that has signed two.
     const hasRival = one.type === 'endorse' && isContradicted({ ...one, type: 'order' })
     return (isRecovered && one.type !== 'vote') || hasRival || isContradicted(one)

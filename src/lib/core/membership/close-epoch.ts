@@ -36,7 +36,6 @@ export class EpochCloser {
     private readonly conditions: FenceConditions,
     private readonly voter: Voter,
     private readonly certificates: Certificates,
-    private readonly onLogDiverged: (reason: string, validBatches: number) => void,
   ) {
     this.#closings = new ClosingCertificates(ctx)
   }
@@ -55,23 +54,10 @@ export class EpochCloser {
     this.#closings.record()
     this.conditions.closed = this.#closings.held
     if (journal.closingReconfiguration !== undefined || this.ctx.isNonVoting) return
-    const validBatches = Math.max(journal.pruned, journal.epochStartPosition)
-    if (this.#hasExecutedOtherBatches() && validBatches < journal.logs.count)
-      return this.onLogDiverged('the epoch was closed without a batch that this signer has executed', validBatches)
+    if (this.ctx.finality.epochs?.rollBackIfClosedOtherwise()) return
     this.#reportIfChanged()
     for (const fenceId of journal.fences) this.voter.tryVote(fenceId)
     this.conditions.retryAccepts()
-  }
-
-  /**
-   * The others may have moved a batch behind the fence while this signer was down (EPOCH-50). Log
-   * verification misses that if the batch has no keys.
-   */
-  #hasExecutedOtherBatches(): boolean {
-    const { journal, isGuarded } = this.ctx
-    const { closing } = journal
-    if (!isGuarded || !closing) return false
-    return journal.logs.count >= closing.executed && !isSameSet(closing, journal.executedSet)
   }
 
   /** Sends a new report if the last one is outdated, at most once per `orderWaitMs`. */

@@ -6,7 +6,6 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
-import type { GuardMessages } from '../finality/synchrony-guard-messages.js'
 import { isFence } from '../model/dependency-keys.js'
 import { batchIdOf, type Message } from '../model/message.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -19,7 +18,6 @@ export class CrossEpochMessages {
     private readonly ctx: SignerContext,
     private readonly admission: BatchAdmission,
     private readonly certificates: Certificates,
-    private readonly notices: GuardMessages,
     private readonly logSync: LogSync,
     private readonly epochTransition: EpochTransition,
   ) {}
@@ -39,10 +37,9 @@ export class CrossEpochMessages {
     const batchId = batchIdOf(message) ?? ''
     if (message.type === 'have') this.#ignoreBatch(batchId)
     if (epoch > manifest.epoch) this.#onLaterEpoch(from, message)
-    else if (message.type === 'certificate') {
-      const known = this.ctx.journal.get(batchId)
-      if (known) this.certificates.replaced.receive(from, known, message.certificate)
-    } else if (message.type !== 'have') this.#sendOutcome(from, batchId)
+    else if (message.type === 'certificate')
+      this.ctx.finality.provisional?.considerReplacement(from, message.certificate)
+    else if (message.type !== 'have') this.#sendOutcome(from, batchId)
     return true
   }
 
@@ -66,7 +63,7 @@ export class CrossEpochMessages {
     // Send the certificate even if the batch was not executed in its epoch. The recipient needs the
     // certificate to tell whether the batch is ordered before or after the reconfiguration that
     // ended the epoch.
-    if (known?.committed) this.notices.sendCertificate(from, known)
+    if (known?.committed) this.certificates.sendCertificate(from, known)
     else this.logSync.compareWith(from)
   }
 

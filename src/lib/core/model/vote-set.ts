@@ -3,12 +3,11 @@
  * over votes, with the full arrival views so that any node can count the votes.
  */
 
-import { countBits, countSigners } from '../../base/bitmap.js'
+import { countBits } from '../../base/bitmap.js'
 import { compareBytes, type Id, toHex } from '../../base/bytes.js'
 import { type Decoded, list, object } from '../../base/codec.js'
 import type { MultiSignature } from '../../bls/multi-signature.js'
 import { type ArrivalView, viewCodec } from './arrival-view.js'
-import type { Bounds } from './manifest.js'
 import { LIMITS } from './protocol-limits.js'
 import { bitmapCodec, blsSignatureCodec, type SigningDomain, voteDigest } from './signed-statement-digests.js'
 import type { CountedView } from './vote-tally.js'
@@ -48,24 +47,4 @@ export function voteSetOf(multiSignature: MultiSignature, views: ReadonlyMap<Id,
 /** Returns each arrival view in a vote set with the number of signers that voted with it. */
 export function countedViews(votes: VoteSet): CountedView[] {
   return votes.entries.map(({ view, signers }) => ({ view, count: countBits(signers) }))
-}
-
-/**
- * Returns the entries that give the highest height of some key, if at most f_s votes give that
- * height. Perhaps no log ever reaches it (protocol/guard.md, GUARD-40).
- */
-export function entriesWithDoubtfulHeights({ entries }: VoteSet, { syncByzantineBound }: Bounds): VoteSet['entries'] {
-  // Equal votes are the usual case, and a batch may have a thousand keys.
-  if (entries.length === 1 && countSigners(entries) > syncByzantineBound) return []
-  const highest = new Map<string, { height: number; votes: number }>()
-  for (const { view, signers } of entries) {
-    const votes = countBits(signers)
-    for (const [key, height] of view.heights) {
-      const top = highest.get(key)
-      if (!top || height > top.height) highest.set(key, { height, votes })
-      else if (height === top.height) top.votes += votes
-    }
-  }
-  const doubtful = [...highest].filter(([, { votes }]) => votes <= syncByzantineBound)
-  return entries.filter(({ view }) => doubtful.some(([key, { height }]) => view.heights.get(key) === height))
 }

@@ -13,11 +13,11 @@ import type { SignerContext } from '../shared-signer-state.js'
 const LEVEL_WAIT_HOPS = 1 / 8
 
 /**
- * Whether a ballot runs along a tree. With the synchrony guard none does, because every signer
- * announces each ballot to all others anyway.
+ * Whether a ballot runs along a tree. A tree saves nothing where every signer announces each
+ * ballot to all others anyway.
  */
-export function takesTree({ manifest, isGuarded }: SignerContext, ballot: number): boolean {
-  return ballot === TREE_BALLOT && isLargeCluster(manifest) && !isGuarded
+export function takesTree({ manifest, finality }: SignerContext, ballot: number): boolean {
+  return ballot === TREE_BALLOT && isLargeCluster(manifest) && !finality.announcements
 }
 
 /** The ballot's tree as one signer sees it: without the signers on which it cannot rely. */

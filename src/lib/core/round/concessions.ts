@@ -3,19 +3,19 @@
  * a forced value (protocol/recovery.md, *Conceding refused values*). Each of them may conflict with
  * the replacement of another, so the signer replaces them all in one step.
  */
+
 import { countSigners } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import { present } from '../../base/errors.js'
-import type { Certificates } from '../finality/handle-incoming-certificates.js'
-import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { type Order, stripOrder } from '../model/certificate.js'
 import { isLongRecovery } from '../model/long-recovery.js'
 import { forcedValue } from '../model/promise-validation.js'
 import { isSameValue } from '../model/signed-statement-digests.js'
+import type { StandingValue } from '../model/standing-value.js'
 import { omitsBatch, type Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import type { Justifications, StandingValue } from './justifications.js'
+import type { Justifications } from './justifications.js'
 
 /** Returns the values that count for a conflicting batch in ACCEPT-6. */
 export type StandingValues = (other: KnownBatch) => readonly StandingValue[]
@@ -33,8 +33,6 @@ export class Concessions {
 
   constructor(
     private readonly ctx: SignerContext,
-    private readonly certificates: Certificates,
-    private readonly guard: SynchronyGuard,
     private readonly justifications: Justifications,
   ) {}
 
@@ -96,21 +94,9 @@ export class Concessions {
     return [...planned.values()].slice(1)
   }
 
-  /**
-   * Returns the standing values that count against the value of a slow lock (GUARD-46). The ORDER
-   * that would replace an outdated accept may be uncountable until the locked batch is executed.
-   */
-  standingAgainstSlowLock(other: KnownBatch): StandingValue[] {
-    return this.justifications
-      .standingValuesOf(other)
-      .filter(({ justification }) => justification.type === 'certificate' || this.#mayBeFinal(justification.order))
-  }
-
   #countsAsForced({ batchId, proof }: Order): boolean {
     if (proof.type === 'votes') return false
-    // A fence may wait for the very batch that its outdated accept blocks (EPOCH-43), so too few
-    // signers would ever accept a new value to force it.
-    if (this.ctx.isGuarded && this.ctx.journal.fences.includes(batchId)) return true
+    if (this.ctx.finality.accepts?.isAlwaysForced(batchId)) return true
     return forcedValue(this.ctx, proof.promises, countSigners(proof.promises.statements)) !== undefined
   }
 
@@ -120,11 +106,6 @@ export class Concessions {
     const kept = this.#kept.get(batchId)
     if (!known?.accepted || !kept || kept.ballot <= known.accepted.ballot) return undefined
     if (known.committed || known.provisional || !this.ctx.maySign(known) || !this.admits(known, kept)) return undefined
-    return this.ctx.isGuarded && this.#mayBeFinal(known.accepted) ? undefined : kept
-  }
-
-  /** With more than f_a Byzantine signers, only the guard shows that an old value is not final. */
-  #mayBeFinal({ batchId, ballot }: Order): boolean {
-    return !this.guard.hasWaitedAbove(batchId, ballot) || this.certificates.unevaluatedVotesOf(batchId).length > 0
+    return this.ctx.finality.accepts?.mayBeFinal(known.accepted) ? undefined : kept
   }
 }

@@ -7,20 +7,21 @@
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
-import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import { HeldMessages } from '../held-messages.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import type { RequiredHeight } from '../model/arrival-view.js'
-import { type Justification, justifiedBatchId, type Order, rankOf, stripOrder } from '../model/certificate.js'
+import { type Justification, justifiedBatchId, type Order, rankOf } from '../model/certificate.js'
 import { maxMessageBytes } from '../model/cluster-size-limits.js'
+import type { Evaluation } from '../model/evaluation.js'
 import { isLongRecovery } from '../model/long-recovery.js'
 import type { MessageOf } from '../model/message.js'
 import { justificationsWithin } from '../model/promise-size-limits.js'
 import { LIMITS } from '../model/protocol-limits.js'
+import { type StandingValue, standingByCertificate, standingByOrder } from '../model/standing-value.js'
 import type { Batch } from '../model/transaction.js'
-import { omitsBatch, type Value } from '../model/vote-tally.js'
+import { omitsBatch } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import { type Evaluation, VerifiedJustification } from '../voting/derive-value-from-votes.js'
+import { VerifiedJustification } from '../voting/derive-value-from-votes.js'
 
 /** The bytes of justifications in one response. Every ORDER that a signer accepts is smaller. */
 function responseBytes(n: number): number {
@@ -36,12 +37,6 @@ function fitsIntoResponse(justification: Justification, n: number): boolean {
 function responseWith(justifications: readonly Justification[], n: number): Justification[] {
   const ordinary = justificationsWithin(justifications, LIMITS.messageBytes - 256)
   return ordinary.length > 0 ? ordinary : justificationsWithin(justifications, responseBytes(n)).slice(0, 1)
-}
-
-/** A value that a signer assumes for a batch, with the proof that it can show for it. */
-export interface StandingValue {
-  readonly value: Value
-  readonly justification: Justification
 }
 
 interface PendingRequest {
@@ -68,46 +63,31 @@ export class Justifications {
   constructor(
     private readonly ctx: SignerContext,
     private readonly certificates: Certificates,
-    private readonly guard: SynchronyGuard,
   ) {}
 
   /**
    * Returns the value that this signer currently assumes for a batch. For a committed batch, that
-   * is the committed value. Otherwise it is the value of the provisional certificate (the lock) or
+   * is the committed value. Otherwise it is the value of the provisional certificate or
    * the value that this signer last accepted, whichever comes from the higher ballot.
    */
   standingValueOf(known: KnownBatch | undefined): StandingValue | undefined {
     if (!known) return undefined
     const { accepted } = known
-    const binding = this.guard.bindingOf(known)
+    const binding = this.ctx.finality.bindingOf(known)
     const holds = binding && (known.committed || !accepted || rankOf(binding.certificate) >= accepted.ballot)
-    if (holds) return { value: binding.value, justification: { type: 'certificate', certificate: binding.certificate } }
-    return accepted && { value: accepted.value, justification: { type: 'order', order: stripOrder(accepted) } }
+    return holds ? standingByCertificate(binding) : accepted && standingByOrder(accepted)
   }
 
   /**
-   * Also returns the earlier values that may have a hidden lock (LOCK-10), or with the guard a
-   * hidden certificate that nothing has replaced yet (GUARD-43), and the value that this signer has
-   * proposed in a long recovery (NACK-11).
+   * Also returns the earlier values that a hidden quorum may support, and the value that this signer
+   * has proposed in a long recovery (NACK-11).
    */
   standingValuesOf(known: KnownBatch): StandingValue[] {
-    const { isGuarded, rules } = this.ctx
-    const { committed, provisional, superseded = [], endorsed = [] } = known
     const standing = this.standingValueOf(known)
     const values = standing ? [standing] : []
-    if (committed || (isGuarded && !rules.acceptsKept)) return values
-    if (provisional?.certificate.type === 'slow')
-      values.push({
-        value: provisional.value,
-        justification: { type: 'certificate', certificate: provisional.certificate },
-      })
-    const earlier = isGuarded
-      ? superseded.filter(({ ballot }) => !provisional || ballot > rankOf(provisional.certificate))
-      : endorsed.slice(rules.endorsementsKept ? 0 : -1)
+    if (known.committed) return values
     const own = this.ownOrderOf(known)
-    for (const order of own ? [...earlier, own] : earlier)
-      values.push({ value: order.value, justification: { type: 'order', order: stripOrder(order) } })
-    return values
+    return [...values, ...this.ctx.finality.earlierValuesOf(known), ...(own ? [standingByOrder(own)] : [])]
   }
 
   /** Returns the last ORDER that this signer has sent for a batch, if that was in a long recovery. */
@@ -162,7 +142,7 @@ export class Justifications {
     let behindOn: RequiredHeight | undefined
     for (const justification of justifications) {
       const held = this.find(batch, justifiedBatchId(justification))?.justification
-      // A certificate replaces an ORDER message, because only it can void a lock (GUARD-26).
+      // A certificate replaces an ORDER message, because only it can void a fast certificate.
       if (rejected.has(justification) || held?.type === 'certificate' || held?.type === justification.type) continue
       const evaluation = fitsIntoResponse(justification, this.ctx.manifest.n)
         ? this.#verify(batch, justification)

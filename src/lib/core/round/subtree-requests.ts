@@ -52,15 +52,13 @@ export class SubtreeRequests {
     const aggregator = round.aggregatorOf(phase)
     const message = round.requestFor(phase)
     const isOwn = round.batch.initiator === self
-    // Allow extra time for accepts when the synchrony guard is on, because each signer waits one
-    // round trip (2Δ) for responses to its NOTICE before it accepts.
-    const guardMs = phase === 'accept' && this.ctx.isGuarded ? 2 * manifest.deltaMs : 0
+    const delayMs = phase === 'accept' ? this.ctx.acceptDelayMs : 0
     const { hopTimeoutMs } = manifest.timing
     const levelMs = Math.min(hopTimeoutMs, this.ctx.levelWaitMs(round.batch))
     for (const signer of signers) {
       const isConnected = this.ctx.connected.has(signer)
       const levels = round.tree.depthBelow(signer) + 1
-      const dueAt = now + guardMs + levels * levelMs
+      const dueAt = now + delayMs + levels * levelMs
       aggregator.dueAt.set(signer, dueAt)
       // A provably faulty or unresponsive signer still gets the request, but is not waited for: its
       // children are contacted directly.
@@ -71,15 +69,15 @@ export class SubtreeRequests {
       }
       aggregator.awaiting.add(signer)
       this.#sendDown(signer, message, isOwn)
-      const lateAt = now + guardMs + levels * hopTimeoutMs
+      const lateAt = now + delayMs + levels * hopTimeoutMs
       timers.set(`${phase} ${round.batch.id} ${signer}`, dueAt, () => this.#onDue(round, phase, signer, lateAt))
-      this.hangs.onRequested(round, phase, signer, guardMs)
+      this.hangs.onRequested(round, phase, signer, delayMs)
     }
     // Send the shares collected so far before the parent's timeout expires, even if children are
     // missing, so that the parent does not consider this signer unresponsive.
     const below = round.tree.depthBelow(self)
     if (below > 0)
-      timers.setIfEarlier(`flush ${phase} ${round.batch.id}`, now + guardMs + levelMs * below, () =>
+      timers.setIfEarlier(`flush ${phase} ${round.batch.id}`, now + delayMs + levelMs * below, () =>
         this.shares.sendUp(round, phase, true),
       )
   }

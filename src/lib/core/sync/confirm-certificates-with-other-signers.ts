@@ -5,10 +5,10 @@
  * certificate, an honest signer has verified it and its value is final.
  */
 
-import { fromHex, type Id } from '../../base/bytes.js'
+import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd, inChunks } from '../../base/collections.js'
-import { sha256Id } from '../../base/hash.js'
 import { HeldMessages } from '../held-messages.js'
+import type { Journal } from '../journal/journal.js'
 import { type Certificate, certificateDigest } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
@@ -17,12 +17,13 @@ import type { Batch } from '../model/transaction.js'
 import { witnessesNeeded } from '../model/witnesses.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
-/** The maximum number of open attestation queries, and of cached digests. */
+/** The maximum number of open attestation queries. */
 const MAX_ENTRIES = 4096
 
-/** Lets an unverified signer show which certificate it holds, without attesting to it (SYNC-11). */
-export function unverifiedDigest(digest: Id): Id {
-  return sha256Id(fromHex(digest))
+/** Returns the digest of a batch's certificate, or null if it is unexecuted or pruned. */
+export function executedDigestOf(journal: Journal, batchId: Id): Id | null {
+  const certificate = journal.isExecuted(batchId) && journal.batches.certificateOf(batchId)
+  return certificate ? certificateDigest(certificate) : null
 }
 
 /** The attestations collected for one batch. */
@@ -44,8 +45,6 @@ export class CertificateAttestations {
   readonly #waiting = new HeldMessages(4)
   /** The signers that missed the response deadline, until they respond or reconnect. */
   readonly #unresponsive = new Set<number>()
-  /** Log verification needs the digest of each certificate once for every other signer. */
-  readonly #digests = new Map<Id, Id>()
 
   constructor(private readonly ctx: SignerContext) {}
 
@@ -97,10 +96,12 @@ export class CertificateAttestations {
     this.ctx.send(signer, { type: 'certified-request', ids })
   }
 
+  /** Discards what a signer has attested. */
+  forgetSigner(signer: number): void {
+    for (const { holders } of this.#queries.values()) for (const signers of holders.values()) signers.delete(signer)
+  }
+
   onConnected(signer: number): void {
-    // The signer may have rolled back what it attested, and then no longer counts as faulty.
-    if (this.ctx.isGuarded)
-      for (const { holders } of this.#queries.values()) for (const signers of holders.values()) signers.delete(signer)
     this.#unresponsive.delete(signer)
     const ids = [...this.#queries].flatMap(([batchId, { awaited }]) => (awaited.has(signer) ? batchId : []))
     for (const part of inChunks(ids, LIMITS.idsPerFetch)) this.#request(signer, part)
@@ -118,37 +119,7 @@ export class CertificateAttestations {
    * executed each listed batch.
    */
   buildResponse({ ids }: MessageOf<'certified-request'>): MessageOf<'certified'> {
-    return {
-      type: 'certified',
-      items: ids.map((batchId) => {
-        const digest = this.digestOf(batchId)
-        if (!digest) return { batchId, digest: this.#waitingDigestOf(batchId) }
-        return { batchId, digest: this.ctx.isVerifyingLog ? unverifiedDigest(digest) : digest }
-      }),
-    }
-  }
-
-  /** Shows a possible replacement that is not executed yet. Null could pass for pruning (RESTART-18). */
-  #waitingDigestOf(batchId: Id): Id | null {
-    const { journal, isGuarded } = this.ctx
-    const certificate = isGuarded && journal.waiting.has(batchId) ? journal.batches.certificateOf(batchId) : undefined
-    return certificate?.type === 'slow' ? unverifiedDigest(certificateDigest(certificate)) : null
-  }
-
-  /** Returns the digest of a batch's certificate, or null if it is unexecuted or pruned. */
-  digestOf(batchId: Id): Id | null {
-    const { journal, isVerifyingLog } = this.ctx
-    const cached = this.#digests.get(batchId)
-    if (cached) return cached
-    const certificate = journal.isExecuted(batchId) && journal.batches.certificateOf(batchId)
-    if (!certificate) return null
-    const digest = certificateDigest(certificate)
-    if (isVerifyingLog) dropOldest(this.#digests.set(batchId, digest), MAX_ENTRIES)
-    return digest
-  }
-
-  onLogVerified(): void {
-    this.#digests.clear()
+    return { type: 'certified', items: ids.map((batchId) => ({ batchId, digest: this.ctx.finality.attest(batchId) })) }
   }
 
   onCertified(from: number, { items }: MessageOf<'certified'>): void {
@@ -228,14 +199,9 @@ export class CertificateAttestations {
   }
 
   onBatchCommitted(batchId: Id): void {
-    const { isGuarded, timers, now } = this.ctx
     this.#queries.delete(batchId)
     const retries = this.#waiting.take(batchId)
-    // A waiting certificate may replace the committed one, and may not be sent again (GUARD-32).
-    if (isGuarded && retries.length > 0)
-      timers.set(`postponed ${batchId}`, now, () => {
-        for (const retry of retries) retry()
-      })
+    if (retries.length > 0) this.ctx.finality.provisional?.onOvertaken(batchId, retries)
   }
 
   onDisconnected(signer: number): void {

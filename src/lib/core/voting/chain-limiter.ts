@@ -118,11 +118,10 @@ export class ChainLimiter {
 
   /** Whether this signer holds too many unexecuted batches of the root signer (PROPOSE-14). */
   #exceedsPile({ id, keys, initiator }: Batch, { from, isHeld, outOfSequence }: Delivery): boolean {
-    const { journal, isGuarded } = this.ctx
+    const { finality } = this.ctx
     // Each honest signer may have begun with another fence, and one must reach them all.
     if (isFence(keys) && isHeld && getOrAdd(this.#firstFenceFrom, from, () => id) === id) return false
-    // With the guard, an accept of the fence may wait for any batch of an honest signer (EPOCH-43).
-    if (isGuarded && !isFence(keys) && journal.fences.length > 0) return false
+    if (finality.epochs?.mayHoldUpFence(keys)) return false
     return this.isAtLimit(initiator, outOfSequence)
   }
 

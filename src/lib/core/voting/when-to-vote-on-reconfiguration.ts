@@ -4,9 +4,8 @@
  * because the signer waits until they are *stable*: a quorum has reported executing them too.
  */
 import type { Id } from '../../base/bytes.js'
-import { isFence } from '../model/dependency-keys.js'
 import { type ExecutedSet, isSameSet } from '../model/epoch-closing-certificate.js'
-import { omitsBatch, type Value } from '../model/vote-tally.js'
+import type { Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 export class FenceConditions {
@@ -35,26 +34,13 @@ export class FenceConditions {
 
   /**
    * Whether this signer may accept a value for a fence now. Every batch that the value leaves out
-   * must be stable, or one that this signer will never help to order before the fence. Without the
-   * guard, the votes behind the value show the latter (protocol/why.md, *Safety of
-   * reconfiguration*).
+   * must be stable, or one that this signer will never help to order before the fence. The votes
+   * behind the value show the latter (protocol/why.md, *Safety of reconfiguration*).
    */
   mayAccept(fenceId: Id, value: Value): boolean {
-    const { journal, rules, isGuarded } = this.ctx
+    const { rules, finality } = this.ctx
     if (rules.stableBeforeFenceAccept && !this.#isStable) return false
-    if (!isGuarded || !rules.fenceAwaitsEarlierBatches) return true
-    return [...journal.undecided].every(
-      (batchId) => !omitsBatch(value, batchId, journal.logs) || !this.#mayHaveVotedBefore(batchId, fenceId),
-    )
-  }
-
-  /** Whether this signer's vote on a batch may help to decide it without the fence. */
-  #mayHaveVotedBefore(batchId: Id, fenceId: Id): boolean {
-    const { journal } = this.ctx
-    const known = journal.get(batchId)
-    // A fence is never decided by votes alone, so the accept rules order any two fences.
-    if (!known || isFence(known.batch.keys)) return false
-    return known.isForgotten === true || journal.unvoted.has(batchId) || !known.frozen.pending.includes(fenceId)
+    return !finality.epochs?.mustAwaitBatches(fenceId, value)
   }
 
   /** Calls `retry` once this signer may accept the value, unless a higher ballot replaces it. */

@@ -1,16 +1,16 @@
 /**
- * Finalizes a contested lock with fewer than f_s + 1 reports while signers are down or left
- * behind (protocol/guard.md, GUARD-34). Each such signer is one of the f_s faulty signers, so one
- * reporter fewer can be Byzantine.
+ * Finalizes a contested certificate with fewer than f_s + 1 reports while signers are down or left
+ * behind (protocol/guard.md, GUARD-34). Too few running signers may be able to report the batch or
+ * to decide it again, and it would then stay provisional. But each missing signer is one of the f_s
+ * faulty signers, so one reporter fewer can be Byzantine.
  */
 import type { Id } from '../../base/bytes.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { valueDigest } from '../model/signed-statement-digests.js'
 import type { Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
-
-/** How long a link may take to open, in Δ: a dial-back request, TCP, TLS and the handshake. */
-export const LINK_OPENING_DELTAS = 16
+import { LINK_OPENING_DELTAS } from './link-waits.js'
+import type { Rechecks } from './rechecks.js'
 
 interface Poll {
   digest: Id
@@ -32,7 +32,10 @@ export class FinalityPolls {
   /** The signers that have lacked pruned batches on their latest connection. */
   readonly #lagging = new Set<number>()
 
-  constructor(private readonly ctx: SignerContext) {}
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly rechecks: Rechecks,
+  ) {}
 
   /** Begins a poll at a report, or at a timeout, whose TIMEOUT or INQUIRE asks for the reports. */
   begin({ batch, provisional }: KnownBatch): void {
@@ -46,7 +49,8 @@ export class FinalityPolls {
     this.#polls.set(batch.id, poll)
     // A signer whose link is still opening is not faulty.
     const absenceMs = Math.max(manifest.timing.recoveryTimeoutMs, LINK_OPENING_DELTAS * manifest.deltaMs)
-    // An earlier SYNC may be from a timely signer that was just about to catch up.
+    // A correct signer can lag for a moment. If its old SYNC counted it as faulty, the remaining
+    // reporters could all be Byzantine. Only a signer that still lags in mid-poll counts.
     if (this.#lagging.size > 0)
       timers.set(`poll lagging ${batch.id}`, now + absenceMs / 2, () => {
         poll.leftBehind = new Set()
@@ -54,13 +58,13 @@ export class FinalityPolls {
       })
     timers.set(`poll ${batch.id}`, now + absenceMs + 2 * manifest.deltaMs, () => {
       poll.isOver = true
-      upcalls.certificates.recheckFinality(batch.id)
+      this.rechecks.recheck(batch.id)
       this.#polls.delete(batch.id)
     })
   }
 
   onReport(from: number, batchId: Id, digest: Id): void {
-    // The recovery timer of the batch may not expire for a long time.
+    // A report starts a poll too, because the batch's recovery timer may have backed off for long.
     const known = this.ctx.journal.get(batchId)
     if (known) this.begin(known)
     const poll = this.#polls.get(batchId)

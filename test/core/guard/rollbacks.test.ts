@@ -11,10 +11,10 @@ import { findVoteContradiction } from '../../../src/lib/core/model/evidence.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { Attack } from '../attack.js'
+import { executesOnKey, fastWith, propose, voteOf } from '../finality/votes-with-heights.js'
 import { change } from '../membership/eviction.js'
 import { view } from '../model/evidence-samples.js'
 import { HOP_MS } from '../small-cluster.js'
-import { executesOnKey, fastWith, propose, voteOf } from './votes-with-heights.js'
 
 const test = suite('rollbacks')
 const DELTA_MS = 50
@@ -517,7 +517,7 @@ test('a restated view keeps the order of arrival when the records of the arrival
   const restated = [a, b].map(({ id }) => {
     const known = journal.get(id)
     assert.ok(known?.vote && !known.records)
-    return components.voter.restate(known, known.vote.view)
+    return components.finality.recovery?.restate(known, known.vote.view)
   })
   assert.equal(restated, [view([w.id]), view([w.id, a.id].sort())])
 })

@@ -1,9 +1,9 @@
 /** Keeps the NOTICE messages whose batch has not arrived, and fetches that batch (GUARD-6). */
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
+import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import type { MessageOf } from '../model/message.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import type { Certificates } from './handle-incoming-certificates.js'
 
 type Notice = MessageOf<'notice'>
 
@@ -27,7 +27,8 @@ export class EarlyNotices {
     // The log heights may be large, and the batch may never arrive.
     if (!earlier || earlier.ballot < ballot)
       dropOldest(notices.set(batchId, { ...notice, heights: new Map() }), MAX_NOTICES_PER_SENDER)
-    // The running fetch may wait for a Byzantine signer for longer than the guard waits.
+    // A Byzantine signer may have been asked for the batch first, and stay silent. The 4Δ would then
+    // pass before the fetch moves on to this sender, so it is asked at once.
     if (!earlier && this.certificates.missing.isFetching(batchId))
       this.ctx.send(from, { type: 'fetch', ids: [batchId] })
     return this.certificates.fetchFromHolder(batchId, from)

@@ -13,8 +13,8 @@ import { countedViews } from '../../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
 import { RETRIES_PER_BATCH } from '../../../src/lib/core/sync/batch-fetcher.js'
 import { Attack } from '../attack.js'
+import { fastWith } from '../finality/votes-with-heights.js'
 import { view } from '../model/evidence-samples.js'
-import { fastWith } from './votes-with-heights.js'
 
 const DELTA_MS = 50
 const LIARS = [6, 7, 8]

@@ -13,8 +13,8 @@ import { countedViews } from '../../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
 import { newIds } from '../../held-memory.js'
 import { Attack } from '../attack.js'
+import { fastWith } from '../finality/votes-with-heights.js'
 import { view } from '../model/evidence-samples.js'
-import { fastWith } from './votes-with-heights.js'
 
 const DELTA_MS = 50
 const ACCEPTORS = [1, 2]

@@ -1,6 +1,6 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { ComputationQueue } from '../../../src/lib/core/finality/time-sliced-task-queue.js'
+import { ComputationQueue } from '../../../src/lib/core/guard/time-sliced-task-queue.js'
 import { Timers } from '../../../src/lib/core/timers.js'
 
 const STEPS = 600

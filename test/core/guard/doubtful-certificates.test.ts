@@ -7,10 +7,10 @@ import { present } from '../../../src/lib/base/errors.js'
 import { signerEntry } from '../../../src/lib/core/model/manifest.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { Attack } from '../attack.js'
+import { executesOnKey, fastWith, propose } from '../finality/votes-with-heights.js'
 import { change } from '../membership/eviction.js'
 import { Liars, view } from '../model/evidence-samples.js'
 import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
-import { executesOnKey, fastWith, propose } from './votes-with-heights.js'
 
 const test = suite('doubtful certificates')
 const DELTA_MS = 50

@@ -9,8 +9,9 @@ import type { KnownBatch } from '../journal/batch-state.js'
 import type { Certificate } from '../model/certificate.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import { inquireAboutCommitted } from './certificate-comparison.js'
-import type { SynchronyGuard } from './synchrony-guard.js'
+import type { FinalityReports } from './finality-reports.js'
+import { inquireAboutCommitted } from './inquiries.js'
+import type { Notices } from './notices.js'
 
 /** The most certificates that are repeated for one signer. The oldest are dropped first. */
 const MAX_REPEATED = 16_384
@@ -21,7 +22,8 @@ export class MissedBallots {
 
   constructor(
     private readonly ctx: SignerContext,
-    private readonly guard: SynchronyGuard,
+    private readonly notices: Notices,
+    private readonly reports: FinalityReports,
   ) {}
 
   /** Asks whether the others have decided a batch again while there was no link (GUARD-38). */
@@ -39,17 +41,28 @@ export class MissedBallots {
    * before the batch is committed, which may discard its NOTICE messages.
    */
   beforeCommit({ batch, accepted }: KnownBatch, certificate: Certificate): void {
-    const { connected, isGuarded, rules } = this.ctx
-    if (!isGuarded || !rules.replacementsTaken || certificate.type !== 'slow') return
-    if (!accepted && !this.guard.noticeOf(batch.id)) return
+    const { connected, rules } = this.ctx
+    if (!rules.replacementsTaken || certificate.type !== 'slow') return
+    if (!accepted && !this.notices.has(batch.id)) return
     const message = { type: 'certificate', certificate } as const
-    // Every signer gets a report of a reconfiguration, and could finalize a lower certificate on it.
+    // The value of a reconfiguration is reported to all signers. One that holds a lower certificate
+    // for that value would finalize it on those reports, unless this one arrives first.
     const isForAll = isReconfiguration(batch.keys)
     for (const signer of connected) {
-      if (!isForAll && !this.guard.mayHoldLowerCertificate(signer, batch.id, certificate.ballot)) continue
+      if (!isForAll && !this.#mayHoldLowerCertificate(signer, batch.id, certificate.ballot)) continue
       this.ctx.send(signer, message)
       dropOldest(getOrAdd(this.#toRepeat, signer, () => new Set()).add(batch.id), MAX_REPEATED)
     }
+  }
+
+  /**
+   * Whether a signer may hold a final certificate below this ballot. A signer that announced the
+   * ballot has first reported its final value, and finalizes no lower certificate later.
+   */
+  #mayHoldLowerCertificate(signer: number, batchId: Id, ballot: number): boolean {
+    return (
+      this.reports.hasEverReported(signer, batchId) || !this.notices.get(batchId)?.respondedTo.get(signer)?.has(ballot)
+    )
   }
 
   /** The signer is running again. While it was frozen, the full queue of its link lost messages. */

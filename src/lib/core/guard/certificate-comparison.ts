@@ -4,12 +4,11 @@
  * that it holds for them. `replaced-certificates.ts` handles those.
  */
 import type { Id } from '../../base/bytes.js'
-import { inChunks } from '../../base/collections.js'
-import { rankOf } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import { type CertificateAttestations, unverifiedDigest } from '../sync/confirm-certificates-with-other-signers.js'
+import { type CertificateDigests, unverifiedDigest } from './certificate-digests.js'
+import { inquireAboutCommitted } from './inquiries.js'
 
 export class CertificateComparison {
   /** Whether the other signer lacks one of the certificates, for example after pruning. */
@@ -20,7 +19,7 @@ export class CertificateComparison {
 
   constructor(
     private readonly ctx: SignerContext,
-    private readonly attestations: CertificateAttestations,
+    private readonly digests: CertificateDigests,
     private readonly batches: Iterator<Id>,
   ) {
     this.#turnPage()
@@ -42,11 +41,13 @@ export class CertificateComparison {
     this.isPartial ||= items.some(({ digest }) => digest === null)
     const wasInquired = this.#differing.length > 0
     this.#differing = items.flatMap(({ batchId, digest }) => {
-      const own = this.attestations.digestOf(batchId)
+      const own = this.digests.of(batchId)
       return wasInquired || !own || digest === own || digest === unverifiedDigest(own) ? [] : batchId
     })
     const [first] = this.#differing
-    // INQUIRE may get no response, so a second request marks the end. No page repeats an id.
+    // A signer without a higher certificate may not respond to INQUIRE at all. A second request
+    // follows it, whose response shows that nothing more will come. That request names one batch
+    // twice, so that a late response to an ordinary page cannot pass for its response.
     if (first) this.#requested = [first, first]
     else this.#turnPage()
     return true
@@ -57,13 +58,4 @@ export class CertificateComparison {
     for (let next = this.batches.next(); !next.done; next = this.batches.next())
       if (this.#requested.push(next.value) === LIMITS.idsPerFetch) return
   }
-}
-
-/** Asks a signer whether it knows of anything that overrides the certificates of these batches. */
-export function inquireAboutCommitted(ctx: SignerContext, signer: number, ids: Iterable<Id>): void {
-  const items = [...ids].flatMap((batchId) => {
-    const certificate = ctx.journal.batches.certificateOf(batchId)
-    return certificate ? [{ batchId, rank: rankOf(certificate) + 1 }] : []
-  })
-  for (const part of inChunks(items, LIMITS.idsPerPage)) ctx.send(signer, { type: 'inquire', items: part })
 }

@@ -12,9 +12,9 @@ import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
 import { newIds } from '../../held-memory.js'
 import { Attack } from '../attack.js'
+import { fastWith } from '../finality/votes-with-heights.js'
 import { view } from '../model/evidence-samples.js'
 import { HOP_MS } from '../small-cluster.js'
-import { fastWith } from './votes-with-heights.js'
 
 const test = suite('lost objections')
 const DELTA_MS = 50

@@ -7,12 +7,15 @@
  * The log is confirmed if enough other signers have executed the same batches. A signer that lacks
  * some of these batches also counts, provided that their certificates still meet the conditions for
  * finality. Equal orders can come from different values, so the latest certificates are compared
- * too. `signer.ts` acts on the result.
+ * too. `log-verdict.ts` judges the batches that other signers lack.
  */
+
 import { type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import type { Steps } from '../../base/interruptible-computation.js'
+import { evictedSigner, otherSignerCount, requiredConfirmations } from '../finality/other-signers.js'
+import type { Rollback } from '../finality-interface.js'
 import { computeWatermark } from '../journal/compute-executed-watermark.js'
 import { canVouchForHandover } from '../journal/handover.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
@@ -22,10 +25,11 @@ import { LIMITS } from '../model/protocol-limits.js'
 import { THRESHOLDS } from '../model/thresholds.js'
 import type { PagedHeights } from '../ordering/read-key-logs-across-epochs.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import type { CertificateAttestations } from '../sync/confirm-certificates-with-other-signers.js'
-import { CertificateComparison, inquireAboutCommitted } from './certificate-comparison.js'
-import { type ReplacedCertificates, startOfCycle } from './replaced-certificates.js'
-import type { SynchronyGuard } from './synchrony-guard.js'
+import { CertificateComparison } from './certificate-comparison.js'
+import type { GuardParts } from './guard-parts.js'
+import { inquireAboutCommitted } from './inquiries.js'
+import { LogVerdict } from './log-verdict.js'
+import { countValidBatches } from './rollback-point.js'
 import { ComputationQueue } from './time-sliced-task-queue.js'
 
 /**
@@ -84,36 +88,27 @@ export class LogVerification {
    * the number of batches that this signer had executed when it sent the request.
    */
   readonly #pendingDigestRequests = new Map<number, number>()
-  /** For each batch about which all signers were asked, the time by which they have responded. */
-  readonly #answeredByAllAt = new Map<Id, number>()
+  readonly #verdict: LogVerdict
   readonly #digests: ComputationQueue
   #beganAt = 0
   #executedAtStart = 0
-  /** When a certificate was first found not to be final. */
-  #doubtedAt: number | undefined
   /** When each signer was last sent a digest of the local logs, which is expensive to compute. */
   readonly #digestSentAt = new Map<number, number>()
 
-  /**
-   * `onLogVerified` is called if the local log is confirmed. `onLogDiverged` is called if the local
-   * log conflicts with the cluster's log. Its arguments are a readable reason and the length of the
-   * prefix of the local log that remains valid.
-   */
   constructor(
     private readonly ctx: SignerContext,
-    private readonly guard: SynchronyGuard,
-    private readonly attestations: CertificateAttestations,
-    private readonly replaced: ReplacedCertificates,
+    private readonly parts: GuardParts,
     private readonly onLogVerified: () => void,
-    private readonly onLogDiverged: (reason: string, validBatches: number) => void,
+    private readonly rollBack: (rollback: Rollback) => void,
   ) {
+    this.#verdict = new LogVerdict(ctx, parts)
     this.#digests = new ComputationQueue(ctx)
   }
 
-  /** Starts verification if the synchrony guard is on and this signer has executed any batch. */
+  /** Starts verification if this signer has executed any batch. */
   begin(): void {
-    const { journal, isGuarded, rules } = this.ctx
-    if (!isGuarded || !rules.headsCompared || this.guard.otherSignerCount === 0 || journal.logs.count === 0) return
+    const { journal, rules } = this.ctx
+    if (!rules.headsCompared || otherSignerCount(this.ctx) === 0 || journal.logs.count === 0) return
     this.#heights = journal.logs.captureHeights()
     this.#beganAt = this.ctx.now
     this.#executedAtStart = journal.logs.count
@@ -123,7 +118,7 @@ export class LogVerification {
 
   onConnected(signer: number): void {
     if (!this.ctx.isVerifyingLog) return
-    inquireAboutCommitted(this.ctx, signer, this.#answeredByAllAt.keys())
+    this.#verdict.onConnected(signer)
     this.#sendRequest(signer)
   }
 
@@ -157,8 +152,8 @@ export class LogVerification {
    */
   get #requiredConfirmations(): number {
     return Math.min(
-      this.guard.requiredConfirmations,
-      Math.max(1, this.guard.otherSignerCount - this.#signersWithLostState.size),
+      requiredConfirmations(this.ctx),
+      Math.max(1, otherSignerCount(this.ctx) - this.#signersWithLostState.size),
     )
   }
 
@@ -285,7 +280,7 @@ export class LogVerification {
     comparison.inquiredAt ??= this.ctx.now
     if (!comparison.certificates) {
       inquireAboutCommitted(this.ctx, signer, comparison.missing)
-      comparison.certificates = new CertificateComparison(this.ctx, this.attestations, this.#uncompared(comparison))
+      comparison.certificates = new CertificateComparison(this.ctx, this.parts.digests, this.#uncompared(comparison))
     }
     const { missing, certificates, result, inquiredAt } = comparison
     if (!certificates.isDone) return this.#sendRequest(signer)
@@ -293,7 +288,8 @@ export class LogVerification {
     comparison.result = { missing, answeredAt, isPartial: certificates.isPartial || result?.isPartial === true }
     const confirming = this.#results.filter((one) => one.missing.size === 0)
     // A NOTICE may still be on its way over a new link, unless that signer has responded too.
-    const hasHeardAll = this.#results.length >= this.ctx.connected.size || this.ctx.now >= this.guard.finalityResumesAt
+    const hasHeardAll =
+      this.#results.length >= this.ctx.connected.size || this.ctx.now >= this.parts.waits.finalityResumesAt
     if (hasHeardAll && this.#areEnough(confirming, this.#requiredConfirmations)) this.#reportVerified()
   }
 
@@ -358,7 +354,11 @@ export class LogVerification {
     )
   }
 
-  /** A signer that lacks certificates counts only once the others have had time to show theirs. */
+  /**
+   * A signer that has pruned a certificate cannot show that it replaced the local one. If such signers
+   * responded first, the verification would end before a signer with the replacement is heard. They
+   * therefore count only once the others have had time to respond (RESTART-20).
+   */
   #areEnough(results: readonly ComparisonResult[], required: number): boolean {
     const isAwaited = (signer: number) => !this.#isExcluded(signer) && !this.#comparisons.get(signer)?.result
     const isWaiting = !this.#isOverdue && [...this.ctx.connected].some(isAwaited)
@@ -366,7 +366,7 @@ export class LogVerification {
   }
 
   #isExcluded(signer: number): boolean {
-    return signer === this.guard.evictedSigner || this.#signersWithLostState.has(signer)
+    return signer === evictedSigner(this.ctx) || this.#signersWithLostState.has(signer)
   }
 
   /**
@@ -443,87 +443,47 @@ export class LogVerification {
   }
 
   #evaluate(): void {
-    const { journal, manifest, timers, now } = this.ctx
-    if (this.#divergentSigners.size >= this.#requiredConfirmations) {
-      const signers = [...this.#divergentSigners.keys()].sort((a, b) => a - b).join(', ')
-      const others = [...this.#divergentSigners.values()]
-      const reason = `signers ${signers} have another log (${others[0]?.where})`
-      if (this.#executedAtStart === journal.pruned)
-        throw new MusigError(
-          'STORE_FAILED',
-          `${reason}, but this signer holds only pruned batches, which cannot be rolled back: the cluster has more Byzantine signers than it tolerates; start this signer with an empty store and a new key`,
-        )
-      // The others may have pruned the settled batches. If those differ too, the next check finds it.
-      const kept = journal.settled < this.#executedAtStart ? journal.settled : 0
-      return this.#reportDivergence(reason, new Set(others.flatMap(({ from }) => [...from])), kept)
-    }
+    const { timers, now } = this.ctx
+    const contradicting = this.#divergentSigners.size
+    if (contradicting >= this.#requiredConfirmations) return this.#rollBackContradicted()
     const completed = this.#results.filter(({ answeredAt }) => answeredAt <= now)
     const sufficient = this.#sufficientConfirmations(completed)
     if (!this.#areEnough(completed, sufficient)) return
-    // A Byzantine signer could begin another pause before each regular evaluation.
-    if (now < this.guard.finalityResumesAt)
-      return timers.set('compare after pause', this.guard.finalityResumesAt, () => this.#evaluate())
-    const missing = [...new Set(completed.flatMap((comparison) => [...comparison.missing]))]
-    const holdersOf = (batchId: Id) => completed.filter((comparison) => !comparison.missing.has(batchId)).length
-    // So few signers may all lie about a batch that the rest have pruned, and cannot supply again.
-    const mayBePruned = (batchId: Id) => completed.length - holdersOf(batchId) <= manifest.crashBound
-    const isLowered = this.#isOverdue && this.#divergentSigners.size <= manifest.crashBound
-    const unconfirmed = missing.filter((batchId) => {
-      const required = isLowered && mayBePruned(batchId) ? manifest.syncByzantineBound : sufficient
-      return holdersOf(batchId) < Math.min(required, sufficient)
-    })
-    const doubtful = unconfirmed.filter((batchId) => {
-      if (this.replaced.has(batchId)) return true
-      const known = journal.get(batchId)
-      return known?.committed && !this.guard.isFinal(known, known.committed.certificate, known.committed.value)
-    })
-    if (doubtful.length === 0) {
-      const isAnswered = (batchId: Id) => (this.#answeredByAllAt.get(batchId) ?? Number.POSITIVE_INFINITY) <= now
-      const isWitnessed = completed.length >= sufficient + this.guard.maxLateSigners
-      return isWitnessed || unconfirmed.every(isAnswered) ? this.#reportVerified() : this.#inquireOfAll(missing)
-    }
-    // Do not report divergence while a batch that was announced in a NOTICE is still missing. A
-    // missing batch is assumed to conflict with every batch, so the local log may be confirmed once
-    // that batch arrives. A Byzantine signer can keep announcing such batches, so the wait is limited.
-    this.#doubtedAt ??= now
-    if (this.guard.hasUnknownBatchNotices && now < this.#doubtedAt + manifest.timing.recoveryTimeoutMs) return
-    if (!this.#isOverdue && unconfirmed.some(mayBePruned)) return
-    // Earlier epochs stay, because the others may prune them before this signer has fetched them
-    // again. The verification after the rollback checks them once more.
-    const epochOf = (batchId: Id) => journal.get(batchId)?.batch.epoch ?? 0
-    const epoch = doubtful.reduce((first, batchId) => Math.min(first, epochOf(batchId)), journal.manifest.epoch)
-    const affected = [...doubtful, ...unconfirmed.filter((batchId) => epochOf(batchId) >= epoch)]
-    this.#reportDivergence(`batch ${doubtful[0]} is not final any more`, new Set(affected))
+    // No certificate is final during a pause. The evaluation follows right at its end, because a
+    // Byzantine signer could reconnect, and so begin another pause, before each regular one.
+    const { finalityResumesAt } = this.parts.waits
+    if (now < finalityResumesAt) return timers.set('compare after pause', finalityResumesAt, () => this.#evaluate())
+    const missingBySigner = completed.map(({ missing }) => missing)
+    const verdict = this.#verdict.judge({ missingBySigner, sufficient, contradicting, isOverdue: this.#isOverdue })
+    if (verdict === 'verified') this.#reportVerified()
+    else if (verdict !== 'pending') this.rollBack(verdict)
   }
 
-  /** The signers that have responded may all be Byzantine, or have entered the epoch late. */
-  #inquireOfAll(batchIds: readonly Id[]): void {
-    const { connected, now, manifest } = this.ctx
-    const unasked = batchIds.filter((batchId) => !this.#answeredByAllAt.has(batchId))
-    for (const batchId of unasked) this.#answeredByAllAt.set(batchId, now + 2 * manifest.deltaMs)
-    for (const signer of connected) inquireAboutCommitted(this.ctx, signer, unasked)
-  }
-
-  /**
-   * Reports that the local log has diverged from the cluster's log. `from` holds the batches at
-   * which the logs differ, and the local log remains valid up to the earliest of them. An undefined
-   * entry means that the point of divergence is unknown. In that case only the oldest part of the
-   * log is kept: the pruned batches, and the first `kept` unless they end inside a dependency cycle.
-   */
-  #reportDivergence(reason: string, from: ReadonlySet<Id | undefined>, kept = 0): void {
-    const { logs, pruned } = this.ctx.journal
-    const positions = [...from].flatMap((batchId) => (batchId === undefined ? 0 : (logs.positionOf(batchId) ?? [])))
-    const floor = Math.max(pruned, startOfCycle(this.ctx.journal, kept))
-    this.onLogDiverged(reason, Math.max(floor, positions.length === 0 ? 0 : Math.min(...positions)))
+  #rollBackContradicted(): void {
+    const { journal } = this.ctx
+    const signers = [...this.#divergentSigners.keys()].sort((a, b) => a - b).join(', ')
+    const others = [...this.#divergentSigners.values()]
+    const reason = `signers ${signers} have another log (${others[0]?.where})`
+    if (this.#executedAtStart === journal.pruned)
+      throw new MusigError(
+        'STORE_FAILED',
+        `${reason}, but this signer holds only pruned batches, which cannot be rolled back: the cluster has more Byzantine signers than it tolerates; start this signer with an empty store and a new key`,
+      )
+    // A hash does not say where two logs part. The settled batches stay at first, because the others
+    // may have pruned them. If they differ too, the verification after the rollback finds it.
+    const kept = journal.settled < this.#executedAtStart ? journal.settled : 0
+    const differing = others.flatMap(({ from }) => [...from])
+    this.rollBack({ reason, validBatches: countValidBatches(journal, differing, kept) })
   }
 
   #reportVerified(): void {
-    // Until its links are open, this signer can neither object nor hear a NOTICE.
-    if (this.guard.awaitsAnyLink) return
+    // The others count a verified signer as correct, and rely on its objections. It can neither hear
+    // a NOTICE nor object over a link that is still opening.
+    if (this.parts.waits.awaitsAnyLink) return
     this.ctx.isVerifyingLog = false
     for (const timer of ['compare', 'compare after pause']) this.ctx.timers.clear(timer)
-    this.attestations.onLogVerified()
-    this.replaced.onLogVerified()
+    this.parts.digests.onLogVerified()
+    this.parts.replaced.onLogVerified()
     this.onLogVerified()
   }
 }

@@ -3,18 +3,19 @@
  * records how far the log is settled (protocol/guard.md, RESTART-18). A link can drop any message,
  * so neither silence nor the order of responses counts as agreement.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
+import { requiredConfirmations } from '../finality/other-signers.js'
 import { rankOf } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { THRESHOLDS } from '../model/thresholds.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import { type CertificateAttestations, unverifiedDigest } from '../sync/confirm-certificates-with-other-signers.js'
 import type { LogSync } from '../sync/log-sync.js'
 import { reportsSameBatches } from '../sync/sync-digest.js'
-import { inquireAboutCommitted } from './certificate-comparison.js'
-import type { SynchronyGuard } from './synchrony-guard.js'
+import { type CertificateDigests, unverifiedDigest } from './certificate-digests.js'
+import { inquireAboutCommitted } from './inquiries.js'
 
 /** The comparison with one other signer. Positions are those of the local log. */
 interface Progress {
@@ -36,21 +37,21 @@ export class Settlement {
 
   constructor(
     private readonly ctx: SignerContext,
-    private readonly guard: SynchronyGuard,
-    private readonly attestations: CertificateAttestations,
+    private readonly digests: CertificateDigests,
     private readonly logSync: LogSync,
   ) {}
 
   /** Starts a comparison, or repeats one whose messages may have been lost. */
   onSync(from: number, message: MessageOf<'sync'>): void {
-    const { isGuarded, isNonVoting, journal, manifest, rules } = this.ctx
-    if (!isGuarded || isNonVoting || !rules.certificatesCompared) return
+    const { isNonVoting, journal, manifest, rules } = this.ctx
+    if (isNonVoting || !rules.certificatesCompared) return
     const progress = getOrAdd(
       this.#progress,
       from,
       (): Progress => ({ executed: 0, prunable: 0, end: 0, differing: new Map() }),
     )
-    // A replaced certificate can itself be the reason why no further batches are executed.
+    // Comparisons usually wait for many batches. But a signer with a replaced certificate can refuse
+    // every later batch, so that they never come. A log that has stopped growing is compared at once.
     const isIdle = message.executed === progress.executed
     progress.executed = message.executed
     if (reportsSameBatches(journal, message)) progress.prunable = message.executed
@@ -70,7 +71,7 @@ export class Settlement {
     progress.request = progress.fetched = undefined
     progress.differing.clear()
     for (const { batchId, digest } of items) {
-      const own = this.attestations.digestOf(batchId)
+      const own = this.digests.of(batchId)
       const isPruned = !digest && progress.end < progress.prunable && this.logSync.isHeldBy(from, progress.end + 1)
       if (own && digest !== own && !isPruned) {
         if (!digest || digest === unverifiedDigest(own)) {
@@ -110,7 +111,10 @@ export class Settlement {
     this.#progress.delete(signer)
   }
 
-  /** Two fast certificates can have different values (GUARD-36), and only HAVE shows a fast one. */
+  /**
+   * Another value need not be a replacement: two fast certificates can state one order from different
+   * bases (GUARD-36). INQUIRE brings only higher certificates, so this signer fetches the other one.
+   */
   #fetchNext(signer: number, progress: Progress): void {
     const [first] = progress.differing.keys()
     progress.fetched = first
@@ -139,7 +143,7 @@ export class Settlement {
 
   get #settled(): number {
     const positions = [...this.#progress.values()].map(agreedBy).sort((a, b) => b - a)
-    return Math.max(this.ctx.journal.settled, positions[this.guard.requiredConfirmations - 1] ?? 0)
+    return Math.max(this.ctx.journal.settled, positions[requiredConfirmations(this.ctx) - 1] ?? 0)
   }
 }
 

@@ -1,8 +1,10 @@
 // runs in CI
 /** Byzantine signers can start the waits of the synchrony guard, but cannot keep them running. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Attack } from '../attack.js'
+import { guardOf } from './parts.js'
 
 const LIAR = 5
 const RESTARTED = 4
@@ -85,7 +87,7 @@ test('GUARD-6: announced batches that arrive just in time do not keep fast certi
     cluster.run(3 * deltaMs)
     story.arrive(batch, honest)
   }
-  assert.is(cluster.signers[0]?.components.guard.hasUnknownBatchNotices, false)
+  assert.is(guardOf(cluster.signers[0]?.components.finality).notices.awaitsAnyBatch, false)
 })
 
 test.run()

@@ -2,7 +2,9 @@
  * Handles a higher certificate for a batch that is already committed (protocol/guard.md, *Replaced
  * certificates*). The other signers can decide a batch again while this signer cannot object.
  */
+
 import type { Id } from '../../base/bytes.js'
+import type { Rollback } from '../finality-interface.js'
 import type { Decision, KnownBatch } from '../journal/batch-state.js'
 import type { Journal } from '../journal/journal.js'
 import { findKeyAhead, type RequiredHeight } from '../model/arrival-view.js'
@@ -13,15 +15,14 @@ import { isSameValue } from '../model/signed-statement-digests.js'
 import type { Batch } from '../model/transaction.js'
 import { areEquivalent, omitsBatch, type Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import { predecessorsOf, startOfCycle } from './rollback-point.js'
 
-/** How many settled batches are searched for a further member of a dependency cycle. */
-const CYCLE_SEARCH = 1024
 /** The digest of no value. In FINALS, it takes the place of the sender's earlier report. */
 const NO_VALUE: Id = '0'.repeat(64)
 
 export class ReplacedCertificates {
   /** The rollback that a replacement requires. The signer performs it at the end of its step. */
-  rollback: { reason: string; validBatches: number } | undefined
+  rollback: Rollback | undefined
   /** The highest equivalent replacement for each executed batch, until the log is verified. */
   readonly #held = new Map<Id, Certificate>()
 
@@ -29,16 +30,17 @@ export class ReplacedCertificates {
 
   /** Handles an unverified certificate for a batch of any epoch. */
   receive(from: number, known: KnownBatch, certificate: Certificate): void {
-    const { journal, crypto, isGuarded, isVerifyingLog, rules } = this.ctx
+    const { journal, crypto, isVerifyingLog, rules } = this.ctx
     const { batch, committed } = known
-    if (!committed || certificate.type === 'fast' || !isGuarded || !rules.replacementsTaken) return
+    if (!committed || certificate.type === 'fast' || !rules.replacementsTaken) return
     const held = this.#held.get(batch.id)
     const manifest = journal.epochs.manifestOf(batch.epoch)
     if (!manifest || rankOf(certificate) <= rankOf(held ?? committed.certificate)) return
     const problem = validateCertificate(crypto, manifest, certificate)
     if (problem !== undefined) return this.ctx.suspect(from, `a certificate with ${problem}`, batch.id)
     if (isSameValue(manifest.clusterId, committed.value, certificate.value)) {
-      // Otherwise a hidden certificate of a rank between the two would pass for a replacement.
+      // Suppose that ballots 0 and 2 certified this value, and ballot 1 another. If this signer kept
+      // the certificate of ballot 0, a Byzantine signer could roll it back with that of ballot 1.
       this.#held.delete(batch.id)
       return this.#adopt(certificate)
     }
@@ -73,7 +75,7 @@ export class ReplacedCertificates {
   }
 
   #isChecked({ keys }: Batch): boolean {
-    return this.ctx.isGuarded && this.ctx.rules.replacementsTaken && !isReconfiguration(keys)
+    return this.ctx.rules.replacementsTaken && !isReconfiguration(keys)
   }
 
   #rollBackOmitted(batch: Batch, value: Value): void {
@@ -123,7 +125,9 @@ export class ReplacedCertificates {
     if (closing || !this.#mayYetExecute(batch.id)) return
     this.ctx.persist({ type: 'lock', certificate })
     this.ctx.upcalls.ballots.restartProgressTimer(batch.id)
-    // The links stay open, so a report would still count (GUARD-13). A waiting reconfiguration has none.
+    // This signer may have reported the old value as final. Its links stay open, so that report and
+    // those of f_s Byzantine signers would finalize the value elsewhere (GUARD-13). It has not
+    // reported a reconfiguration, because it does that only after executing one.
     if (!this.ctx.isInSignerSet || isReconfiguration(batch.keys)) return
     const withdrawal: MessageOf<'finals'> = { type: 'finals', items: [{ batchId: batch.id, valueDigest: NO_VALUE }] }
     for (const signer of this.ctx.connected) this.ctx.send(signer, withdrawal)
@@ -132,7 +136,7 @@ export class ReplacedCertificates {
   #adopt(certificate: Certificate): void {
     if (!this.ctx.journal.isExecuted(certificate.batchId)) {
       if (!this.#mayYetExecute(certificate.batchId)) return
-      // The lock takes the old value out of the execution scheduler.
+      // This record takes the old value out of the execution scheduler.
       this.ctx.persist({ type: 'lock', certificate })
     }
     this.ctx.persistAndExecute({ type: 'certificate', certificate })
@@ -144,26 +148,8 @@ export class ReplacedCertificates {
   }
 }
 
-function predecessorsOf(journal: Journal, batchId: Id | undefined): readonly Id[] {
-  return (batchId && journal.get(batchId)?.committed?.value.predecessors) || []
-}
-
 /** Whether equivalent values can give different orders, because two batches list each other. */
 function dependsOnTallies(journal: Journal, batchId: Id, old: Value, replacement: Value): boolean {
   if (!old.tallies && !replacement.tallies) return false
   return old.predecessors.some((named) => predecessorsOf(journal, named).includes(batchId))
-}
-
-/**
- * Returns the position at which the dependency cycle of the batch at `position` begins, because the
- * order of the whole cycle depends on that batch's value. The settled prefix may end inside the
- * cycle. Log verification, which follows every rollback, covers a cycle that outlasts the search.
- */
-export function startOfCycle(journal: Journal, position: number): number {
-  const { logs, pruned, settled } = journal
-  let start = position
-  for (let earlier = position - 1; earlier >= Math.max(pruned, Math.min(start, settled) - CYCLE_SEARCH); earlier--)
-    if (predecessorsOf(journal, logs.idAt(earlier)).some((named) => (logs.positionOf(named) ?? -1) >= start))
-      start = earlier
-  return start
 }
