@@ -52,7 +52,7 @@ export const BUGS: readonly Bug[] = [
     'false',
   ],
   ['the guard lacks inquiryWarned', 'core/guard/objections.ts', 'this.ctx.rules.inquiryWarned', 'false'],
-  ['the guard lacks noticeAnsweredAgain', 'core/guard/objections.ts', 'rules.noticeAnsweredAgain', 'false'],
+  ['the guard lacks noticeAnsweredAgain', 'core/guard/notices.ts', 'rules.noticeAnsweredAgain', 'false'],
   [
     'the guard lacks objectionsReadAtOnce',
     'core/guard/provisional-certificates.ts',

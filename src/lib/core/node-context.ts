@@ -3,9 +3,11 @@
  * manifest, the journal, timers, connections and the effects of the current step. It holds no
  * secret keys.
  */
+
 import { type Id, utf8 } from '../base/bytes.js'
 import { sha256Id } from '../base/hash.js'
 import type { Crypto } from '../bls/backend.js'
+import { Connections } from './connections.js'
 import type { Effect, ExecutedBatch, SuspicionKind } from './events-and-effects.js'
 import { Journal } from './journal/journal.js'
 import type { JournalMemory } from './journal/storage-interfaces.js'
@@ -36,6 +38,7 @@ export class NodeContext {
   journal: Journal
   /** The signers with a live connection to this node, never including this node itself. */
   readonly connected = new Set<number>()
+  readonly connections = new Connections()
   now = 0
   /**
    * The factor by which adaptive timeouts are extended because other signers currently respond more
@@ -52,6 +55,16 @@ export class NodeContext {
     this.crypto = crypto
     this.rules = { ...ALL_RULES, ...rules }
     this.journal = journal ?? new Journal(manifest, { rules: this.rules, memory })
+  }
+
+  onConnected(signer: number): void {
+    this.connected.add(signer)
+    this.connections.replace(signer)
+  }
+
+  onDisconnected(signer: number): void {
+    this.connected.delete(signer)
+    this.connections.close(signer)
   }
 
   /** Notes a reading of the wall clock, in Unix seconds. */

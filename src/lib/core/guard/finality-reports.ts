@@ -5,8 +5,10 @@
  * a value, crashes, and rolls that value back after its restart. H counted as faulty only until
  * then. Its old report and those of f_s Byzantine signers would make the replaced value final here.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
+import { ConnectionMap, ConnectionSet } from '../connections.js'
 import { valueDigest } from '../model/signed-statement-digests.js'
 import type { Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -15,30 +17,35 @@ import type { SignerContext } from '../shared-signer-state.js'
 const MAX_REPORTS_PER_SIGNER = 16_384
 
 export class FinalityReports {
-  /** By signer and batch, the digest of the value. Null stands for an earlier connection. */
-  readonly #reports = new Map<number, Map<Id, Id | null>>()
+  /** By signer and batch, the digest of the value. */
+  readonly #reports: ConnectionMap<Map<Id, Id>>
+  /** By signer, the batches that it has reported on any connection. */
+  readonly #everReported = new Map<number, Set<Id>>()
   /** For each batch with a doubtful certificate, the signers that have listed it in their logs. */
-  readonly #executedBy = new Map<Id, Set<number>>()
+  readonly #executedBy = new Map<Id, ConnectionSet>()
 
-  constructor(private readonly ctx: SignerContext) {}
+  constructor(private readonly ctx: SignerContext) {
+    this.#reports = new ConnectionMap(ctx.connections, 'latest')
+  }
 
   recordFinal(from: number, batchId: Id, digest: Id): void {
     dropOldest(getOrAdd(this.#reports, from, () => new Map()).set(batchId, digest), MAX_REPORTS_PER_SIGNER)
+    dropOldest(getOrAdd(this.#everReported, from, () => new Set()).add(batchId), MAX_REPORTS_PER_SIGNER)
   }
 
   recordExecuted(from: number, batchId: Id): void {
-    getOrAdd(this.#executedBy, batchId, () => new Set()).add(from)
+    getOrAdd(this.#executedBy, batchId, () => new ConnectionSet(this.ctx.connections, 'latest')).add(from)
   }
 
   /** Whether a signer has reported any value of a batch, on any connection. */
   hasEverReported(signer: number, batchId: Id): boolean {
-    return this.#reports.get(signer)?.has(batchId) === true
+    return this.#everReported.get(signer)?.has(batchId) === true
   }
 
   /** Whether so many signers report this value as final that one of them is correct. */
   isFinalElsewhere(batchId: Id, value: Value): boolean {
     const { clusterId, syncByzantineBound } = this.ctx.manifest
-    const reported = [...this.#reports.values()].flatMap((reports) => reports.get(batchId) ?? [])
+    const reported = this.#reports.values().flatMap((reports) => reports.get(batchId) ?? [])
     return reported.filter((digest) => digest === valueDigest(clusterId, value)).length > syncByzantineBound
   }
 
@@ -47,14 +54,11 @@ export class FinalityReports {
     return (this.#executedBy.get(batchId)?.size ?? 0) > this.ctx.manifest.syncByzantineBound
   }
 
-  onConnected(signer: number): void {
-    const reports = this.#reports.get(signer)
-    for (const batchId of reports?.keys() ?? []) reports?.set(batchId, null)
-    for (const signers of this.#executedBy.values()) signers.delete(signer)
-  }
-
   discard(batchId: Id): void {
-    for (const reports of this.#reports.values()) reports.delete(batchId)
+    for (const [signer, ids] of this.#everReported) {
+      ids.delete(batchId)
+      this.#reports.get(signer)?.delete(batchId)
+    }
     this.#executedBy.delete(batchId)
   }
 }

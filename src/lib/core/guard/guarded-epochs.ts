@@ -3,8 +3,10 @@
  * until a quorum has executed the reconfiguration, because slower signers may need its help to
  * finalize their batches. A batch on which it votes meanwhile is ordered after the reconfiguration.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
+import { ConnectionMap } from '../connections.js'
 import { evictedSigner, removedSigner, requiredConfirmations } from '../finality/other-signers.js'
 import type { EpochRules, Rollback } from '../finality-interface.js'
 import { isFence } from '../model/dependency-keys.js'
@@ -14,12 +16,14 @@ import type { SignerContext } from '../shared-signer-state.js'
 
 export class GuardedEpochs implements EpochRules {
   /** By signer and reconfiguration, the value digest that it reported on its latest connection. */
-  readonly #reported = new Map<number, Map<Id, Id>>()
+  readonly #reported: ConnectionMap<Map<Id, Id>>
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly rollBack: (rollback: Rollback) => void,
-  ) {}
+  ) {
+    this.#reported = new ConnectionMap(ctx.connections, 'latest')
+  }
 
   get mayRollBack(): boolean {
     return this.ctx.journal.closing === undefined
@@ -88,10 +92,6 @@ export class GuardedEpochs implements EpochRules {
 
   onReport(from: number, batchId: Id, digest: Id): void {
     getOrAdd(this.#reported, from, () => new Map()).set(batchId, digest)
-  }
-
-  onConnected(signer: number): void {
-    this.#reported.delete(signer)
   }
 
   /**

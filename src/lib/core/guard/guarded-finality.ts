@@ -124,14 +124,14 @@ export class GuardedFinality implements Finality, SignerListener {
   }
 
   onConnected(signer: number): void {
-    const { reports, polls, objections, inquiries, missedBallots } = this.parts
+    const { inquiries, missedBallots } = this.parts
+    // Without the guard, an attestation stays true for ever. Here its signer may have rolled back.
     this.signer.attestations.forgetSigner(signer)
-    for (const part of [reports, polls, objections, this.epochs]) part.onConnected(signer)
     for (const part of [this.announcements, inquiries, missedBallots, this.#verification]) part.onConnected(signer)
   }
 
   onDisconnected(signer: number): void {
-    for (const part of [this.#verification, this.parts.settlement]) part.onDisconnected(signer)
+    this.#verification.onDisconnected(signer)
   }
 
   onMessage(from: number, message: Message): void {

@@ -14,6 +14,7 @@ import { type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import type { Steps } from '../../base/interruptible-computation.js'
+import { ConnectionMap, ConnectionSet } from '../connections.js'
 import { evictedSigner, otherSignerCount, requiredConfirmations } from '../finality/other-signers.js'
 import type { Rollback } from '../finality-interface.js'
 import { computeWatermark } from '../journal/compute-executed-watermark.js'
@@ -69,25 +70,25 @@ interface ComparisonResult {
 export class LogVerification {
   /** The length (height) of each dependency key's local log when verification started. */
   #heights: PagedHeights = pagedHeightsOf([])
-  readonly #comparisons = new Map<number, ComparisonState>()
+  readonly #comparisons: ConnectionMap<ComparisonState>
   /** The send time of each outstanding request, by signer. Unsolicited responses are ignored. */
-  readonly #requestTimes = new Map<number, number>()
+  readonly #requestTimes: ConnectionMap<number>
   /**
    * The signers whose logs conflict with the local log, each with a description of the conflict and
    * the local batches at which the logs diverge.
    */
-  readonly #divergentSigners = new Map<number, { where: string; from: Set<Id | undefined> }>()
+  readonly #divergentSigners: ConnectionMap<{ where: string; from: Set<Id | undefined> }>
   /**
    * The signers that report having lost their records. They are left out of the comparison: a batch
    * that they lack is no sign that the local log is wrong, and they may be unable to catch up until
    * the local log is verified.
    */
-  readonly #signersWithLostState = new Set<number>()
+  readonly #signersWithLostState: ConnectionSet
   /**
    * The signers that have not yet responded to a request for the digest of their logs, each with
    * the number of batches that this signer had executed when it sent the request.
    */
-  readonly #pendingDigestRequests = new Map<number, number>()
+  readonly #pendingDigestRequests: ConnectionMap<number>
   readonly #verdict: LogVerdict
   readonly #digests: ComputationQueue
   #beganAt = 0
@@ -101,6 +102,11 @@ export class LogVerification {
     private readonly onLogVerified: () => void,
     private readonly rollBack: (rollback: Rollback) => void,
   ) {
+    this.#comparisons = new ConnectionMap(ctx.connections, 'open')
+    this.#requestTimes = new ConnectionMap(ctx.connections, 'open')
+    this.#divergentSigners = new ConnectionMap(ctx.connections, 'open')
+    this.#signersWithLostState = new ConnectionSet(ctx.connections, 'open')
+    this.#pendingDigestRequests = new ConnectionMap(ctx.connections, 'open')
     this.#verdict = new LogVerdict(ctx, parts)
     this.#digests = new ComputationQueue(ctx)
   }
@@ -123,22 +129,12 @@ export class LogVerification {
   }
 
   onDisconnected(signer: number): void {
-    this.#discardResponse(signer)
-    this.#digests.cancel(`respond ${signer}`)
-    this.#signersWithLostState.delete(signer)
+    for (const task of ['compare', 'respond']) this.#digests.cancel(`${task} ${signer}`)
   }
 
   /** Excludes a signer from the comparison because it reports having lost its records. */
   onStateLossReported(signer: number): void {
     this.#signersWithLostState.add(signer)
-    this.#discardResponse(signer)
-  }
-
-  /**
-   * Discards the progress of the log comparison with a signer, because that signer may reconnect
-   * with a different log.
-   */
-  #discardResponse(signer: number): void {
     this.#requestTimes.delete(signer)
     this.#pendingDigestRequests.delete(signer)
     this.#digests.cancel(`compare ${signer}`)
@@ -439,7 +435,7 @@ export class LogVerification {
   /** The signers that lost their records may have recovered since, and the log may need them. */
   #askLostSigners(): void {
     const reached = new ExecutedWatermark(this.ctx.manifest.epoch)
-    for (const signer of this.#signersWithLostState) this.ctx.send(signer, { type: 'logs-request', reached })
+    for (const signer of this.#signersWithLostState.keys()) this.ctx.send(signer, { type: 'logs-request', reached })
   }
 
   #evaluate(): void {
@@ -461,8 +457,11 @@ export class LogVerification {
 
   #rollBackContradicted(): void {
     const { journal } = this.ctx
-    const signers = [...this.#divergentSigners.keys()].sort((a, b) => a - b).join(', ')
-    const others = [...this.#divergentSigners.values()]
+    const signers = this.#divergentSigners
+      .keys()
+      .sort((a, b) => a - b)
+      .join(', ')
+    const others = this.#divergentSigners.values()
     const reason = `signers ${signers} have another log (${others[0]?.where})`
     if (this.#executedAtStart === journal.pruned)
       throw new MusigError(

@@ -3,8 +3,10 @@
  * it was cut off or frozen (protocol/guard.md, *Replaced certificates*). `replaced-certificates.ts`
  * handles the certificate there.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
+import { ConnectionMap } from '../connections.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import type { Certificate } from '../model/certificate.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
@@ -18,18 +20,19 @@ const MAX_REPEATED = 16_384
 
 export class MissedBallots {
   /** For each signer, the batches whose certificates are sent again after its next SYNC. */
-  readonly #toRepeat = new Map<number, Set<Id>>()
+  readonly #toRepeat: ConnectionMap<Set<Id>>
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly notices: Notices,
     private readonly reports: FinalityReports,
-  ) {}
+  ) {
+    this.#toRepeat = new ConnectionMap(ctx.connections, 'latest')
+  }
 
   /** Asks whether the others have decided a batch again while there was no link (GUARD-38). */
   onConnected(signer: number): void {
     const { journal, isInSignerSet, isVerifyingLog, rules } = this.ctx
-    this.#toRepeat.delete(signer)
     if (!isInSignerSet || !rules.replacementsTaken) return
     // Log verification compares the certificates of executed batches by itself.
     const unsettled = isVerifyingLog ? [] : journal.logs.from(Math.max(journal.settled, journal.epochStartPosition))

@@ -5,6 +5,7 @@
 
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
+import { ConnectionMap } from '../connections.js'
 import { heightsOn } from '../model/arrival-view.js'
 import type { MessageOf } from '../model/message.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -22,7 +23,7 @@ export interface NoticeState {
   /**
    * For each signer, the ballots whose notices this signer has responded to on the current link.
    */
-  respondedTo: Map<number, Set<number>>
+  respondedTo: Pick<ConnectionMap<Set<number>>, 'get' | 'set'>
   /** When this signer asked about a certificate that voids another, by `ballot/its batch id`. */
   voidInquiries: Map<string, number>
 }
@@ -83,22 +84,15 @@ export class Notices {
     // Do not store the sender's log heights. When this signer forwards the notice, it fills in its
     // own heights.
     const notice = { ...shown, heights: new Map<string, number>() }
+    const { rules, connections } = this.ctx
     const noticed = getOrAdd(this.#noticed, notice.batchId, () => ({
       highest: notice,
       announcedAt: new Map(),
-      respondedTo: new Map(),
+      respondedTo: rules.noticeAnsweredAgain ? new ConnectionMap<Set<number>>(connections, 'latest') : new Map(),
       voidInquiries: new Map(),
     }))
     noticed.highest = notice
     return noticed
-  }
-
-  /**
-   * Lets this signer respond to a signer's notices again. That signer has reconnected, so it may
-   * have missed the earlier responses.
-   */
-  resetResponsesTo(signer: number): void {
-    for (const { respondedTo } of this.#noticed.values()) respondedTo.delete(signer)
   }
 
   /** Whether this batch was announced in a NOTICE, and must arrive within 4Δ of it. */

@@ -3,9 +3,11 @@
  * (protocol/guard.md, GUARD-4, GUARD-5, GUARD-21 and GUARD-30). The asker waits only 2Δ, so a
  * response must bring everything that it needs to act.
  */
+
 import { hasBit } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
+import { ConnectionMap } from '../connections.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { type Certificate, rankOf } from '../model/certificate.js'
@@ -33,25 +35,22 @@ export class Objections {
   /** The batches that this signer has committed while it was waiting for a link. */
   readonly #committedUnlinked = new Set<Id>()
   /** For each signer, the batches that have gone with a warning on the current link. */
-  readonly #sentWithWarning = new Map<number, Set<Id>>()
+  readonly #sentWithWarning: ConnectionMap<Set<Id>>
   /** For each signer, the batches for which it was sent the voiding batches on the current link. */
-  readonly #warned = new Map<number, WeakSet<KnownBatch>>()
+  readonly #warned: ConnectionMap<WeakSet<KnownBatch>>
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly certificates: Certificates,
     private readonly notices: Notices,
     private readonly waits: LinkWaits,
-  ) {}
+  ) {
+    this.#sentWithWarning = new ConnectionMap(ctx.connections, 'latest')
+    this.#warned = new ConnectionMap(ctx.connections, 'latest')
+  }
 
   beforeCommit(batchId: Id): void {
     if (this.waits.awaitsAnyLink) this.#committedUnlinked.add(batchId)
-  }
-
-  onConnected(signer: number): void {
-    this.#sentWithWarning.delete(signer)
-    this.#warned.delete(signer)
-    if (this.ctx.rules.noticeAnsweredAgain) this.notices.resetResponsesTo(signer)
   }
 
   /** Responds to a verified NOTICE, once for each ballot and connection. */

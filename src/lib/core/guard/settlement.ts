@@ -6,6 +6,7 @@
 
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
+import { ConnectionMap } from '../connections.js'
 import { requiredConfirmations } from '../finality/other-signers.js'
 import { rankOf } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
@@ -33,13 +34,15 @@ interface Progress {
 }
 
 export class Settlement {
-  readonly #progress = new Map<number, Progress>()
+  readonly #progress: ConnectionMap<Progress>
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly digests: CertificateDigests,
     private readonly logSync: LogSync,
-  ) {}
+  ) {
+    this.#progress = new ConnectionMap(ctx.connections, 'open')
+  }
 
   /** Starts a comparison, or repeats one whose messages may have been lost. */
   onSync(from: number, message: MessageOf<'sync'>): void {
@@ -107,10 +110,6 @@ export class Settlement {
     this.#fetchNext(from, progress)
   }
 
-  onDisconnected(signer: number): void {
-    this.#progress.delete(signer)
-  }
-
   /**
    * Another value need not be a replacement: two fast certificates can state one order from different
    * bases (GUARD-36). INQUIRE brings only higher certificates, so this signer fetches the other one.
@@ -142,7 +141,10 @@ export class Settlement {
   }
 
   get #settled(): number {
-    const positions = [...this.#progress.values()].map(agreedBy).sort((a, b) => b - a)
+    const positions = this.#progress
+      .values()
+      .map(agreedBy)
+      .sort((a, b) => b - a)
     return Math.max(this.ctx.journal.settled, positions[requiredConfirmations(this.ctx) - 1] ?? 0)
   }
 }

@@ -4,7 +4,9 @@
  * hold. If enough of them hold no reconfiguration, no quorum has ended the current epoch, so the
  * signer has signed nothing in a later one.
  */
+
 import type { Id } from '../../base/bytes.js'
+import { ConnectionMap } from '../connections.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
@@ -31,7 +33,8 @@ interface Response {
 }
 
 export class EpochCheck {
-  readonly #responses = new Map<number, Response>()
+  /** A signer that reconnects is asked again, which also tells it of the loss (RESTART-15). */
+  readonly #responses: ConnectionMap<Response>
   #requestCount = 0
 
   /** The callback is invoked once the signer has recorded that it signs from the next epoch on. */
@@ -40,7 +43,9 @@ export class EpochCheck {
     private readonly certificates: Certificates,
     private readonly logSync: LogSync,
     private readonly onRecovered: () => void,
-  ) {}
+  ) {
+    this.#responses = new ConnectionMap(ctx.connections, 'latest')
+  }
 
   get isRunning(): boolean {
     return this.ctx.isRecoveringState && !this.ctx.journal.acceptsForkRisk
@@ -59,11 +64,6 @@ export class EpochCheck {
     const { timers, now, isInSignerSet } = this.ctx
     if (!this.isRunning || !isInSignerSet) return
     timers.set('epoch check', now + POLL_INTERVAL_MS, () => (this.#poll() ? this.#finish() : this.begin()))
-  }
-
-  /** Asks a signer again after it has reconnected, which also tells it of the loss (RESTART-15). */
-  onConnected(signer: number): void {
-    this.#responses.delete(signer)
   }
 
   onRecalled(from: number, { question, needs, batches, hasRecords, said }: MessageOf<'recalled'>): void {

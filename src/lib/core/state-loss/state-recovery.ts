@@ -6,9 +6,11 @@
  * sends the requests and decides when the responses suffice. `record-rebuilder.ts` rebuilds the
  * records from the responses.
  */
+
 import { fromHex, type Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { digestOf } from '../../base/hash.js'
+import { ConnectionMap } from '../connections.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
@@ -78,7 +80,8 @@ export const MAX_LISTED_BATCHES = 65_536
 const SKIP_BYTES = 5
 
 export class StateRecovery {
-  readonly #responses = new Map<number, ResponseState>()
+  /** A signer that reconnects is asked again, which also tells it of the loss (RESTART-15). */
+  readonly #responses: ConnectionMap<ResponseState>
   /** For each signer, the batches for which its statements have reached the rebuilder. */
   readonly #answered = new Map<number, Set<Id>>()
   #rebuilder: RecordRebuilder
@@ -100,6 +103,7 @@ export class StateRecovery {
     private readonly admission: BatchAdmission,
     private readonly onStateRecovered: () => void,
   ) {
+    this.#responses = new ConnectionMap(ctx.connections, 'latest')
     this.#rebuilder = new RecordRebuilder(ctx)
   }
 
@@ -116,15 +120,6 @@ export class StateRecovery {
     if (!this.isRunning || !this.ctx.isInSignerSet) return
     this.#beganAt = this.ctx.now
     this.#schedulePoll()
-  }
-
-  /**
-   * Discards the response of a signer that has reconnected, so that the RECALL request is sent to
-   * that signer again. The new request also tells the other signer that this signer has lost its
-   * records.
-   */
-  onConnected(signer: number): void {
-    this.#responses.delete(signer)
   }
 
   /**
@@ -183,7 +178,7 @@ export class StateRecovery {
     // quorum, so at least one of these signers knows of each earlier decision.
     this.#lacking = Math.max(
       0,
-      manifest.n - manifest.quorum + 1 - [...this.#responses.values()].filter(({ hasRecords }) => hasRecords).length,
+      manifest.n - manifest.quorum + 1 - this.#responses.values().filter(({ hasRecords }) => hasRecords).length,
     )
     if (this.#lacking > 0 && rules.decisionsKnown) {
       this.#restartLater()
@@ -192,12 +187,12 @@ export class StateRecovery {
     if ([...this.#responses].some(([signer, response]) => !this.#holdsReportedBatches(signer, response))) return false
     this.#preLossBatches ??= new Set([
       ...journal.unexecutedBatches().map(({ batch }) => batch.id),
-      ...[...this.#responses.values()].flatMap(({ batches }) => [...batches]),
+      ...this.#responses.values().flatMap(({ batches }) => [...batches]),
     ])
     const old = [...this.#preLossBatches].filter(
       (batchId) => journal.hasArrived(batchId) && !journal.prunedBatchOf(batchId),
     )
-    const unrequested = [...this.#responses.keys()].flatMap((signer) => {
+    const unrequested = this.#responses.keys().flatMap((signer) => {
       const about = old.filter((batchId) => !this.#answered.get(signer)?.has(batchId))
       return about.length > 0 ? [{ signer, about }] : []
     })

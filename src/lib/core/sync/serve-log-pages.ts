@@ -3,6 +3,7 @@
  * catching up*).
  */
 
+import { ConnectionMap } from '../connections.js'
 import type { Journal } from '../journal/journal.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
@@ -35,9 +36,11 @@ interface SentRange {
 
 export class LogPages {
   /** The range of the log most recently sent to each signer. */
-  readonly #sent = new Map<number, SentRange>()
+  readonly #sent: ConnectionMap<SentRange>
 
-  constructor(private readonly ctx: NodeContext) {}
+  constructor(private readonly ctx: NodeContext) {
+    this.#sent = new ConnectionMap(ctx.connections, 'open')
+  }
 
   /** Sends the log from position `from`, skipping pages that may still be in flight. */
   send(to: number, from: number): void {
@@ -61,9 +64,5 @@ export class LogPages {
     // next page although that page is already in flight.
     const isNext = from > sent.from && from < sent.to && (from - sent.from) % LIMITS.idsPerPage === 0
     return isNext && now < sent.at + manifest.timing.hopTimeoutMs
-  }
-
-  disconnected(signer: number): void {
-    this.#sent.delete(signer)
   }
 }

@@ -486,7 +486,7 @@ export class Learner implements Steppable {
   #follow(signer: number): void {
     if (this.#distrusted.has(signer)) return
     if (this.#resyncSource === undefined || this.#resyncSource === signer) {
-      this.#ctx.connected.add(signer)
+      if (!this.#ctx.connected.has(signer)) this.#ctx.onConnected(signer)
       this.#missingBatches.onConnected(signer)
     }
     this.#logSync.compareWith(signer)
@@ -494,7 +494,7 @@ export class Learner implements Steppable {
 
   #leave(signer: number): void {
     this.#reportedCounts.delete(signer)
-    this.#ctx.connected.delete(signer)
+    this.#ctx.onDisconnected(signer)
     this.#logSync.onDisconnected(signer)
     if (this.#resyncSource === signer) this.#trustAllAgain()
     this.#logSync.compareWithNext()
