@@ -44,7 +44,7 @@ export class GuardedRecovery implements RecoveryRules {
     const view = this.#lateViewOf(known)
     if (!view) return
     const signature = this.ctx.sign(voteDigest(manifest, batch.id, view))
-    this.ctx.persist({ type: 'vote', batchId: batch.id, view, signature })
+    this.voter.persistVote(known, view, signature)
     if (!committed) upcalls.rounds.onVoteSigned(batch.id)
   }
 
