@@ -18,7 +18,7 @@ test('no code of the guard runs without it, despite attacks, restarts, lost stor
   const called = modulesCalledBy(() => {
     for (const scenario of scenarios) assert.equal(simulate(scenario).violations, [])
   })
-  const isGuard = (url: string) => url.includes('/core/guard/')
+  const isGuard = (url: string) => url.includes('/lib/core/guard/')
   assert.equal(called.filter(isGuard), [])
   for (const reached of ['finality/immediate-finality', 'recovery/timeout-proof', 'finality/other-signers'])
     assert.ok(

@@ -7,6 +7,7 @@
 
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd, inChunks } from '../../base/collections.js'
+import { ConnectionSet } from '../connections.js'
 import { HeldMessages } from '../held-messages.js'
 import type { Journal } from '../journal/journal.js'
 import { type Certificate, certificateDigest } from '../model/certificate.js'
@@ -44,9 +45,11 @@ export class CertificateAttestations {
    */
   readonly #waiting = new HeldMessages(4)
   /** The signers that missed the response deadline, until they respond or reconnect. */
-  readonly #unresponsive = new Set<number>()
+  readonly #unresponsive: ConnectionSet
 
-  constructor(private readonly ctx: SignerContext) {}
+  constructor(private readonly ctx: SignerContext) {
+    this.#unresponsive = new ConnectionSet(ctx.connections, 'latest')
+  }
 
   /**
    * Requests attestations from all other signers for batches that are about to be fetched. Signers
@@ -102,7 +105,6 @@ export class CertificateAttestations {
   }
 
   onConnected(signer: number): void {
-    this.#unresponsive.delete(signer)
     const ids = [...this.#queries].flatMap(([batchId, { awaited }]) => (awaited.has(signer) ? batchId : []))
     for (const part of inChunks(ids, LIMITS.idsPerFetch)) this.#request(signer, part)
   }
