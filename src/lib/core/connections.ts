@@ -2,7 +2,8 @@
  * Keeps what a node knows from its connection to a signer in one record, which a reconnection
  * replaces. Between two connections, that signer may have restarted, lost its store or rolled back,
  * and the messages in flight are gone. A node that still relied on "it holds my first 100 batches"
- * would prune what the signer lacks, and one that relied on "I have told it" would leave it waiting.
+ * would prune what the signer lacks, and one that relied on "I have told it" would leave it
+ * waiting.
  *
  * A component declares such state as a `ConnectionMap` or `ConnectionSet`, and need not reset it.
  */

@@ -144,7 +144,9 @@ export interface EpochRules {
   mayHoldUpFence(keys: readonly string[]): boolean
   /** Whether the accept of this value for a fence must wait for undecided batches. */
   mustAwaitBatches(fenceId: Id, value: Value): boolean
-  /** Rolls back, and returns true, if the epoch was closed with other batches than the local ones. */
+  /**
+   * Rolls back, and returns true, if the epoch was closed with other batches than the local ones.
+   */
   rollBackIfClosedOtherwise(): boolean
   /** Returns how many signers must report the reconfiguration, which this one did at that time. */
   requiredReports(agreeing: readonly number[], announcedAt: number | undefined): number

@@ -66,8 +66,8 @@ export class AcceptConditions implements AcceptRules {
   }
 
   /**
-   * More than f_a Byzantine signers can hide a certificate from the promises of later ballots. But a
-   * signer that holds it as final sends it in response to the NOTICE of any such ballot.
+   * More than f_a Byzantine signers can hide a certificate from the promises of later ballots. But
+   * a signer that holds it as final sends it in response to the NOTICE of any such ballot.
    */
   mayBeFinal({ batchId, ballot }: Order): boolean {
     const announced = [...(this.parts.notices.get(batchId)?.announcedAt.keys() ?? [])]

@@ -1,7 +1,8 @@
 /**
  * Takes part in the ballots of batches that this signer has committed (protocol/guard.md, GUARD-28
  * and GUARD-29). A signer that saw a NOTICE before the certificate holds it only as provisional. If
- * too few signers report the value as final, it needs another ballot, and so a quorum that responds.
+ * too few signers report the value as final, it needs another ballot, and so a quorum that
+ * responds.
  */
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
@@ -51,9 +52,9 @@ export class Assistance implements AssistanceRules {
   }
 
   /**
-   * Joins a signer that still needs a ballot after it was sent the certificate. Any Byzantine signer
-   * can claim that, and every ballot creates work for all signers. The help therefore advances by
-   * one ballot at a time, with exponential backoff.
+   * Joins a signer that still needs a ballot after it was sent the certificate. Any Byzantine
+   * signer can claim that, and every ballot creates work for all signers. The help therefore
+   * advances by one ballot at a time, with exponential backoff.
    */
   onRequest(from: number, known: KnownBatch, ballot: number, hasJoined: boolean): void {
     const { batch, committed } = known

@@ -27,8 +27,8 @@ export class EarlyNotices {
     // The log heights may be large, and the batch may never arrive.
     if (!earlier || earlier.ballot < ballot)
       dropOldest(notices.set(batchId, { ...notice, heights: new Map() }), MAX_NOTICES_PER_SENDER)
-    // A Byzantine signer may have been asked for the batch first, and stay silent. The 4Δ would then
-    // pass before the fetch moves on to this sender, so it is asked at once.
+    // A Byzantine signer may have been asked for the batch first, and stay silent. The 4Δ would
+    // then pass before the fetch moves on to this sender, so it is asked at once.
     if (!earlier && this.certificates.missing.isFetching(batchId))
       this.ctx.send(from, { type: 'fetch', ids: [batchId] })
     return this.certificates.fetchFromHolder(batchId, from)

@@ -58,8 +58,8 @@ export class FinalityConditions {
   /**
    * A signer defends a final certificate by sending it to whoever announces another ballot. But the
    * others disregard a doubtful one that they cannot count, and would decide another value. Unless
-   * others report it as final, it must wait until a correct signer has executed the batch, and so can
-   * object instead. A node outside the signer set defends nothing in any case (GUARD-40).
+   * others report it as final, it must wait until a correct signer has executed the batch, and so
+   * can object instead. A node outside the signer set defends nothing in any case (GUARD-40).
    */
   #canBeDefended(certificate: Certificate): boolean {
     return (

@@ -30,8 +30,8 @@ export class GuardedEpochs implements EpochRules {
   }
 
   /**
-   * An honest signer accepts a fence only once its earlier batches are decided. If the others turned
-   * such a batch away for exceeding a limit, the epoch would never end (EPOCH-43).
+   * An honest signer accepts a fence only once its earlier batches are decided. If the others
+   * turned such a batch away for exceeding a limit, the epoch would never end (EPOCH-43).
    */
   mayHoldUpFence(keys: readonly string[]): boolean {
     return !isFence(keys) && this.ctx.journal.fences.length > 0
@@ -76,9 +76,9 @@ export class GuardedEpochs implements EpochRules {
   /**
    * A running quorum can include signers that need a snapshot, which exists only in the next epoch.
    * If this signer waited for their reports, each side would wait for the other. After a timeout,
-   * f_s + 1 reports therefore suffice for a fence: that many signers of every quorum have signed its
-   * closing certificate (EPOCH-56). Without a fence, only the signers that are down are no longer
-   * awaited (EPOCH-58).
+   * f_s + 1 reports therefore suffice for a fence: that many signers of every quorum have signed
+   * its closing certificate (EPOCH-56). Without a fence, only the signers that are down are no
+   * longer awaited (EPOCH-58).
    */
   requiredReports(agreeing: readonly number[], announcedAt: number | undefined): number {
     const { manifest, journal, now, self, connected } = this.ctx

@@ -30,9 +30,9 @@ export class Inquiries {
   ) {}
 
   /**
-   * Asks about a certificate that arrived late, and keeps it provisional for a round trip. Otherwise
-   * a Byzantine signer could hand a replaced certificate to a signer that was offline during the
-   * replacing ballot, and so has seen no NOTICE against it (GUARD-20).
+   * Asks about a certificate that arrived late, and keeps it provisional for a round trip.
+   * Otherwise a Byzantine signer could hand a replaced certificate to a signer that was offline
+   * during the replacing ballot, and so has seen no NOTICE against it (GUARD-20).
    */
   open(certificate: Certificate): void {
     const { journal, manifest, now, rules } = this.ctx
@@ -62,8 +62,8 @@ export class Inquiries {
 
   /**
    * Whether a certificate for this undecided batch could become final without a further INQUIRE to
-   * all signers. A signer that connects later would then never be asked, although it may be the only
-   * one that knows of a replacement. It is therefore asked when it connects (GUARD-19).
+   * all signers. A signer that connects later would then never be asked, although it may be the
+   * only one that knows of a replacement. It is therefore asked when it connects (GUARD-19).
    */
   concern(batchId: Id): boolean {
     return (

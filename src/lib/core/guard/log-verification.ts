@@ -351,9 +351,9 @@ export class LogVerification {
   }
 
   /**
-   * A signer that has pruned a certificate cannot show that it replaced the local one. If such signers
-   * responded first, the verification would end before a signer with the replacement is heard. They
-   * therefore count only once the others have had time to respond (RESTART-20).
+   * A signer that has pruned a certificate cannot show that it replaced the local one. If such
+   * signers responded first, the verification would end before a signer with the replacement is
+   * heard. They therefore count only once the others have had time to respond (RESTART-20).
    */
   #areEnough(results: readonly ComparisonResult[], required: number): boolean {
     const isAwaited = (signer: number) => !this.#isExcluded(signer) && !this.#comparisons.get(signer)?.result
@@ -468,16 +468,17 @@ export class LogVerification {
         'STORE_FAILED',
         `${reason}, but this signer holds only pruned batches, which cannot be rolled back: the cluster has more Byzantine signers than it tolerates; start this signer with an empty store and a new key`,
       )
-    // A hash does not say where two logs part. The settled batches stay at first, because the others
-    // may have pruned them. If they differ too, the verification after the rollback finds it.
+    // A hash does not say where two logs part. The settled batches stay at first, because the
+    // others may have pruned them. If they differ too, the verification after the rollback finds
+    // it.
     const kept = journal.settled < this.#executedAtStart ? journal.settled : 0
     const differing = others.flatMap(({ from }) => [...from])
     this.rollBack({ reason, validBatches: countValidBatches(journal, differing, kept) })
   }
 
   #reportVerified(): void {
-    // The others count a verified signer as correct, and rely on its objections. It can neither hear
-    // a NOTICE nor object over a link that is still opening.
+    // The others count a verified signer as correct, and rely on its objections. It can neither
+    // hear a NOTICE nor object over a link that is still opening.
     if (this.parts.waits.awaitsAnyLink) return
     this.ctx.isVerifyingLog = false
     for (const timer of ['compare', 'compare after pause']) this.ctx.timers.clear(timer)

@@ -122,8 +122,8 @@ export class NoticeMessages implements AnnouncementRules {
 
   /**
    * Suppose that this signer accepted a value, restarted, and so forgot the NOTICE. A signer that
-   * connects now hears nothing from it, and could finalize the certificate that this accept helps to
-   * replace. This signer therefore passes the NOTICE on as soon as it gets it back (GUARD-19).
+   * connects now hears nothing from it, and could finalize the certificate that this accept helps
+   * to replace. This signer therefore passes the NOTICE on as soon as it gets it back (GUARD-19).
    */
   #repeatForgottenNotice({ batch, accepted }: KnownBatch, notice: MessageOf<'notice'>): void {
     const held = this.parts.notices.highestOf(batch.id)?.ballot ?? -1

@@ -113,9 +113,9 @@ export class Notices {
    * withhold it, and the wait would be over when an honest signer announces the same batch.
    *
    * A Byzantine signer could also keep all fast certificates provisional by announcing ever new
-   * batches. A sender that has begun a wait, or whose batch never arrives, therefore gets no further
-   * wait until it reconnects. Its first notice about a needed batch still counts, because it may be
-   * an honest signer whose batch this signer turned away.
+   * batches. A sender that has begun a wait, or whose batch never arrives, therefore gets no
+   * further wait until it reconnects. Its first notice about a needed batch still counts, because
+   * it may be an honest signer whose batch this signer turned away.
    */
   awaitBatch(from: number, batchId: Id, isNeeded = false): void {
     const isExempt = isNeeded && !this.#exemptedNotices.has(`${from} ${batchId}`)

@@ -72,9 +72,10 @@ export class Objections {
 
   /**
    * Sends the batch of a warning, if the recipient may need it at once (GUARD-5). A signer without
-   * the batch cannot act on its fast certificate. That is usually harmless, because every quorum has
-   * an honest voter of that certificate, who holds the batch and refuses the conflicting value. But
-   * if this signer committed it while links were opening, that voter may never hear the warning.
+   * the batch cannot act on its fast certificate. That is usually harmless, because every quorum
+   * has an honest voter of that certificate, who holds the batch and refuses the conflicting value.
+   * But if this signer committed it while links were opening, that voter may never hear the
+   * warning.
    */
   #sendBatchIfNeeded(signer: number, certificate: Certificate): void {
     const { batchId } = certificate

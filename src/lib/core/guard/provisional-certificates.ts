@@ -81,8 +81,8 @@ export class ProvisionalCertificates implements ProvisionalRules, Rechecks {
     if (committed || !this.ctx.rules.unevaluatedKept) unevaluated.discard(batch.id)
     if (certificate.type === 'fast') unevaluated.release(batch.id, from, certificate.votes)
     // Suppose that this signer holds the certificate of ballot 1, but has missed its NOTICE. A
-    // Byzantine signer now supplies the fast certificate that ballot 1 has replaced. No NOTICE speaks
-    // against that one, so it would become final (GUARD-14).
+    // Byzantine signer now supplies the fast certificate that ballot 1 has replaced. No NOTICE
+    // speaks against that one, so it would become final (GUARD-14).
     return isVouched || !provisional || rankOf(provisional.certificate) <= rankOf(certificate)
   }
 

@@ -39,8 +39,9 @@ export class ReplacedCertificates {
     const problem = validateCertificate(crypto, manifest, certificate)
     if (problem !== undefined) return this.ctx.suspect(from, `a certificate with ${problem}`, batch.id)
     if (isSameValue(manifest.clusterId, committed.value, certificate.value)) {
-      // Suppose that ballots 0 and 2 certified this value, and ballot 1 another. If this signer kept
-      // the certificate of ballot 0, a Byzantine signer could roll it back with that of ballot 1.
+      // Suppose that ballots 0 and 2 certified this value, and ballot 1 another. If this signer
+      // kept the certificate of ballot 0, a Byzantine signer could roll it back with that of ballot
+      // 1.
       this.#held.delete(batch.id)
       return this.#adopt(certificate)
     }

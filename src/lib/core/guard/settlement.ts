@@ -53,8 +53,9 @@ export class Settlement {
       from,
       (): Progress => ({ executed: 0, prunable: 0, end: 0, differing: new Map() }),
     )
-    // Comparisons usually wait for many batches. But a signer with a replaced certificate can refuse
-    // every later batch, so that they never come. A log that has stopped growing is compared at once.
+    // Comparisons usually wait for many batches. But a signer with a replaced certificate can
+    // refuse every later batch, so that they never come. A log that has stopped growing is compared
+    // at once.
     const isIdle = message.executed === progress.executed
     progress.executed = message.executed
     if (reportsSameBatches(journal, message)) progress.prunable = message.executed
@@ -111,8 +112,9 @@ export class Settlement {
   }
 
   /**
-   * Another value need not be a replacement: two fast certificates can state one order from different
-   * bases (GUARD-36). INQUIRE brings only higher certificates, so this signer fetches the other one.
+   * Another value need not be a replacement: two fast certificates can state one order from
+   * different bases (GUARD-36). INQUIRE brings only higher certificates, so this signer fetches the
+   * other one.
    */
   #fetchNext(signer: number, progress: Progress): void {
     const [first] = progress.differing.keys()

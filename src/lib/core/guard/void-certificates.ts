@@ -1,9 +1,10 @@
 /**
  * Finds the fast certificates that a conflicting decision overrides (protocol/guard.md, GUARD-16).
  *
- * Byzantine signers can hide a fast certificate for a batch B until a conflicting batch W has a slow
- * one, and neither lists the other. Committing both would leave them unordered. No honest signer
- * objected to W, so none held B as final. The certificate for B is *void*, and B is decided again.
+ * Byzantine signers can hide a fast certificate for a batch B until a conflicting batch W has a
+ * slow one, and neither lists the other. Committing both would leave them unordered. No honest
+ * signer objected to W, so none held B as final. The certificate for B is *void*, and B is decided
+ * again.
  */
 import type { Id } from '../../base/bytes.js'
 import type { Decision, KnownBatch } from '../journal/batch-state.js'

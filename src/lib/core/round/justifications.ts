@@ -79,8 +79,8 @@ export class Justifications {
   }
 
   /**
-   * Also returns the earlier values that a hidden quorum may support, and the value that this signer
-   * has proposed in a long recovery (NACK-11).
+   * Also returns the earlier values that a hidden quorum may support, and the value that this
+   * signer has proposed in a long recovery (NACK-11).
    */
   standingValuesOf(known: KnownBatch): StandingValue[] {
     const standing = this.standingValueOf(known)
