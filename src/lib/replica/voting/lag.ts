@@ -1,7 +1,7 @@
 /**
- * Tells how far a signer is behind the others, and whether it is level with them
- * (protocol/catch-up.md, *Being level*). SYNC and PAGE messages state how many batches their sender
- * has executed. Batches differ in size, so the lag is measured in time.
+ * Tells how far a signer is behind the others, and whether it has caught up with them
+ * (protocol/catch-up.md, *When a signer has caught up*). SYNC and PAGE messages state how many
+ * batches their sender has executed. Batches differ in size, so the lag is measured in time.
  */
 import type { Event } from '../../core/events-and-effects.js'
 import type { Journal } from '../../core/journal/journal.js'
