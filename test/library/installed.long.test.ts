@@ -32,8 +32,8 @@ function run(program: string, args: readonly string[], cwd: string): void {
 /** Follows the README, but installs `source` instead of the clone, globally and in a project. */
 async function followReadme(source: string, npmSettings: NodeJS.ProcessEnv): Promise<void> {
   const output = await followPages(['--install-from', source, 'README.md'], { ...env, ...npmSettings })
-  assert.match(output, /"balance": 10\b/, 'the query shows the transfer')
-  assert.match(output, /\bok: true\b.*'carol'/s, 'the program prints its receipt')
+  assert.match(output, /"address": "alice\.example"/, 'the query shows the entry')
+  assert.match(output, /\bname: 'carol'.*'alice is taken'/s, 'the program prints its receipts')
 }
 
 if (existsSync(join(ROOT, '.git'))) {
