@@ -89,6 +89,12 @@ test('there is no latency without traffic, and one node cannot invent traffic', 
   )
 })
 
+test('the load history keeps five minutes, however long the explorer runs', () => {
+  const [history, poll] = [new LoadHistory(), sampleOverview(5)]
+  for (let minute = 0; minute < 1440; minute++) history.add(poll, 60_000 * minute)
+  assert.is(history.samples.length, 6)
+})
+
 test('a provably faulty signer is no part of the margin', () => {
   const margin = (faults: Parameters<typeof sampleOverview>[1]) => marginOf(healthOf(sampleOverview(5, faults)), 4)
   assert.is(margin({}), 'can lose 1 more signer')

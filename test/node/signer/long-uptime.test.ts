@@ -98,6 +98,24 @@ test('a running signer releases the connections of clients that have left', asyn
   }).finally(() => unsubscribe('net.server.socket', onSocket))
 })
 
+test('a client that stays releases its results and the subscriptions that it has ended', async () => {
+  const [config, results, listeners] = [await load(), [] as WeakRef<object>[], [] as WeakRef<object>[]]
+  const client = new Client({ addresses: [config.url.origin], token: config.token, manifest: config.manifest })
+  const use = async (document: number) => {
+    const listener = () => {}
+    const end = await client.subscribe(listener)
+    const result = await client.submitJson({ op: 'put', id: 'a', document }, { deps: ['doc:a'], timeoutMs: 60_000 })
+    listeners.push(new WeakRef(listener))
+    results.push(new WeakRef(result))
+    end()
+  }
+  await run(config, async () => {
+    for (let i = 0; i < 5; i++) await use(i)
+    await untilReleased('listeners', listeners)
+    await untilReleased('results', results)
+  }).finally(() => client.close())
+})
+
 test('a signer reopens although its addresses and its access file have become unusable', async () => {
   const access = join(files.folder, 'access.json')
   const config = await load({ access })
