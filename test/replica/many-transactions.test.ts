@@ -7,11 +7,14 @@ import { SummaryList } from '../../src/lib/storage/summary-list.js'
 import { scenario } from './simulation/scenario.js'
 
 const { put } = SummaryList.prototype
+/** The number of discarded transactions that a signer stored last. */
+let discarded = 0
 
 /** Garbage collection leaves nothing of old transactions but their number, so this raises it. */
 function addDiscarded(count: number): void {
   SummaryList.prototype.put = function (summary) {
     const entry = decodeSummary(summary)
+    if (entry.type === 'renewal') discarded = entry.forgotten
     const isFirst = entry.type === 'renewal' && entry.forgotten < count
     return put.call(this, isFirst ? encodeEntry({ ...entry, forgotten: entry.forgotten + count }) : summary)
   }
@@ -31,7 +34,7 @@ test('signers pass 2^32 transactions, and then prune, restart and serve a snapsh
     while (Math.min(...counts()) <= 2 ** 32) s.checkResult(0, await s.commit(0))
     s.kill(3)
     await s.commitUntilPruned(0)
-    await s.commitUntilPruned(0)
+    while (discarded <= 2 ** 32) await s.commit(0).then(() => s.advance(5000))
     s.losePower(1)
     await s.start(1, 3)
     await s.expectLog(3, /starting from a snapshot/)
