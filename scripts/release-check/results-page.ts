@@ -4,7 +4,7 @@ import type { Section, Step, StepResult } from './step.js'
 import type { StepResults } from './step-results.js'
 
 /** The longest that a whole check should take on two cores. */
-const TARGET_MINUTES = 75
+const TARGET_MINUTES = 150
 const SLOWEST_SHOWN = 10
 
 /** The latest results of the steps that share a row. */

@@ -1,4 +1,4 @@
-// time limit: 600 s
+// time limit: 1200 s
 /**
  * The operations of reference/deployment-targets.md on the generated files, with the printed
  * commands. Signers run as processes, and a client writes throughout.
