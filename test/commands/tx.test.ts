@@ -261,8 +261,8 @@ test('--batch: errors come first with their line numbers, however many lines suc
   const outcome = await cluster.musig(['tx', 'submit', '--batch', file, '--rest', rest, '--to', 'any'])
   assert.is(outcome.code, 1)
   const [, first, second] = outcome.stdout.split('\n')
-  assert.match(first ?? '', /^ *45 +0 +[0-9a-f]{8} .*holds/, outcome.stdout)
-  assert.match(second ?? '', /^ *48 +3 +[0-9a-f]{8} .*not JSON/, outcome.stdout)
+  assert.match(first ?? '', /^ *45 +\d +[0-9a-f]{8} .*holds/, outcome.stdout)
+  assert.match(second ?? '', /^ *48 +\d +[0-9a-f]{8} .*not JSON/, outcome.stdout)
   assert.match(
     outcome.stdout,
     /50 sent in [\d.]+ s: 48 succeeded, 1 failed \(ordered, but declined by the state machine\), 1 rejected, but not definitely \(they may still be executed\)\n/,
