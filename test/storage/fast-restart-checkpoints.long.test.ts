@@ -65,7 +65,7 @@ function answers(cluster: SmallCluster, { signer: { journal }, executor }: Life)
           isForgotten: false,
           vote: undefined,
           accepted: undefined,
-          lock: undefined,
+          provisional: undefined,
           ...known,
           batch: known.batch.bytes,
         },
