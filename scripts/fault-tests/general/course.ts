@@ -69,8 +69,16 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   if (variation.isLive) yield* checkLiveness(cluster, dead, variation, dice)
 }
 
-function* checkLiveness(cluster: Cluster, dead: readonly number[], { scenario, moves }: Variation, dice: Dice): Script {
-  const boundMs = BOUND_TIMEOUTS * cluster.manifest.timing.recoveryTimeoutMs
+function* checkLiveness(
+  cluster: Cluster,
+  dead: readonly number[],
+  { scenario, moves, thresholds }: Variation,
+  dice: Dice,
+): Script {
+  // Each Byzantine signer can leave a pile of batches to recover. The real window takes 32 at a
+  // time, but with a window of two, three such piles outlast the bound despite steady progress.
+  const piles = thresholds.recoveryWindow === 2 ? Math.max(1, cluster.byzantine.size) : 1
+  const boundMs = piles * BOUND_TIMEOUTS * cluster.manifest.timing.recoveryTimeoutMs
   function* serves(when: string): Script<boolean> {
     cluster.submit(dice.pick(honestHosts(cluster).filter((host) => !dead.includes(host))), [HOT_KEY])
     const isServed = () => cluster.pending().length === 0
