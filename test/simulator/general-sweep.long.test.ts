@@ -47,6 +47,11 @@ test('a client that keeps drawing a silent Byzantine signer does not make a run 
   assert.is((await sweepOneThird(3_422_972_454)).verdicts.ok, 1)
 })
 
+test('a run that ends just after a change of epoch waits for a verified log', async () => {
+  const options = { first: 4_501_382_374, seeds: 1, priority: 'epoch' } as const
+  assert.is((await runSweep(present(SWEEPS['general'], 'the sweep'), options)).verdicts.ok, 1)
+})
+
 test('a run that executes nothing names the reason', async () => {
   const { reasons } = await sweepOneThird(3_307_385_884)
   assert.is(reasons['the quorum needs a signer that has lost its records'], 1)

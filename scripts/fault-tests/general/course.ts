@@ -66,7 +66,11 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
     yield 5
   }
   yield* until(() => cluster.absent.size === 0, faultsMs + 1000)
-  if (variation.isLive) yield* checkLiveness(cluster, dead, variation, dice)
+  if (!variation.isLive) return
+  yield* checkLiveness(cluster, dead, variation, dice)
+  // The checkers skip a log that is being verified. If an epoch has just begun, that is every log.
+  const isAnyVoting = () => honestHosts(cluster).some((host) => cluster.isVoting(host))
+  if (variation.isSynchronous) yield* until(isAnyVoting, cluster.manifest.timing.recoveryTimeoutMs, 200)
 }
 
 function* checkLiveness(
