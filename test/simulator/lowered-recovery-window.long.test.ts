@@ -1,3 +1,4 @@
+// runs in CI
 // time limit: 400 s
 /** Tests the liveness bound of the general sweep, with three Byzantine signers of ten. */
 import { test } from 'uvu'
