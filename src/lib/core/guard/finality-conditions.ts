@@ -56,7 +56,7 @@ export class FinalityConditions {
   }
 
   /**
-   * A signer defends a final certificate by sending it to whoever announces another ballot. But the
+   * A signer defends a final certificate by sending it to each signer that sends a NOTICE. But the
    * others disregard a doubtful one that they cannot count, and would decide another value. Unless
    * others report it as final, it must wait until a correct signer has executed the batch, and so
    * can object instead. A node outside the signer set defends nothing in any case (GUARD-40).
