@@ -57,6 +57,15 @@ test('JSON and YAML give the same cluster, whose id covers the values', async ()
   assert.equal(manifest.genesisState, { digest, checksum })
 })
 
+test('text about a genesis state names the real engine, and JSON keeps the name of the manifest', async () => {
+  const { folder, manifest } = await create('e.yaml', 'a: 1', '--machine', machine)
+  const verify = ['verify', 'state', join(folder, 'genesis.jsonl')]
+  const engine = /quickjs3-\d+-\d+-1024\/keyed/
+  assert.match((await bench.here(verify)).stdout, engine)
+  assert.is((await good(verify))['machine'], manifest.machine)
+  await bench.refused([...verify, '--machine', bench.file('other.mjs', 'export {}')], 2, 'BAD_INPUT', engine)
+})
+
 test('a public key can be a name, and what is written out is kept', async () => {
   const yaml = 'a:\n  !publicKey ann: [1,2,0.0000001,null,""]'
   assert.equal((await create('n.yaml', yaml, '--machine', machine)).entries, [['a', { [ann]: [1, 2, 1e-7, null, ''] }]])

@@ -1,4 +1,5 @@
 /** Describes a state export for a terminal. */
+import { displayName } from '../../machines/state-machine-versions.js'
 import type { ExportSummary } from './verify-export.js'
 
 /** Returns the rows of a table with the columns `field` and `value`. */
@@ -6,7 +7,7 @@ export function exportRows(summary: ExportSummary) {
   const { machine, source, entries, digest, checksum, isDigestVerified } = summary
   return [
     ['from', `“${source.cluster}”, after ${source.transactions} transactions in ${source.batches} batches`],
-    ['state machine', machine],
+    ['state machine', displayName(machine)],
     ['content', entries === null ? 'a snapshot' : `${entries} ${entries === 1 ? 'entry' : 'entries'}`],
     [isDigestVerified ? 'digest' : 'digest (not verified)', digest],
     ['checksum', checksum],

@@ -5,7 +5,7 @@ import type { ExportedState, ExportHeader, ExportTrailer } from '../../contract/
 import { restoreExportedSnapshot } from '../../execution/genesis-state.js'
 import { openExportFile } from '../../execution/state-export-file.js'
 import { loadMachine, machineFileName } from '../../execution/state-machine-loader.js'
-import { isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
+import { displayName, isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
 
 /** What a complete export contains. */
 export interface ExportSummary extends ExportHeader {
@@ -47,7 +47,7 @@ export async function verifyExportFile(
       if (code !== undefined && code !== parseMachineName(header.machine).machine)
         throw new MusigError(
           'BAD_INPUT',
-          `${file} holds a state of the state machine ${header.machine}, but ${machineFile} is ${code}; use the state machine that was exported, and upgrade the new cluster afterwards`,
+          `${file} holds a state of the state machine ${displayName(header.machine)}, but ${machineFile} is ${code}; use the state machine that was exported, and upgrade the new cluster afterwards`,
         )
     },
     onTrailer(found) {

@@ -10,6 +10,7 @@ import { MusigError } from '../../base/errors.js'
 import type { DataFormat, UpgradeResult } from '../../contract/machine-status.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
+import { displayName } from '../../machines/state-machine-versions.js'
 import {
   type BatchTasks,
   type DryRunResult,
@@ -282,7 +283,7 @@ export class VersionedRuntime implements MachineRuntime {
     } catch (error) {
       if (!(error instanceof MusigError) || !['MACHINE_FAILED', 'BAD_INPUT'].includes(error.code)) throw error
       this.#replacedAt = -1
-      step.failure = { source, reason: `the ${source.type} to ${source.machine} failed: ${error.message}` }
+      step.failure = { source, reason: `the ${source.type} to ${displayName(source.machine)} failed: ${error.message}` }
       return this.#halt(step, step.failure.reason)
     } finally {
       this.#isSwitching = false
