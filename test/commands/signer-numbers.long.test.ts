@@ -67,12 +67,12 @@ test('evidence, certificates and proofs name the same signers', async () => {
 })
 
 test('the printed name evicts the faulty signer, and the advice ends', async () => {
-  assert.match(await textOf('inspect', 'faults'), 'musig cluster evict 5')
+  assert.match(await textOf('inspect', 'faults'), 'musig cluster replace 5')
   await cluster.refused(['cluster', 'evict', 'signer-9'], 2, 'BAD_INPUT', /not a valid signer/)
   await cluster.good(['cluster', 'evict', 'signer 5'])
   const faults = await textOf('inspect', 'faults')
   assert.match(faults, '✗ signer 5 (evicted)')
-  assert.not.match(faults, /\bevict\s/i)
+  assert.not.match(faults, /\b(evict|replace)\s/i)
   assert.match(await textOf('inspect', 'tree', batchId), /^✗ Signer 5 is provably faulty and evicted: /)
 })
 

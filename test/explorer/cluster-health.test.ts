@@ -41,7 +41,7 @@ test('the worst fact decides the verdict, and is named first', () => {
 
 test('a stall names what waits for whom, and an eviction is advised only if it can succeed', () => {
   const adviceOn = (overview: Overview) => healthOf(overview).warnings.join('\n')
-  assert.match(adviceOn(sampleOverview(7, { proved: [3] })), /musig cluster evict 3/)
+  assert.match(adviceOn(sampleOverview(7, { proved: [3] })), /musig cluster replace 3.*musig cluster evict 3/)
   assert.not.match(adviceOn(sampleOverview(7, { proved: [3], down: [1] })), /cluster evict/)
   const { status, ...rest } = sampleOverview(7, { proved: [3], down: [3] })
   const overdue = { txId: 'ab'.repeat(32), awaits: 'epoch' as const, waitedMs: 20_000, signers: [0, 1] }

@@ -157,8 +157,8 @@ function evictionAdvice(status: ClusterStatus, signer: number, voters: readonly 
   if (!(status.ready || status.halted) || others < Math.min(status.quorum, status.n - 1))
     return `${fact}; it can be evicted once a quorum of the other signers makes progress`
   return isRemoteCluster(status)
-    ? `${fact}; propose its eviction with: musig manifest propose${at}`
-    : `${fact}; evict it with: musig cluster evict ${signer}${at}`
+    ? `${fact}; propose its replacement or eviction with: musig manifest propose${at}`
+    : `${fact}; replace it (musig cluster replace ${signer}${at}), or evict it (musig cluster evict ${signer}${at})`
 }
 
 function warningsOf(status: ClusterStatus, signers: readonly SignerHealth[], voters: readonly number[]): string[] {

@@ -98,8 +98,8 @@ function provedAdvice(evidence: readonly ProvedFault[], evicted: readonly number
   const keep = `Keep the proofs (musig inspect faults --export DIR${at}): anyone can verify them with musig verify evidence FILE and the genesis manifest.`
   const voting = [...new Set(evidence.flatMap(({ signers }) => signers))].filter((signer) => !evicted.includes(signer))
   if (voting.length === 0) return `Every provably faulty signer has been evicted. ${keep}`
-  const commands = voting.map((signer) => `musig cluster evict ${signer}${at}`).join('; ')
-  return `Evict ${signersText(voting)} (in a local cluster: ${commands}). If a signer’s operator did not cause the fault, its key is compromised. ${keep}`
+  const commands = voting.map((signer) => `musig cluster replace ${signer}${at}`).join('; ')
+  return `Replace ${signersText(voting)} (in a local cluster: ${commands}). After an eviction alone, the cluster may tolerate fewer faults. If a signer’s operator did not cause the fault, its key is compromised. ${keep}`
 }
 
 /** A signer is reported as absent once it is missing from this many consecutive decisions. */
