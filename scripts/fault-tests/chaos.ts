@@ -116,7 +116,7 @@ function honestCountOf({ n, faulty }: ChaosOptions): number {
 /** Runs the transfers and the faults together, and returns how often each fault occurred. */
 async function runFaults(
   options: ChaosOptions,
-  { cluster, reader, transfers }: { cluster: TemporaryCluster; reader: Client; transfers: Transfers },
+  { cluster, transfers }: { cluster: TemporaryCluster; transfers: Transfers },
   signal: AbortSignal,
 ): Promise<FaultCounts> {
   const { minutes, losses, clients, seed } = options
@@ -135,7 +135,7 @@ async function runFaults(
   const inject = async (): Promise<FaultCounts> => {
     try {
       if (losses === 0) return await injectFaults(cluster, n, n - quorum, choice, isOver, logFault)
-      await loseStores({ cluster, client: reader, n, rounds: losses }, choice, signal, log)
+      await loseStores({ cluster, n, rounds: losses }, choice, signal, log)
       return { ...NO_FAULTS, lose: losses }
     } finally {
       haveFaultsEnded = true
@@ -192,7 +192,7 @@ async function chaos(options: ChaosOptions, cluster: TemporaryCluster, signal: A
   try {
     await transfers.open()
     const begun = performance.now()
-    const faults = await runFaults(options, { cluster, reader, transfers }, signal)
+    const faults = await runFaults(options, { cluster, transfers }, signal)
     signal.throwIfAborted()
     log('healing')
     await cluster.startKilled()

@@ -6,6 +6,7 @@
  */
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { LinkChange } from '../../../src/lib/cluster/local/inject-network-faults.js'
+import { untilCaughtUp } from './caught-up.js'
 import type { TemporaryCluster } from './temporary-cluster.js'
 
 type Kind =
@@ -49,6 +50,9 @@ export async function injectFaults(
     const fault = nextFault(n, crashBound, random)
     if (fault.type === 'lose' && !mayLoseStores) continue
     await until(fault.quietMs, isOver)
+    // A signer counts as down until it has recovered. A second loss before then can leave too few
+    // signers to end the epoch, and they would rightly wait for an operator (protocol/loss.md).
+    if (fault.type === 'lose' && counts.lose > 0) await untilCaughtUp(cluster, isOver)
     if (isOver()) break
     log(`${describeFault(fault)} for ${fault.holdMs} ms`)
     const heal = await begin(cluster, fault)
