@@ -121,7 +121,7 @@ test('a proof about other batches is called so, and marks no vote of this diagra
   assert.not.match(order, /✗[A-C]|signed both/)
 })
 
-test('the list of faults prints whole commands, and advises only evictions that are still due', () => {
+test('the list of faults prints whole commands, and advises only replacements that are still due', () => {
   const proof = proofs[0] as CheckedEvidence
   const textOf = (evicted: number[]) =>
     faultsText(faultsWith(proof, '; reboot', evicted), { ...SCREEN, width: 44 }, { at: ' --cluster bank' })
@@ -130,9 +130,9 @@ test('the list of faults prints whole commands, and advises only evictions that 
     textOf([]).match(/musig inspect (order|sig|tree).*/g),
     ['order', 'sig', 'tree'].map((view) => `musig inspect ${view} ${id} --cluster bank`),
   )
-  assert.match(textOf([]), /cluster\s+evict\s+5/)
+  assert.match(textOf([]), /cluster\s+replace\s+5/)
   assert.match(textOf([5]), 'signer 5 (evicted)')
-  assert.not.match(textOf([5]), /\bevict\s/i)
+  assert.not.match(textOf([5]), /\b(evict|replace)\s/i)
 })
 
 test('a long order is narrowed to a screen, and keeps the batches of the proof', () => {
