@@ -133,7 +133,13 @@ export const BUGS: readonly Bug[] = [
     "effect.type === 'send'",
     'replicas',
   ],
-  ['the client accepts an invalid proof', 'client/result-verifier.ts', 'problem !== undefined', 'false', 'replicas'],
+  [
+    'the client accepts an invalid proof',
+    'client/verifying/result-verifier.ts',
+    'problem !== undefined',
+    'false',
+    'replicas',
+  ],
   [
     'the search for cycles passes up the index of a child instead of its low link',
     'core/ordering/dependency-graph.ts',
@@ -283,7 +289,7 @@ export const BUGS: readonly Bug[] = [
   ],
   [
     '0.3.0: a subscriber accepts a cursor without a history',
-    'client/subscription-witnesses.ts',
+    'client/subscribing/subscription-witnesses.ts',
     '[claim, ...same].find(isAgreed)',
     'claim.history === undefined && same.length >= this.#missing() ? claim : [claim, ...same].find(isAgreed)',
     'replicas',

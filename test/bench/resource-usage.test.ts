@@ -12,7 +12,7 @@ import { resultOf } from '../../src/lib/bench/benchmark.js'
 import { BENCH_DEFAULTS } from '../../src/lib/bench/benchmark-settings.js'
 import { benchRows } from '../../src/lib/bench/format-benchmark-results.js'
 import { readUsage } from '../../src/lib/bench/resource-usage.js'
-import { createEndpoints } from '../../src/lib/client/endpoints.js'
+import { createEndpoints } from '../../src/lib/client/connections/endpoints.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 
 const NEVER = new AbortController().signal

@@ -10,8 +10,8 @@ import { BENCH_DEFAULTS, type BenchSettings } from '../../src/lib/bench/benchmar
 import { LoadGenerator } from '../../src/lib/bench/load-generator.js'
 import { openWorkload } from '../../src/lib/bench/workload-module.js'
 import type { Client } from '../../src/lib/client/client.js'
-import type { DepsFinder } from '../../src/lib/client/deps-finder.js'
-import { prepareTransaction, type Submission } from '../../src/lib/client/submit-new.js'
+import type { DepsFinder } from '../../src/lib/client/submitting/deps-finder.js'
+import { prepareTransaction, type Submission } from '../../src/lib/client/submitting/submit-new.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import type { Transaction } from '../../src/lib/core/model/transaction.js'
 

@@ -7,7 +7,7 @@ import { mock } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { FailureDetector } from '../../src/lib/client/failure-detector.js'
+import { FailureDetector } from '../../src/lib/client/connections/failure-detector.js'
 
 const EVERY_MS = 10
 const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))

@@ -8,8 +8,8 @@ import { type AddressInfo, Server as NetServer } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { ConnectionFailed, call } from '../../src/lib/client/http-call.js'
-import { within } from '../../src/lib/client/read-failover.js'
+import { ConnectionFailed, call } from '../../src/lib/client/connections/http-call.js'
+import { within } from '../../src/lib/client/reading/read-failover.js'
 import { API_LIMITS } from '../../src/lib/contract/api-constants.js'
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => void

@@ -1,7 +1,7 @@
 /** Entries of a list, which no proof covers, are checked for their types. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { isWellFormedEntry } from '../../src/lib/client/verify-results.js'
+import { isWellFormedEntry } from '../../src/lib/client/verifying/verify-results.js'
 
 const ID = 'ab'.repeat(32)
 const executed = { txId: ID, batchId: ID, position: { a: 1 }, index: 0, status: 'executed', receipt: { ok: true } }

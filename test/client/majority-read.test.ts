@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { readMajorityValue } from '../../src/lib/client/majority-read.js'
+import { readMajorityValue } from '../../src/lib/client/reading/majority-read.js'
 
 const gone = () => Promise.reject(new MusigError('UNREACHABLE', 'gone'))
 

@@ -1,7 +1,7 @@
 /** A client follows signers to other addresses, and each credential stays with its signer. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { NodeConnections } from '../../src/lib/client/node-connections.js'
+import { NodeConnections } from '../../src/lib/client/connections/node-connections.js'
 import { formatToken } from '../../src/lib/contract/credentials.js'
 
 const bytesOf = (value: number) => new Uint8Array(32).fill(value)

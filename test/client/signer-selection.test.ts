@@ -1,7 +1,7 @@
 /** All clients choose the same signer, in a rotation that skips signers that cannot commit. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { SignerSelector } from '../../src/lib/client/signer-selection.js'
+import { SignerSelector } from '../../src/lib/client/submitting/signer-selection.js'
 import { until } from '../until.js'
 
 const TURN_MS = 10_000

@@ -1,9 +1,9 @@
 /** A subscriber finds out that it lacks a batch whose sequence number its cursor already covers. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Endpoint } from '../../src/lib/client/endpoints.js'
-import { watchForHiddenBatches } from '../../src/lib/client/subscription-hidden-batch-check.js'
-import { SubscriptionProgress } from '../../src/lib/client/subscription-progress.js'
+import type { Endpoint } from '../../src/lib/client/connections/endpoints.js'
+import { watchForHiddenBatches } from '../../src/lib/client/subscribing/subscription-hidden-batch-check.js'
+import { SubscriptionProgress } from '../../src/lib/client/subscribing/subscription-progress.js'
 import type { Batch } from '../../src/lib/core/model/transaction.js'
 import { presentCursor } from '../../src/lib/node/api/subscription-resume-point.js'
 import { afterTest, cleanUp, honestNode, newBatch, scriptedNode } from '../node/subscription-fixture.js'

@@ -2,7 +2,7 @@
 // runs in CI
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { StallDetector } from '../../src/lib/client/subscription-stall-detector.js'
+import { StallDetector } from '../../src/lib/client/subscribing/subscription-stall-detector.js'
 import { afterTest, cleanUp, honestNode, newBatch } from '../node/subscription-fixture.js'
 import { until } from '../until.js'
 

@@ -3,9 +3,9 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromCbor } from '../../src/lib/base/codec.js'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { FailureDetector } from '../../src/lib/client/failure-detector.js'
-import { SignerSelector } from '../../src/lib/client/signer-selection.js'
-import { TransactionSender } from '../../src/lib/client/transaction-sender.js'
+import { FailureDetector } from '../../src/lib/client/connections/failure-detector.js'
+import { SignerSelector } from '../../src/lib/client/submitting/signer-selection.js'
+import { TransactionSender } from '../../src/lib/client/submitting/transaction-sender.js'
 import { transactionsCodec } from '../../src/lib/core/model/transaction.js'
 
 const AFTER_MS = 300

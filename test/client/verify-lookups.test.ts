@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { lookUpVerified } from '../../src/lib/client/verify-lookups.js'
+import { lookUpVerified } from '../../src/lib/client/reading/verify-lookups.js'
 
 const id = 'a'.repeat(64)
 

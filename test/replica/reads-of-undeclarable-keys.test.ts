@@ -2,7 +2,7 @@
 /** Reads share their messages, so a key that no message can carry must never enter one. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { keyOfPath } from '../../src/lib/client/key-of-path.js'
+import { keyOfPath } from '../../src/lib/client/reading/key-of-path.js'
 import { ReadConsistency } from '../../src/lib/node/api/read-consistency.js'
 import type { RequestContext } from '../../src/lib/node/api/route-handlers.js'
 import { readValues } from '../../src/lib/node/api/serve-values.js'

@@ -13,7 +13,7 @@ import { Client, newTransaction } from '../../../src/index.js'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { FRONT_RUN } from '../../../src/lib/byzantine/front-run-attack.js'
-import { readToken } from '../../../src/lib/client/cluster-file.js'
+import { readToken } from '../../../src/lib/client/connections/cluster-file.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import { MAX_HOP_MS, MIN_HOP_MS, type RaceOptions, type RaceResults, type Receivers } from './simulated-races.js'
 

@@ -7,7 +7,7 @@ import { request as secureRequest } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../base/errors.js'
-import type { Endpoint } from '../client/endpoints.js'
+import type { Endpoint } from '../client/connections/endpoints.js'
 import { nodeAgent } from '../client/platform/node-http.js'
 
 /** Resource usage and activity counters, summed over all signers unless stated otherwise. */

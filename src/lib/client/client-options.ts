@@ -2,9 +2,9 @@
 import { toHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { type Manifest, type ManifestArgument, withThresholds } from '../core/model/manifest.js'
-import type { Culprit } from './culprits.js'
-import type { NodeConnectionsOptions, NodeRef } from './node-connections.js'
+import type { NodeConnectionsOptions, NodeRef } from './connections/node-connections.js'
 import { platform } from './platform/node.js'
+import type { Culprit } from './verifying/culprits.js'
 
 /**
  * How a client finds and authenticates to the nodes of a cluster. Give either `addresses` or

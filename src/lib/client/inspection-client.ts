@@ -24,11 +24,11 @@ import type { ExportedState } from '../contract/state-export.js'
 import type { Brief, Health, NodeStatus, PeerStatusResponse, SignerStatusResponse } from '../contract/status.js'
 import { type Transaction, transactionCodec } from '../core/model/transaction.js'
 import { DEFAULT_TIMEOUT_MS, type ReadOptions } from './client-options.js'
-import { downloadState } from './download-state.js'
-import { type BatchRange, type ExportedOrder, fetchOrderFile } from './fetch-order-file.js'
-import type { NodeConnections } from './node-connections.js'
-import type { ReadFailover } from './read-failover.js'
-import { ageIn, isRecent } from './state-queries.js'
+import type { NodeConnections } from './connections/node-connections.js'
+import { downloadState } from './reading/download-state.js'
+import { type BatchRange, type ExportedOrder, fetchOrderFile } from './reading/fetch-order-file.js'
+import type { ReadFailover } from './reading/read-failover.js'
+import { ageIn, isRecent } from './reading/state-queries.js'
 
 /**
  * The methods of `Client` that inspect a node. Each returns the report of one node, which the

@@ -5,7 +5,7 @@
 import { MusigError } from '../base/errors.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { Client } from './client.js'
-import { Unauthorized } from './http-call.js'
+import { Unauthorized } from './connections/http-call.js'
 
 /** A node that does not respond within this many milliseconds counts as unresponsive. */
 export const RESPONSE_TIMEOUT_MS = 2000

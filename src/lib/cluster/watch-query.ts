@@ -1,10 +1,10 @@
 /** Watches a path of the state machine that reads one key. */
 import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
-import { answerOf, keyOfPath } from '../client/key-of-path.js'
-import { ignoreFailure } from '../client/retry-policy.js'
-import type { WatchOptions } from '../client/watch.js'
-import type { WatchedValue } from '../client/watched-values.js'
+import { ignoreFailure } from '../client/connections/retry-policy.js'
+import { answerOf, keyOfPath } from '../client/reading/key-of-path.js'
+import type { WatchOptions } from '../client/watching/watch.js'
+import type { WatchedValue } from '../client/watching/watched-values.js'
 import { keyedBuiltIn } from '../machines/built-in-machines.js'
 import type { ClusterConnection } from './open-cluster-client.js'
 

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import type { Client } from '../../../src/lib/client/client.js'
-import { Unauthorized } from '../../../src/lib/client/http-call.js'
+import { Unauthorized } from '../../../src/lib/client/connections/http-call.js'
 import {
   type Obstacle,
   obstaclesOf,

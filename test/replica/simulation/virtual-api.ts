@@ -1,7 +1,7 @@
 /** Serves a subscriber from the simulated replicas, with the API's code and without sockets. */
 import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
-import type { Endpoint } from '../../../src/lib/client/endpoints.js'
+import type { Endpoint } from '../../../src/lib/client/connections/endpoints.js'
 import type { Platform, Socket, SocketEvents } from '../../../src/lib/client/platform/platform.js'
 import { REACHED_HEADER } from '../../../src/lib/contract/api-constants.js'
 import { CAPABILITIES_HEADER, OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'

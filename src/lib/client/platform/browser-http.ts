@@ -4,7 +4,7 @@
  */
 import { MusigError } from '../../base/errors.js'
 import { CBOR_TYPE } from '../../contract/api-constants.js'
-import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../http-response.js'
+import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../connections/http-response.js'
 import type { Agent, Agents, CallOptions, ResponseHeaders } from './platform.js'
 
 /** The reason for every failure that the browser does not explain. */

@@ -6,7 +6,7 @@ import { MusigError } from '../../base/errors.js'
 import { API_LIMITS, CBOR_TYPE } from '../../contract/api-constants.js'
 import { LinkAgent } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
-import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../http-response.js'
+import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../connections/http-response.js'
 import type { Agent, Agents, AgentsOptions, CallOptions } from './platform.js'
 
 /** How long a TLS handshake may take. */

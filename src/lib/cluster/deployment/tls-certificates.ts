@@ -4,7 +4,7 @@
  */
 import { createHash, type X509Certificate } from 'node:crypto'
 import { MusigError } from '../../base/errors.js'
-import { watchCluster } from '../../client/cluster-file.js'
+import { watchCluster } from '../../client/connections/cluster-file.js'
 import { LinkAgent, WrongKeyError } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { activeSigners, type ClusterFolder, type SignerRecord } from '../cluster-folder.js'

@@ -1,7 +1,7 @@
 /** Writes the credentials of a token to files, for programs such as curl and Prometheus. */
 import { equalBytes } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
-import { readToken } from '../../client/cluster-file.js'
+import { readToken } from '../../client/connections/cluster-file.js'
 import { credentialFor, isCredential, isPlainToken } from '../../contract/credentials.js'
 import { nodeEd25519 } from '../../crypto/ed25519.js'
 import { writePrivateFile } from '../../system/private-files.js'

@@ -6,7 +6,7 @@
  */
 import { MusigError } from '../../base/errors.js'
 import { Client } from '../../client/client.js'
-import { readToken } from '../../client/cluster-file.js'
+import { readToken } from '../../client/connections/cluster-file.js'
 import { LOSS_DENOMINATOR } from '../../contract/signer-set.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'

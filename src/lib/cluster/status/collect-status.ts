@@ -6,7 +6,7 @@
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { Client } from '../../client/client.js'
-import { Unauthorized } from '../../client/http-call.js'
+import { Unauthorized } from '../../client/connections/http-call.js'
 import type { MachineStatus } from '../../contract/machine-status.js'
 import type {
   Brief,

@@ -6,7 +6,7 @@
 import { basename } from 'node:path'
 import { MusigError } from '../../base/errors.js'
 import type { Client, NodeRef } from '../../client/client.js'
-import { Unauthorized } from '../../client/http-call.js'
+import { Unauthorized } from '../../client/connections/http-call.js'
 import { queryAll, RESPONSE_TIMEOUT_MS } from '../../client/query-all-nodes.js'
 import type { ParticipationResponse } from '../../contract/signer-set.js'
 import type { Brief, EvidenceSummary, PeerStatusResponse, SignerStatusResponse } from '../../contract/status.js'

@@ -6,7 +6,7 @@
 import { type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { Client } from '../../client/client.js'
-import { Unauthorized } from '../../client/http-call.js'
+import { Unauthorized } from '../../client/connections/http-call.js'
 import { RESPONSE_TIMEOUT_MS } from '../../client/query-all-nodes.js'
 import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
 import { manifestOfEpoch } from '../../core/model/reconfiguration.js'

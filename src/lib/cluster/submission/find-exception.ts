@@ -1,7 +1,7 @@
 /** Finds the exception behind a failure. Its text may differ by node, so no receipt has it. */
 import { MusigError } from '../../base/errors.js'
 import type { Client } from '../../client/client.js'
-import type { ClientResult } from '../../client/verify-results.js'
+import type { ClientResult } from '../../client/verifying/verify-results.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import { USES_INVALID_KEY } from '../../machines/isolated-keyed-state.js'

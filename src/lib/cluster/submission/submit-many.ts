@@ -6,7 +6,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
-import { explainUnknownOutcome } from '../../client/unknown-outcome.js'
+import { explainUnknownOutcome } from '../../client/submitting/unknown-outcome.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from './find-current-machine.js'

@@ -6,7 +6,7 @@
 import { isIP } from 'node:net'
 import { connect } from 'node:tls'
 import { type Id, toHex } from '../../base/bytes.js'
-import { call } from '../../client/http-call.js'
+import { call } from '../../client/connections/http-call.js'
 import { readManifest } from '../../core/model/manifest.js'
 import { provedKey, tlsOptionsFor } from '../../crypto/link-agent.js'
 import { hostOf } from '../../system/address-validation.js'

@@ -1,0 +1,98 @@
+/**
+ * The endpoints of signers and peers, and how a client connects to them: by plain HTTP on this
+ * machine, and otherwise over TLS to a server that proves the link key in the manifest.
+ * A browser checks the server's web certificate instead.
+ */
+import { MusigError } from '../../base/errors.js'
+import { credentialFor, isPlainToken } from '../../contract/credentials.js'
+import { apiUrl } from '../../system/address-validation.js'
+import { platform } from '../platform/node.js'
+import type { Agents } from '../platform/platform.js'
+
+/** Identifies a node: a signer by its index, or a peer as `{ peer: index }`. */
+export type NodeRef = number | { peer: number }
+
+/** The address of a node's API, with the agents that connect to it. */
+export interface Endpoint extends Agents {
+  node: NodeRef
+  name: string
+  /** A signer's BLS public key in hex, if the client's options or files name it. */
+  publicKey: string | undefined
+  /** The link key that a remote node must prove. It may come from a file that is not trusted. */
+  linkKey?: Uint8Array | undefined
+  url: URL
+  /** What this node gets of the client's token with writes. It must reach no other node. */
+  writeToken?: string | undefined
+  /** The same for reads. A local node needs it only from a web page. */
+  readToken: string | undefined
+}
+
+/**
+ * The options for connecting to nodes. `linkKeys` holds, by index, the keys that signers at
+ * `https://` addresses must prove.
+ */
+interface ConnectionOptions {
+  linkKeys?: readonly (Uint8Array | undefined)[] | undefined
+  publicKeys?: readonly (string | undefined)[] | undefined
+  token?: string | undefined
+  /** The maximum number of concurrent requests to one node. */
+  connections: number
+}
+
+/**
+ * Creates an endpoint for each address. Throws `BAD_INPUT` if an address or the token is malformed,
+ * or if a remote node has no link key.
+ */
+export function createEndpoints(
+  addresses: readonly string[],
+  kind: 'signer' | 'peer',
+  { linkKeys, publicKeys, token, connections }: ConnectionOptions,
+): Endpoint[] {
+  const urls = addresses.map((address, i) => apiUrl(address, `the address of ${kind} ${i}`))
+  return urls.map((url, i) => {
+    const name = `${kind} ${i}`
+    const identity = { node: kind === 'signer' ? i : { peer: i }, name, publicKey: publicKeys?.[i], url }
+    const linkKey = url.protocol === 'https:' ? linkKeys?.[i] : undefined
+    const agents = platform.createAgents({ url, name, linkKey, connections })
+    const needsToken = url.protocol === 'https:' || platform.readsNeedToken
+    const writeToken = token && tokenFor(i, token, urls, linkKeys)
+    return { ...identity, ...agents, linkKey, writeToken, readToken: needsToken ? writeToken : undefined }
+  })
+}
+
+/**
+ * Appends new nodes to `known`, and follows those that have moved. A moved endpoint is changed in
+ * place, because sessions and subscriptions hold on to it, and would go on sending requests and
+ * the token to whatever program has taken the old port.
+ */
+export function updateEndpoints(known: Endpoint[], listed: readonly Endpoint[]): void {
+  for (const [index, endpoint] of listed.entries()) {
+    const old = known[index]
+    if (!old) known.push(endpoint)
+    else if (old.url.href !== endpoint.url.href) {
+      for (const agent of [old.agent, old.copyAgent]) agent.destroy()
+      Object.assign(old, endpoint)
+    }
+  }
+}
+
+/**
+ * Returns what one signer may see of a token. This never depends on a response: if a refusal made
+ * the client fall back to the token itself, a Byzantine signer would only have to refuse.
+ */
+function tokenFor(
+  signer: number,
+  token: string,
+  urls: readonly URL[],
+  linkKeys: ConnectionOptions['linkKeys'],
+): string | undefined {
+  if (isPlainToken(token)) return token
+  // An operator names only its own signer on this machine, so the position does not identify it.
+  if (linkKeys?.length !== urls.length && urls.every(({ protocol }) => protocol === 'http:')) return token
+  const linkKey = linkKeys?.[signer]
+  if (linkKey) return credentialFor(token, linkKey, platform.ed25519)
+  throw new MusigError(
+    'BAD_INPUT',
+    `cannot derive the token’s credential for signer ${signer}, because its link key is unknown; give the cluster’s manifest`,
+  )
+}

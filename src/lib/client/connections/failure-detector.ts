@@ -1,0 +1,111 @@
+/**
+ * A failure detector. It probes a node while the client waits for its responses, because a frozen
+ * process keeps its connections open but never responds. All requests that wait for one node share
+ * one probe at a time. The requests fail over only if another node does respond; otherwise a
+ * cluster that is slow as a whole would receive every request again.
+ */
+import { isLargeCluster } from '../../core/model/large-cluster.js'
+
+/** The most alternatives that one check probes, so that it adds little to an overload. */
+const MAX_ALTERNATIVES = 3
+/**
+ * A probed signer pings all others. While a large cluster is slow as a whole, the pause between two
+ * checks therefore grows by this many intervals, but by at most this many milliseconds.
+ */
+const BACKOFF_INTERVALS = 10
+const MAX_BACKOFF_MS = 3_000
+
+/** The requests that wait for one endpoint. */
+interface EndpointWaits<Endpoint> {
+  /** The controller of each wait, with the endpoints to which that request may fail over. */
+  readonly all: Map<AbortController, readonly Endpoint[]>
+  everyMs: number
+  /** Whether neither this endpoint nor a probed alternative responded at the last check. */
+  isAllUnresponsive: boolean
+  /** Selects the alternatives that the next check probes. */
+  turn: number
+  timer?: NodeJS.Timeout
+}
+
+export class FailureDetector<Endpoint> {
+  /** Resolves with whether an endpoint responds within the timeout. */
+  readonly #responds: (endpoint: Endpoint, timeoutMs: number) => Promise<boolean>
+  readonly #waits = new Map<Endpoint, EndpointWaits<Endpoint>>()
+  /** The probe in flight for each endpoint. */
+  readonly #probes = new Map<Endpoint, Promise<boolean>>()
+  /** Gives the waits of each endpoint another first turn. */
+  #nextTurn = 0
+
+  constructor(responds: (endpoint: Endpoint, timeoutMs: number) => Promise<boolean>) {
+    this.#responds = responds
+  }
+
+  /**
+   * Starts a wait for an endpoint, which is probed at least every `everyMs` until `end` is called.
+   * `signal` aborts when the request should fail over to one of `others`, and on `close`.
+   * `isUnresponsive` returns whether no probed endpoint responded at the last check.
+   */
+  wait(
+    endpoint: Endpoint,
+    others: readonly Endpoint[],
+    everyMs: number,
+  ): { signal: AbortSignal; isUnresponsive: () => boolean; end: () => void } {
+    const controller = new AbortController()
+    const waits: EndpointWaits<Endpoint> = this.#waits.get(endpoint) ?? {
+      all: new Map(),
+      everyMs: Number.POSITIVE_INFINITY,
+      isAllUnresponsive: false,
+      turn: this.#nextTurn++,
+    }
+    waits.all.set(controller, others)
+    this.#waits.set(endpoint, waits)
+    if (others.length > 0 && everyMs < waits.everyMs) {
+      waits.everyMs = everyMs
+      this.#scheduleCheck(endpoint, waits)
+    }
+    return {
+      signal: controller.signal,
+      isUnresponsive: () => waits.isAllUnresponsive,
+      end: () => {
+        waits.all.delete(controller)
+        if (waits.all.size > 0) return
+        clearTimeout(waits.timer)
+        if (this.#waits.get(endpoint) === waits) this.#waits.delete(endpoint)
+      },
+    }
+  }
+
+  /** Ends all waits. */
+  close(): void {
+    for (const { all } of [...this.#waits.values()]) for (const controller of [...all.keys()]) controller.abort()
+  }
+
+  #scheduleCheck(endpoint: Endpoint, waits: EndpointWaits<Endpoint>, backoffMs = 0): void {
+    clearTimeout(waits.timer)
+    waits.timer = setTimeout(() => void this.#check(endpoint, waits), waits.everyMs + backoffMs)
+  }
+
+  async #check(endpoint: Endpoint, waits: EndpointWaits<Endpoint>): Promise<void> {
+    const { everyMs } = waits
+    const waiting = [...waits.all]
+    const isResponsive = await this.#probe(endpoint, everyMs)
+    const all = isResponsive || waits.all.size === 0 ? [] : [...new Set(waiting.flatMap(([, others]) => others))]
+    // Evenly spaced, because neighbours often share a process or a region.
+    const stride = Math.ceil(all.length / MAX_ALTERNATIVES)
+    const turn = waits.turn++
+    const others = all.filter((_, i) => (i + turn) % stride === 0)
+    const isAnotherResponsive = (await Promise.all(others.map((other) => this.#probe(other, everyMs)))).includes(true)
+    waits.isAllUnresponsive = !isResponsive && !isAnotherResponsive
+    if (isAnotherResponsive) for (const [controller] of waiting) controller.abort()
+    const isOverloaded = waits.isAllUnresponsive && isLargeCluster({ n: all.length + 1 })
+    const backoffMs = isOverloaded ? Math.min(BACKOFF_INTERVALS * everyMs, MAX_BACKOFF_MS) : 0
+    if (waits.all.size > 0) this.#scheduleCheck(endpoint, waits, backoffMs)
+  }
+
+  #probe(endpoint: Endpoint, timeoutMs: number): Promise<boolean> {
+    const probe =
+      this.#probes.get(endpoint) ?? this.#responds(endpoint, timeoutMs).finally(() => this.#probes.delete(endpoint))
+    this.#probes.set(endpoint, probe)
+    return probe
+  }
+}

@@ -1,0 +1,36 @@
+/**
+ * Makes one HTTP call to a node, with a timeout and a JSON response, and retries once if a
+ * keep-alive connection turns out to be dead. The platform sends the request.
+ */
+
+import { platform } from '../platform/node.js'
+import type { CallOptions } from '../platform/platform.js'
+import { ConnectionFailed } from './http-response.js'
+
+export { ConnectionFailed, errorIn, NO_RESPONSE, RequestUnread, Unauthorized } from './http-response.js'
+export type { CallOptions }
+
+/**
+ * Makes a call and returns the JSON document of the response. A call that fails on a keep-alive
+ * connection is repeated once on a new connection, which is safe because all requests are
+ * idempotent. Throws the error that the node reports, `ConnectionFailed` or `TIMED_OUT`.
+ */
+export async function call(options: CallOptions): Promise<unknown> {
+  const deadline = performance.now() + options.timeoutMs
+  try {
+    return await platform.send(options)
+  } catch (error) {
+    if (!(error instanceof ConnectionFailed) || !error.wasStale) throw error
+  }
+  options.onRepeat?.()
+  try {
+    return await platform.send({
+      ...options,
+      agent: options.oneShotAgent ?? false,
+      timeoutMs: Math.max(1, deadline - performance.now()),
+    })
+  } catch (error) {
+    // The first request may have reached the node, regardless of how the second one failed.
+    throw error instanceof ConnectionFailed ? new ConnectionFailed(error.message, true) : error
+  }
+}

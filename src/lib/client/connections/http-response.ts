@@ -1,0 +1,166 @@
+/** Reads the response to an HTTP call, and defines the errors with which a call fails. */
+import { concatAll } from '../../base/bytes.js'
+import { type ErrorCode, MusigError } from '../../base/errors.js'
+import { parseJson } from '../../base/json-depth.js'
+import { HTTP_STATUS, PARTS_TYPE } from '../../contract/api-constants.js'
+import type { CallOptions } from '../platform/platform.js'
+
+/** The size limit of a response. The largest responses are certificates of large clusters. */
+const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
+const MAX_BACKGROUND_RESPONSE_BYTES = 64 * 1024
+const LINE_END = 0x0a
+/** The statuses with which a proxy reports that it got no response from the node. */
+const GATEWAY_STATUSES = [502, 503, 504]
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
+
+/** A response whose headers have arrived. */
+interface UnreadResponse {
+  status: number
+  statusText: string | undefined
+  contentType: string | undefined
+  body: AsyncIterable<Uint8Array>
+}
+
+/** The reason that is reported when a node does not respond in time. */
+export const NO_RESPONSE = 'no response'
+
+/** A failed connection. `mayHaveArrived` is true if the request may have reached the node. */
+export class ConnectionFailed extends Error {
+  readonly mayHaveArrived: boolean
+  /**
+   * Whether a keep-alive connection failed before any response arrived, as happens after the node
+   * has restarted.
+   */
+  readonly wasStale: boolean
+
+  constructor(reason: string, mayHaveArrived: boolean, wasStale = false) {
+    super(reason)
+    this.mayHaveArrived = mayHaveArrived
+    this.wasStale = wasStale
+  }
+}
+
+/** A node's claim that it has not read a request. A Byzantine signer may have read it anyway. */
+export class RequestUnread extends ConnectionFailed {
+  constructor() {
+    super('the signer was too busy to read the request', false)
+  }
+}
+
+/** The error of a node that does not accept the client's token. Other nodes may accept it. */
+export class Unauthorized extends MusigError {
+  constructor(host: string, reason: string) {
+    super('BAD_INPUT', `${host}: ${reason}`)
+  }
+}
+
+/** The error of a call whose timeout has expired. */
+export function timedOut({ url, name, timeoutMs }: CallOptions): MusigError {
+  const node = name === undefined ? url.host : `${name} at ${url.host}`
+  return new MusigError('TIMED_OUT', `${node} did not respond within ${Math.round(timeoutMs)} ms`)
+}
+
+/** A response that cannot be read, such as the error page of a proxy, may hide a success. */
+function unreadable(message: string): MusigError {
+  return new MusigError('BAD_ENCODING', message, { isMaybe: true })
+}
+
+/** Returns the JSON document of a response, or passes on its parts. Throws the node's error. */
+export async function readResponse(
+  response: UnreadResponse,
+  { url: { host }, onPart, isBackground }: CallOptions,
+): Promise<unknown> {
+  if (onPart && response.contentType === PARTS_TYPE) return readParts(response.body, onPart)
+  const maxBytes = isBackground ? MAX_BACKGROUND_RESPONSE_BYTES : MAX_RESPONSE_BYTES
+  const chunks: Uint8Array[] = []
+  let length = 0
+  for await (const chunk of response.body) {
+    length += chunk.length
+    if (length > maxBytes) throw unreadable(`the node's response is larger than ${maxBytes} bytes`)
+    chunks.push(chunk)
+  }
+  // Node.js itself sends 408 for a request that was not read in time, so the signer never saw it.
+  if (response.status === 408) throw new RequestUnread()
+  const document = documentOf(response, host, chunks)
+  const error = errorIn(document)
+  if (error) throw response.status === 401 ? new Unauthorized(host, error.message) : error
+  return document
+}
+
+async function readParts(body: AsyncIterable<Uint8Array>, onPart: (part: object) => void): Promise<undefined> {
+  let rest: Uint8Array[] = []
+  let length = 0
+  for await (const chunk of body) {
+    let start = 0
+    for (let end = chunk.indexOf(LINE_END); end >= 0; end = chunk.indexOf(LINE_END, start)) {
+      onPart(parseDocument([...rest, chunk.subarray(start, end)]))
+      rest = []
+      length = 0
+      start = end + 1
+    }
+    if (start < chunk.length) rest.push(chunk.subarray(start))
+    length += chunk.length - start
+    if (length > MAX_RESPONSE_BYTES)
+      throw unreadable(`a part of the node's streamed response is larger than ${MAX_RESPONSE_BYTES} bytes`)
+  }
+  return undefined
+}
+
+/**
+ * Parses a complete response. A node always sends JSON, so an error status with another body comes
+ * from a proxy or a different server. Throws `ConnectionFailed` for a gateway error, and
+ * `BAD_ENCODING` for any other body that is not a JSON object.
+ */
+function documentOf(
+  { status: statusCode, statusText = '' }: UnreadResponse,
+  host: string,
+  chunks: Uint8Array[],
+): object {
+  try {
+    return parseDocument(chunks)
+  } catch (error) {
+    if (statusCode < 300) throw error
+    const status = `HTTP status ${statusCode} ${statusText}`.trim()
+    // The proxy may have forwarded the request.
+    if (GATEWAY_STATUSES.includes(statusCode)) throw new ConnectionFailed(`${status} from a proxy`, true)
+    throw unreadable(
+      `${host} responded with ${status} and without JSON; check that the address is that of a node's API`,
+    )
+  }
+}
+
+/** Parses a JSON object. Throws `BAD_ENCODING` if the bytes are anything else. */
+function parseDocument(chunks: Uint8Array[]): object {
+  let document: unknown
+  try {
+    document = parseJson(decoder.decode(chunks.length === 1 ? chunks[0] : concatAll(chunks)))
+  } catch {
+    throw unreadable(
+      'the response is not JSON; check that the address is that of a musig node with a compatible version',
+    )
+  }
+  if (typeof document !== 'object' || document === null || Array.isArray(document))
+    throw unreadable(
+      'the response is not a JSON object; check that the address is that of a musig node with a compatible version',
+    )
+  return document
+}
+
+/** Returns the error that a node reports in a response document, or undefined if there is none. */
+export function errorIn(document: unknown): MusigError | undefined {
+  if (typeof document !== 'object' || document === null || !('error' in document)) return undefined
+  const { code, message, definite, afterMs } = (document.error ?? {}) as {
+    code?: unknown
+    message?: unknown
+    definite?: unknown
+    afterMs?: unknown
+  }
+  const known = typeof code === 'string' && Object.hasOwn(HTTP_STATUS, code) ? (code as ErrorCode) : 'INTERNAL'
+  const text = typeof message === 'string' ? message : 'the node reported an error without a message'
+  // Signers of version 0.1.0 report an unknown outcome only through this phrase in the message.
+  if (text.includes('it may have happened')) return new MusigError(known, text, { isMaybe: true })
+  return new MusigError(known, text, {
+    ...(typeof definite === 'boolean' && { isMaybe: !definite }),
+    ...(typeof afterMs === 'number' && afterMs >= 0 && { afterMs }),
+  })
+}

@@ -1,0 +1,445 @@
+/**
+ * A client's connections to the signers and peers of a cluster. Chooses which node gets a request,
+ * and fails over to another node when a connection fails or a process is frozen.
+ */
+import type { IncomingHttpHeaders } from 'node:http'
+import { MusigError } from '../../base/errors.js'
+import { REACHED_HEADER } from '../../contract/api-constants.js'
+import { type Capability, capabilitiesOf, Unsupported } from '../../contract/capabilities.js'
+import { type OrderRules, readFairOrderHeader } from '../../contract/fair-order-header.js'
+import type { PackedResults } from '../../contract/packed-results.js'
+import { platform } from '../platform/node.js'
+import { type Culprit, Culprits } from '../verifying/culprits.js'
+import { createEndpoints, type Endpoint, type NodeRef, updateEndpoints } from './endpoints.js'
+import { FailureDetector } from './failure-detector.js'
+import { type CallOptions, ConnectionFailed, call, NO_RESPONSE } from './http-call.js'
+import {
+  clientClosedError,
+  differentReasons,
+  errorForCaller,
+  errorPriority,
+  mayHaveTakenEffect,
+  shouldTryAnotherNode,
+  unreachableError,
+} from './retry-policy.js'
+import { Session } from './session.js'
+
+export type { NodeRef }
+
+const DEFAULT_CONNECTIONS = 64
+/**
+ * How often a node is probed while a response from it is outstanding, and the timeout of each
+ * probe, in milliseconds.
+ */
+const PROBE_INTERVAL_MS = 3_000
+/**
+ * Extra milliseconds that a node gets beyond a request's timeout, so that it can report the timeout
+ * itself. The constant below is the same margin for a health check.
+ */
+const GRACE_MS = 1_000
+const HEALTH_GRACE_MS = 100
+/** How long a signer may take to answer a request with copies, in milliseconds. */
+const COPY_TIMEOUT_MS = 5_000
+
+/** A request, and the nodes to which it may be sent. */
+export interface NodeRequest {
+  method: 'GET' | 'POST'
+  path: string
+  body?: unknown
+  timeoutMs: number
+  /** The nodes to try, in this order. */
+  order: readonly Endpoint[]
+  /** Whether to try the next node if a node responds with `NOT_FOUND`. */
+  tryOthersIfNotFound?: boolean
+  /** The capability that the request relies on. Responses of nodes that lack it are discarded. */
+  needs?: Capability | undefined
+  /** Called with the capabilities of the node whose response is returned. */
+  reported?: (capabilities: readonly string[]) => void
+  /** Whether the request is a query that must include everything the client has seen. */
+  inSession?: boolean
+  /** Whether matching replies verify that query, and no height shows if its value is too old. */
+  isMatched?: boolean
+  /**
+   * Checks a node's response and returns the result of the request. If it throws `Unproved` or
+   * `FalseResponse`, the next node is tried.
+   */
+  accept?: ((document: unknown, endpoint: Endpoint) => unknown) | undefined
+  /** Whether the result is the unread response instead of its document. */
+  isDownload?: boolean
+  /** Abandons the request. */
+  signal?: AbortSignal
+}
+
+/**
+ * A request that carries transactions to a signer. `onPart` is called with each part of a streamed
+ * response; a response that is not streamed is returned whole.
+ */
+export interface SubmitRequest extends Pick<CallOptions, 'onRepeat'> {
+  body: Uint8Array
+  wait: 'executed' | 'none'
+  timeoutMs: number
+  /** Whether the signer should prove the results. */
+  prove: boolean
+  /** Whether all other signers get copies, so that this one need not relay the transactions. */
+  isSentToAll?: boolean | undefined
+  onPart: (part: object) => void
+}
+
+/** A request with copies of transactions, in a cluster with fair order. */
+export type CopyRequest = Pick<CallOptions, 'whenConnected' | 'onRepeat'> & { body: Uint8Array }
+
+/** The signers and peers of a cluster, by index. */
+interface SignerList {
+  addresses: readonly string[]
+  peers?: readonly string[] | undefined
+  /** The indexes of evicted signers, which are contacted only if the caller names them. */
+  evicted?: readonly number[]
+  /** The link keys that remote signers must prove that they hold, by index. */
+  linkKeys?: readonly (Uint8Array | undefined)[] | undefined
+  /** The signers' BLS public keys in hex, by index. */
+  publicKeys?: readonly (string | undefined)[] | undefined
+}
+
+export interface NodeConnectionsOptions extends SignerList {
+  token?: string | undefined
+  /** The maximum number of concurrent requests to one node. */
+  connections?: number | undefined
+  onCulprit?: ((culprit: Culprit) => void) | undefined
+  /** Returns the current list of signers, and the same object while the list is unchanged. */
+  latest?: () => SignerList
+}
+
+export class NodeConnections {
+  readonly #options: NodeConnectionsOptions
+  /** All signers, including evicted ones. */
+  readonly #signers: Endpoint[] = []
+  #active: readonly number[] = []
+  #list: SignerList | undefined
+  readonly #peers: Endpoint[] = []
+  readonly #token: string | undefined
+  readonly #closing = new AbortController()
+  readonly #failureDetector = new FailureDetector<Endpoint>((endpoint, timeoutMs) =>
+    this.#responds(endpoint, timeoutMs),
+  )
+  readonly session = new Session()
+  readonly culprits: Culprits
+  /** The index of the signer that responded last. It is tried first. */
+  #current = 0
+  /** What a node of a cluster with fair order has said about it. Nothing proves this. */
+  reportedRules: OrderRules | undefined
+
+  /** Throws `BAD_INPUT` if an address is malformed. */
+  constructor(options: NodeConnectionsOptions) {
+    this.#options = options
+    this.culprits = new Culprits(options.onCulprit)
+    this.#token = options.token?.trim()
+    this.#adopt(options)
+    this.#list = options.latest?.()
+    // Lift the listener limit, because every call in flight listens to this signal.
+    platform.allowManyListeners(this.#closing.signal)
+  }
+
+  /** The indexes of the signers that have not been evicted, in ascending order. */
+  get signers(): readonly number[] {
+    this.#refresh()
+    return this.#active
+  }
+
+  /**
+   * Returns the nodes to try: only `from` if it is given, and otherwise all signers, starting with
+   * the one that responded last and ending with the culprits.
+   */
+  order(from?: NodeRef): Endpoint[] {
+    if (from !== undefined) return [this.endpointOf(from)]
+    const { signers } = this
+    const start = Math.max(0, signers.indexOf(this.#current))
+    const rotated = [...signers.slice(start), ...signers.slice(0, start)]
+    return this.culprits.last(rotated.flatMap((signer) => this.#signers[signer] ?? []))
+  }
+
+  /** Returns the index of the signer at an endpoint, or −1 if the endpoint is not a signer's. */
+  indexOf(endpoint: Endpoint | undefined): number {
+    return endpoint ? this.#signers.indexOf(endpoint) : -1
+  }
+
+  /** Returns the endpoint of a node. Throws `BAD_INPUT` if there is no such node. */
+  endpointOf(node: NodeRef): Endpoint {
+    this.#refresh()
+    const [endpoints, index, name] =
+      typeof node === 'number' ? [this.#signers, node, 'signer'] : [this.#peers, node.peer, 'peer']
+    const endpoint = endpoints[index]
+    if (endpoint) return endpoint
+    const others = endpoints.length === 0 ? 'there are none' : `they are numbered 0 to ${endpoints.length - 1}`
+    throw new MusigError('BAD_INPUT', `there is no ${name} ${index}; ${others}`)
+  }
+
+  /** Whether this signer has recently sent a false response or has stalled. */
+  isAvoided(signer: number): boolean {
+    const endpoint = this.#signers[signer]
+    return endpoint !== undefined && this.culprits.has(endpoint)
+  }
+
+  /** Makes this signer the first one that later requests try. */
+  prefer(signer: number): void {
+    this.#current = signer
+  }
+
+  /** A description of the signers, for error messages. */
+  get description(): string {
+    return describeEndpoints(this.order())
+  }
+
+  get isClosed(): boolean {
+    return this.#closing.signal.aborted
+  }
+
+  /** Closes all connections and ends all waits. */
+  close(): void {
+    this.#closing.abort()
+    this.#failureDetector.close()
+    for (const { agent, copyAgent } of [...this.#signers, ...this.#peers])
+      for (const one of [agent, copyAgent]) one.destroy()
+  }
+
+  /** Sends a request to one node after another, until a node responds or the timeout expires. */
+  async request(request: NodeRequest): Promise<unknown> {
+    const { method, timeoutMs, order, tryOthersIfNotFound = false, needs, inSession, accept, signal } = request
+    const deadline = performance.now() + timeoutMs + GRACE_MS
+    let mayHaveArrived = false
+    let last: Error | undefined
+    let notFound: Error | undefined
+    const tooOld: string[] = []
+    const failures: { name: string; reason: string }[] = []
+    for (const endpoint of order) {
+      const left = deadline - performance.now()
+      if (left <= 0 || this.#closing.signal.aborted || signal?.aborted) break
+      const others = order.filter((other) => other !== endpoint)
+      const waiting = this.#failureDetector.wait(endpoint, others, Math.min(PROBE_INTERVAL_MS, left / 4))
+      try {
+        const ended = signal ? AbortSignal.any([waiting.signal, signal]) : waiting.signal
+        const send = (parameters: string) => this.#call(endpoint, request, parameters, deadline, ended)
+        const response = await (inSession ? this.session.read(endpoint, send, request.isMatched) : send(''))
+        const document = accept ? await accept(response, endpoint) : response
+        // Switch the preferred signer only after a failover. The first endpoint is either preferred
+        // already, or was named by the caller for this request only.
+        if (endpoint !== order[0]) this.#current = this.#signers.indexOf(endpoint)
+        return document
+      } catch (error) {
+        if (error instanceof MusigError && error.code === 'TIMED_OUT' && waiting.isUnresponsive()) {
+          mayHaveArrived = true
+          last = new ConnectionFailed(NO_RESPONSE, true)
+          failures.push({ name: endpoint.name, reason: NO_RESPONSE })
+          break
+        }
+        if (!(error instanceof Error)) throw error
+        if (!shouldTryAnotherNode(error, tryOthersIfNotFound))
+          throw errorForCaller(error, mayHaveArrived && method === 'POST', false)
+        if (mayHaveTakenEffect(error)) mayHaveArrived = true
+        failures.push({ name: endpoint.name, reason: error.message })
+        if (error instanceof MusigError && error.code === 'NOT_FOUND') notFound = error
+        if (error instanceof Unsupported) tooOld.push(endpoint.name)
+        else if (errorPriority(error) >= errorPriority(last)) last = error
+      } finally {
+        waiting.end()
+      }
+    }
+    // Prefer the error of a node that understood the request to an error about a missing
+    // capability.
+    if (needs && tooOld.length > 0 && !(last instanceof MusigError) && !notFound && !this.isClosed)
+      throw new Unsupported(needs, tooOld.sort(), last && `another signer cannot be reached (${last.message})`)
+    throw this.#finalError(
+      { last, unknown: notFound },
+      mayHaveArrived && method === 'POST',
+      order,
+      differentReasons(failures),
+    )
+  }
+
+  /** Sends a request to one node, with `parameters` appended to its path. */
+  async #call(
+    endpoint: Endpoint,
+    { method, path, body, needs, reported, isDownload }: NodeRequest,
+    parameters: string,
+    deadline: number,
+    signal: AbortSignal,
+  ): Promise<unknown> {
+    let headers: IncomingHttpHeaders = {}
+    const response = call({
+      url: new URL(`${path}${parameters}`, endpoint.url),
+      name: endpoint.name,
+      agent: endpoint.agent,
+      oneShotAgent: endpoint.oneShotAgent,
+      method,
+      timeoutMs: Math.max(1, deadline - performance.now()),
+      body,
+      isDownload,
+      token: method === 'POST' ? endpoint.writeToken : endpoint.readToken,
+      onHeaders: (received) => {
+        headers = received
+        this.#onHeaders(endpoint, headers)
+      },
+      signal,
+    })
+    const document = await (needs ? requireCapability(response, () => headers, needs, endpoint) : response)
+    reported?.(capabilitiesOf(headers))
+    return document
+  }
+
+  /** Sends one request with transactions to a signer. */
+  async post(signer: number, request: SubmitRequest): Promise<unknown> {
+    const { body, wait, timeoutMs, prove, isSentToAll, onPart, onRepeat } = request
+    const proof = platform.nativeEd25519 ? '&prove&pages&linkProof' : '&prove&pages'
+    const flags = `${prove ? proof : ''}${isSentToAll ? '&sentToAll' : ''}`
+    const path = `/api/transactions?wait=${wait}&timeoutMs=${timeoutMs}&packed=parts${flags}`
+    const endpoint = this.endpointOf(signer)
+    const { name, url, agent, oneShotAgent } = endpoint
+    const response = await call({
+      url: new URL(path, url),
+      name,
+      agent,
+      oneShotAgent,
+      method: 'POST',
+      timeoutMs: timeoutMs + GRACE_MS,
+      body,
+      token: endpoint.writeToken,
+      onRepeat,
+      onHeaders: (headers) => this.#onHeaders(endpoint, headers),
+      onPart: (part) => {
+        if ('reached' in part) this.session.recordClaim(endpoint, part.reached)
+        onPart(part)
+      },
+    })
+    // Only signers that issue no session tokens ignore `packed=parts`.
+    if (response) this.session.recordUntracked(response as PackedResults)
+    return response
+  }
+
+  /** Sends one request with copies of transactions to a signer. */
+  postCopies(signer: number, request: CopyRequest): Promise<unknown> {
+    const { name, url, copyAgent, writeToken } = this.endpointOf(signer)
+    return call({
+      ...request,
+      url: new URL('/api/transactions?copy', url),
+      name,
+      agent: copyAgent,
+      oneShotAgent: copyAgent,
+      method: 'POST',
+      timeoutMs: COPY_TIMEOUT_MS,
+      token: writeToken,
+      isBackground: true,
+      signal: this.#closing.signal,
+    })
+  }
+
+  #onHeaders(endpoint: Endpoint, headers: IncomingHttpHeaders): void {
+    this.session.recordClaim(endpoint, headers[REACHED_HEADER])
+    this.reportedRules = readFairOrderHeader(headers) ?? this.reportedRules
+  }
+
+  /**
+   * Whether a signer responds and reports that it reaches a quorum of signers within `timeoutMs`.
+   */
+  async canCommit(signer: number, timeoutMs: number): Promise<boolean> {
+    try {
+      const { url, oneShotAgent } = this.endpointOf(signer)
+      const document = await call({
+        url: new URL(`/healthz?within=${Math.round(timeoutMs)}`, url),
+        agent: oneShotAgent,
+        method: 'GET',
+        timeoutMs: timeoutMs + HEALTH_GRACE_MS,
+        signal: this.#closing.signal,
+      })
+      return (document as { status?: unknown }).status === 'ready'
+    } catch {
+      return false
+    }
+  }
+
+  /** Follows a reconfiguration. If the new list cannot be used, the previous one stays. */
+  #refresh(): void {
+    const list = this.#options.latest?.()
+    if (!list || list === this.#list || this.isClosed) return
+    this.#list = list
+    try {
+      this.#adopt(list)
+    } catch (error) {
+      if (!(error instanceof MusigError)) throw error
+    }
+  }
+
+  /** Follows new, moved and evicted nodes. Throws `BAD_INPUT` if an address is malformed. */
+  #adopt({ addresses, peers = [], evicted = [], linkKeys, publicKeys }: SignerList): void {
+    const { connections = DEFAULT_CONNECTIONS } = this.#options
+    const endpoints = createEndpoints(addresses, 'signer', { linkKeys, publicKeys, token: this.#token, connections })
+    // A reconfiguration only appends signers, and a restart only moves them. Any other list may
+    // belong to a different cluster.
+    const isSame = ({ url, publicKey }: Endpoint, listed: Endpoint | undefined) =>
+      url.href === listed?.url.href || (publicKey !== undefined && publicKey === listed?.publicKey)
+    if (!this.#signers.every((known, signer) => isSame(known, endpoints[signer]))) return
+    updateEndpoints(this.#peers, createEndpoints(peers, 'peer', { connections }))
+    updateEndpoints(this.#signers, endpoints)
+    this.#active = [...endpoints.keys()].filter((signer) => !evicted.includes(signer))
+  }
+
+  /** Whether a node responds at all, even with an error. */
+  async #responds({ url, oneShotAgent }: Endpoint, timeoutMs: number): Promise<boolean> {
+    try {
+      await call({
+        url: new URL('/healthz', url),
+        agent: oneShotAgent,
+        method: 'GET',
+        timeoutMs,
+        signal: this.#closing.signal,
+      })
+      return true
+    } catch (error) {
+      return !(error instanceof ConnectionFailed || (error instanceof MusigError && error.code === 'TIMED_OUT'))
+    }
+  }
+
+  /**
+   * Returns the error to report after all nodes have failed. `notFound` is the error of a node that
+   * responded but did not have the requested item.
+   */
+  #finalError(
+    { last, unknown: notFound }: { last: Error | undefined; unknown: Error | undefined },
+    mayHaveArrived: boolean,
+    order: readonly Endpoint[],
+    reasons: string | undefined,
+  ): MusigError {
+    if (this.#closing.signal.aborted) return clientClosedError(mayHaveArrived)
+    if (last instanceof MusigError && !mayHaveArrived) return last
+    if (notFound)
+      return new MusigError(
+        'UNREACHABLE',
+        `${notFound.message}; some signers did not respond, and one of them may have it`,
+      )
+    return unreachableError(describeEndpoints(order), last, mayHaveArrived, reasons)
+  }
+}
+
+/**
+ * Resolves with a response if its sender has the capability, and throws `UNSUPPORTED` if not. A
+ * `NOT_FOUND` error is checked too, because it is a statement about the state. Other errors of the
+ * response are passed on.
+ */
+async function requireCapability(
+  response: Promise<unknown>,
+  headers: () => IncomingHttpHeaders,
+  capability: Capability,
+  { name }: Endpoint,
+): Promise<unknown> {
+  const document = await response.catch((error: unknown) => {
+    if (!(error instanceof MusigError)) throw error
+    // This is how a node refuses a POST to a route that it lacks.
+    if (error.code !== 'NOT_FOUND' && !error.message.includes('is not allowed for this path')) throw error
+  })
+  if (!capabilitiesOf(headers(), document ?? undefined).includes(capability)) throw new Unsupported(capability, [name])
+  return response
+}
+
+/** Describes the nodes that were tried, for error messages. */
+function describeEndpoints(order: readonly Endpoint[]): string {
+  const [first] = order
+  return first && order.length === 1 ? `${first.name} at ${first.url.host}` : `any of ${order.length} signers`
+}

@@ -1,0 +1,128 @@
+/**
+ * Decides what a client does after a request to a node fails: whether to try another node, which
+ * error to report, and whether the request may have taken effect.
+ */
+import { MusigError } from '../../base/errors.js'
+import { listOf } from '../../base/normalize-user-input.js'
+import { Unsupported } from '../../contract/capabilities.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
+import type { Transaction } from '../../core/model/transaction.js'
+import { Unproved } from '../verifying/culprits.js'
+import { ConnectionFailed, NO_RESPONSE, RequestUnread, Unauthorized } from './http-call.js'
+
+/** Ranks an error. If every node fails, the client reports the error with the highest priority. */
+export function errorPriority(error: Error | undefined): number {
+  if (!error) return 0
+  const code = error instanceof MusigError ? error.code : 'UNREACHABLE'
+  if (error instanceof Unproved) return 5
+  // `BUSY` ranks high, because a busy signer accepts the token and can be tried again.
+  if (code === 'BUSY') return 4
+  if (error instanceof Unauthorized || code === 'MACHINE_FAILED') return 3
+  return code === 'NOT_FOUND' ? 1 : 2
+}
+
+export function shouldTryAnotherNode(error: Error, tryOthersIfNotFound = false): boolean {
+  if (error instanceof ConnectionFailed || error instanceof Unauthorized || error instanceof Unsupported) return true
+  if (error instanceof Unproved) return true
+  if (!(error instanceof MusigError)) return false
+  // A halted node refuses the request outright, but the other nodes may not be halted.
+  if (error.code === 'MACHINE_FAILED') return error.definite
+  return error.code === 'BUSY' || error.code === 'UNREACHABLE' || (tryOthersIfNotFound && error.code === 'NOT_FOUND')
+}
+
+/** Whether an error may be a node's response, so that the node may have kept the request. */
+export function isResponse(error: Error): boolean {
+  return error instanceof MusigError || error instanceof RequestUnread
+}
+
+/** Whether the request may have taken effect despite this error. */
+export function mayHaveTakenEffect(error: Error): boolean {
+  return error instanceof ConnectionFailed ? error.mayHaveArrived : !(error instanceof MusigError) || !error.definite
+}
+
+/**
+ * Returns the error to report to the caller. `mayBeSubmitted` means that another signer may have
+ * admitted the transaction earlier, so this signer's error does not settle the outcome, even
+ * if it is a rejection: the signers may be on different sides of an upgrade. A rejection keeps its
+ * code, unless `isTimeDependent` says that the transaction may merely have become invalid since.
+ */
+export function errorForCaller(error: Error, mayBeSubmitted: boolean, isTimeDependent: boolean): Error {
+  if (!mayBeSubmitted || !(error instanceof MusigError) || !error.definite) return error
+  const code = error.code === 'REJECTED' && !isTimeDependent ? 'REJECTED' : 'TIMED_OUT'
+  const message = `${error.message}; the transaction may have happened at a signer that was tried earlier`
+  return new MusigError(code, message, { isMaybe: true })
+}
+
+/**
+ * Whether a rejection may only mean that the time or the epoch of a valid transaction has passed.
+ */
+export function mayHaveLapsed({ deps, expiry }: Transaction, rejection: Error): boolean {
+  return isReconfiguration(deps) || (expiry !== null && rejection.message.includes('expiry'))
+}
+
+/**
+ * Makes the error of a call that has used up its timeout state that timeout. The error comes from
+ * the last attempt, which had only the remaining time, and would say “within 1 ms” after 10 s.
+ */
+export function withWholeTimeout<T>(error: T, timeoutMs: number, startedAt: number): T | MusigError {
+  // Calls whose deadlines are up to a tenth apart share a request.
+  if (!(error instanceof MusigError) || error.exitCode !== 3 || performance.now() - startedAt < 0.9 * timeoutMs)
+    return error
+  const message = error.message.replace(/\bwithin \d+ ms/g, `within ${Math.round(timeoutMs)} ms`)
+  if (message === error.message) return error
+  return new MusigError(error.code, message, { cause: error, isMaybe: !error.definite, afterMs: error.afterMs })
+}
+
+/** Applies `withWholeTimeout` to the error of a call that has just started. */
+export function reportWholeTimeout<T>(timeoutMs: number, call: Promise<T>): Promise<T> {
+  const startedAt = performance.now()
+  return call.catch((error: unknown) => Promise.reject(withWholeTimeout(error, timeoutMs, startedAt)))
+}
+
+/** The maximum number of different reasons that one error lists. */
+const MAX_REASONS = 5
+
+/**
+ * Lists the nodes that failed for each reason. Undefined if all have the same reason, which the
+ * last error already states.
+ */
+export function differentReasons(failures: readonly { name: string; reason: string }[]): string | undefined {
+  const names = new Map<string, string[]>()
+  for (const { name, reason } of failures) names.set(reason, [...(names.get(reason) ?? []), name])
+  if (names.size < 2) return undefined
+  const listed = [...names].slice(0, MAX_REASONS).map(([reason, nodes]) => `[${listOf(nodes)}: ${reason}]`)
+  return `${listed.join(' ')}${names.size > MAX_REASONS ? ` and ${names.size - MAX_REASONS} more` : ''}`
+}
+
+/**
+ * Returns the error for a request to which no node responded. `target` names the nodes that were
+ * tried, and `reasons` is the result of `differentReasons`.
+ */
+export function unreachableError(
+  target: string,
+  last: Error | undefined,
+  mayBeSubmitted: boolean,
+  reasons?: string,
+): MusigError {
+  const reason = last ? `: ${reasons ?? last.message}` : ''
+  if (mayBeSubmitted) {
+    const detail = last?.message === NO_RESPONSE && reasons === undefined ? '' : reason
+    return new MusigError('TIMED_OUT', `no response from ${target}${detail}; the transaction may have happened`)
+  }
+  return new MusigError('UNREACHABLE', `cannot reach ${target}${reason}; is the cluster up?`, { cause: last })
+}
+
+export function clientClosedError(mayBeSubmitted: boolean): MusigError {
+  return mayBeSubmitted
+    ? new MusigError(
+        'TIMED_OUT',
+        'the client was closed before the response arrived; the transaction may have happened',
+      )
+    : new MusigError('UNREACHABLE', 'the client was closed')
+}
+
+/** Ignores the failure of a request, but not a bug. */
+export function ignoreFailure(error: unknown): undefined {
+  if (error instanceof MusigError) return undefined
+  throw error
+}

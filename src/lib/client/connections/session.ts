@@ -1,0 +1,125 @@
+/**
+ * A client's session: what it has seen from each node, so that a later read at any node includes
+ * it.
+ *
+ * A node's executed watermark is only that node's claim, so the client sends it to no other node.
+ * If a node cannot show that it has everything that the others claimed, the client reads from it
+ * with a read barrier, which covers whatever was true in those claims.
+ */
+import type { Id } from '../../base/bytes.js'
+import { MusigError } from '../../base/errors.js'
+import { API_LIMITS } from '../../contract/api-constants.js'
+import type { PackedResults } from '../../contract/packed-results.js'
+import { formatWatermark, parseWatermark } from '../../contract/session-token.js'
+import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
+import type { Batch } from '../../core/model/transaction.js'
+import type { Endpoint } from './endpoints.js'
+
+/** The most untracked transactions that are remembered. */
+const MAX_UNTRACKED = 32
+
+/** What one node has reported: the union of its watermarks, and the text and time of the latest. */
+interface Claim {
+  reached: ExecutedWatermark
+  text: string
+  at: number
+}
+
+export class Session {
+  /**
+   * Transactions that no watermark may cover, because the signer that executed them is too old to
+   * report one. Each stands for its whole batch.
+   */
+  readonly untracked = new Set<Id>()
+  readonly #claims = new Map<Endpoint, Claim>()
+  /** The batches whose execution was proved to the client. Any node may be told about them. */
+  #proved: ExecutedWatermark | undefined
+  /** When the client last saw something that no token may cover, and the nodes that have caught up since. */
+  #uncovered: { at: number; caughtUp: Set<Endpoint> } | undefined
+
+  /** Whether the client has seen nothing that a read must include. */
+  get isEmpty(): boolean {
+    return this.#claims.size === 0 && !this.#proved
+  }
+
+  /** Records the watermark in a node's response. Ignores a malformed watermark. */
+  recordClaim(endpoint: Endpoint, text: unknown): void {
+    const known = this.#claims.get(endpoint)
+    if (typeof text !== 'string' || text.length > API_LIMITS.reachedBytes || text === known?.text) return
+    try {
+      const reached = parseWatermark(text)
+      this.#claims.set(endpoint, { reached: known?.reached.union(reached) ?? reached, text, at: performance.now() })
+    } catch (error) {
+      if (!(error instanceof MusigError)) throw error
+    }
+  }
+
+  /** Records a batch that a verified proof describes. */
+  recordProved(batch: Pick<Batch, 'epoch' | 'initiator' | 'sequence'>): void {
+    if (!this.#proved?.has(batch)) this.#proved = (this.#proved ?? new ExecutedWatermark(batch.epoch)).with(batch)
+  }
+
+  /** Records that the client has seen something of which no honest node may have sent a token. */
+  recordUncovered(): void {
+    this.#uncovered = { at: performance.now(), caughtUp: new Set() }
+  }
+
+  /** Records the executed transactions in a response that came without a watermark. */
+  recordUntracked({ results }: PackedResults): void {
+    const rows = Array.isArray(results) ? results.filter((result) => Array.isArray(result)) : []
+    const byBatch = new Map(rows.map(([txId, batch]) => [batch, txId]))
+    for (const txId of byBatch.values()) if (/^[0-9a-f]{64}$/.test(txId)) this.untracked.add(txId)
+    for (const oldest of this.untracked) if (this.untracked.size > MAX_UNTRACKED) this.untracked.delete(oldest)
+  }
+
+  /**
+   * Reads from one node so that the response includes everything seen before the call. `send`
+   * appends URL parameters to the query and sends it. Only a response that `isMatched` with others
+   * must include what no token covers, because a barrier can fail while the cluster has no quorum.
+   */
+  async read(endpoint: Endpoint, send: (parameters: string) => Promise<unknown>, isMatched = false): Promise<unknown> {
+    let uncovered = this.#uncoveredAt(endpoint, [...this.#claims.values()])
+    const seen = isMatched && !this.#uncovered?.caughtUp.has(endpoint) ? this.#uncovered : undefined
+    if (uncovered.length > 0 || seen) {
+      const sentAt = performance.now()
+      const response = send(this.#tokenParameter(endpoint))
+      const currentAt = sentAt - (await response.then(ageOf, ageOfError))
+      const isNewer = ({ at }: { at: number }) => at < currentAt
+      if (seen && !isNewer(seen)) return send('&fresh')
+      seen?.caughtUp.add(endpoint)
+      if (uncovered.every(isNewer)) return response
+      // The response has brought a newer watermark, which the value itself may not reflect yet.
+      uncovered = this.#uncoveredAt(endpoint, uncovered)
+    }
+    return send(uncovered.length > 0 ? '&fresh' : this.#tokenParameter(endpoint))
+  }
+
+  #uncoveredAt(endpoint: Endpoint, claims: readonly Claim[]): Claim[] {
+    const token = this.#tokenFor(endpoint)
+    return claims.filter(({ reached }) => !token?.includes(reached))
+  }
+
+  #tokenFor(endpoint: Endpoint): ExecutedWatermark | undefined {
+    const own = this.#claims.get(endpoint)?.reached
+    return own && this.#proved ? own.union(this.#proved) : (own ?? this.#proved)
+  }
+
+  #tokenParameter(endpoint: Endpoint): string {
+    const token = this.#tokenFor(endpoint)
+    if (!token) return ''
+    const text = formatWatermark(token)
+    return text.length > API_LIMITS.reachedBytes ? '&fresh' : `&after=${text}`
+  }
+}
+
+/** Returns the age that a node reports for its value, in milliseconds. */
+function ageOf(response: unknown): number {
+  const { ageMs } = response as { ageMs?: unknown }
+  return typeof ageMs === 'number' ? ageMs : Number.POSITIVE_INFINITY
+}
+
+/** A missing value has no known age. Any other error ends the read at this node. */
+function ageOfError(error: unknown): number {
+  if (error instanceof MusigError && error.code === 'NOT_FOUND') return Number.POSITIVE_INFINITY
+  throw error
+}

@@ -1,0 +1,32 @@
+/** Downloads a state export from the first node that provides one. */
+import { MusigError } from '../../base/errors.js'
+import type { ExportedState } from '../../contract/state-export.js'
+import type { NodeConnections, NodeRef } from '../connections/node-connections.js'
+import { platform } from '../platform/node.js'
+
+/** A state machine may take a minute for its snapshot, after the calls that are before it. */
+const FIRST_BYTE_MS = 120_000
+
+interface DownloadOptions {
+  from?: NodeRef | undefined
+  timeoutMs?: number | undefined
+  signal?: AbortSignal | undefined
+}
+
+/** Implements `Client.exportState`. */
+export async function downloadState(
+  nodes: NodeConnections,
+  { from, timeoutMs = FIRST_BYTE_MS, signal }: DownloadOptions,
+): Promise<ExportedState> {
+  const { readExport } = platform
+  if (!readExport) throw new MusigError('UNSUPPORTED', 'a web page cannot export the state; use musig state export')
+  const request = { path: '/api/state', order: nodes.order(from), timeoutMs, ...(signal && { signal }) }
+  const response = await nodes
+    .request({ ...request, method: 'GET', isDownload: true, tryOthersIfNotFound: true })
+    .catch((error: unknown) => {
+      if (!(error instanceof MusigError) || error.code !== 'NOT_FOUND') throw error
+      const nodesRun = from === undefined ? 'the signers run' : 'this node runs'
+      throw new MusigError('UNSUPPORTED', `${nodesRun} a release that cannot export its state; upgrade one node`)
+    })
+  return readExport(response)
+}

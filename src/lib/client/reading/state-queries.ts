@@ -1,0 +1,150 @@
+/**
+ * Queries of the state machine: plain reads, which include everything the client has seen, and
+ * linearizable reads. Both rely on a parameter that an older node would ignore, so both accept only
+ * responses from nodes that have the capability. `verified-reads.ts` builds on these queries.
+ */
+import { MusigError } from '../../base/errors.js'
+import { excerpt } from '../../base/normalize-user-input.js'
+import type { Endpoint } from '../connections/endpoints.js'
+import type { NodeConnections, NodeRef } from '../connections/node-connections.js'
+import { readMajorityValue } from './majority-read.js'
+import type { ReadFailover } from './read-failover.js'
+
+/** The value at a path of the state machine. */
+export interface ReadResponse {
+  path: string
+  value: unknown
+  /**
+   * How old the value may be, in milliseconds: it reflects everything that was committed before
+   * that time. Null if the age is unknown, because the responding node may be cut off or too old to
+   * report it. If one node proved the value, the age is that node's report, which no proof covers.
+   */
+  ageMs: number | null
+  /** The number of batches that a responding node had executed, by its own unverified report. */
+  executed?: number | undefined
+  /** Whether a proof or matching replies show that the state had this value. */
+  verified: boolean
+  /** How the value was verified. Absent if it was not. */
+  verifiedBy?: 'proof' | 'matching-replies'
+  /** The key that the path reads and its position, if they were verified with the value. */
+  at?: { key: string; epoch: number; height: number }
+}
+
+/** A query. `from` is the only node to ask, if it is given. */
+export interface StateQuery {
+  path: string
+  from: NodeRef | undefined
+  timeoutMs: number
+}
+
+const RECENT_MS = 1_000
+
+/** Reads a value that includes everything the client has seen. */
+export async function plainRead(
+  nodes: NodeConnections,
+  failover: ReadFailover,
+  { path, from, timeoutMs }: StateQuery,
+): Promise<ReadResponse> {
+  const deadline = performance.now() + timeoutMs
+  await coverUntracked(nodes, timeoutMs / 2)
+  const response = (await failover.read({
+    path: queryOf(path),
+    inSession: true,
+    needs: nodes.session.isEmpty ? undefined : 'query-after',
+    timeoutMs: Math.round(deadline - performance.now()),
+    order: nodes.order(from),
+    isRecent: (document) => isRecent(ageIn(document)),
+  })) as ReadResponse
+  const { verifiedBy: _by, at: _at, ...reported } = response
+  return { ...reported, ageMs: ageIn(response), verified: false }
+}
+
+/** Returns the age in a node's response. Older nodes do not report one. */
+export function ageIn(response: object): number | null {
+  const { ageMs } = response as { ageMs?: unknown }
+  return Number.isFinite(ageMs) ? Math.max(0, Number(ageMs)) : null
+}
+
+/** Returns the number of executed batches in a node's response, if it has one. */
+export function executedIn(response: object): number | undefined {
+  const { executed } = response as { executed?: unknown }
+  return Number.isSafeInteger(executed) ? Number(executed) : undefined
+}
+
+/** Whether the age of a value shows that its node is not cut off. */
+export function isRecent(ageMs: number | null): boolean {
+  return ageMs !== null && ageMs <= RECENT_MS
+}
+
+/**
+ * Extends the session token to transactions that were executed by signers too old to issue one, by
+ * waiting for these transactions at a newer signer. If there is none, the read works as it did with
+ * those signers: it goes to the signer that responded last.
+ */
+export async function coverUntracked(nodes: NodeConnections, timeoutMs: number): Promise<void> {
+  const { untracked } = nodes.session
+  await Promise.all(
+    [...untracked].map(async (txId) => {
+      const path = `/api/transactions/${encodeURIComponent(txId)}?timeoutMs=${Math.round(timeoutMs)}`
+      try {
+        await nodes.request({
+          method: 'GET',
+          path,
+          timeoutMs,
+          order: nodes.order(),
+          tryOthersIfNotFound: true,
+          needs: 'query-after',
+        })
+      } catch (error) {
+        // A newer signer has the transaction and has not executed it: a read there would miss it.
+        if (!(error instanceof MusigError) || error.code === 'TIMED_OUT' || error.code === 'NO_QUORUM') throw error
+      } finally {
+        untracked.delete(txId)
+      }
+    }),
+  )
+}
+
+/** Reads a value that includes everything committed before the call. */
+export async function linearizableRead(
+  nodes: NodeConnections,
+  { path, from, timeoutMs }: StateQuery,
+): Promise<ReadResponse> {
+  const readFrom = async (endpoint: Endpoint, leftMs: number) =>
+    (await requestQuery(nodes, endpoint, { path, fresh: true, timeoutMs: leftMs })).value
+  const value = await readMajorityValue(nodes.order(from), readFrom, timeoutMs)
+  if (value === undefined) throw nothingAt(path)
+  return { path, value, ageMs: 0, verified: false }
+}
+
+/** Queries one node. The value is undefined if the node says that the path has none. */
+export async function requestQuery(
+  nodes: NodeConnections,
+  endpoint: Endpoint,
+  { path, fresh, timeoutMs }: { path: string; fresh: boolean; timeoutMs: number },
+): Promise<Pick<ReadResponse, 'value' | 'ageMs' | 'executed'>> {
+  try {
+    const response = (await nodes.request({
+      method: 'GET',
+      path: `${queryOf(path)}${fresh ? `&fresh&timeoutMs=${Math.ceil(timeoutMs)}` : ''}`,
+      needs: fresh ? 'query-fresh' : nodes.session.isEmpty ? undefined : 'query-after',
+      inSession: !fresh,
+      isMatched: true,
+      timeoutMs,
+      order: [endpoint],
+    })) as ReadResponse
+    return { value: response.value, ageMs: fresh ? 0 : ageIn(response), executed: executedIn(response) }
+  } catch (error) {
+    if (error instanceof MusigError && error.code === 'NOT_FOUND') return { value: undefined, ageMs: null }
+    throw error
+  }
+}
+
+/** Returns the error for a path that has no value. */
+export function nothingAt(path: string): MusigError {
+  return new MusigError('NOT_FOUND', `the state machine has nothing at “${excerpt(path)}”`)
+}
+
+function queryOf(path: string): string {
+  return `/api/query?path=${encodeURIComponent(path)}`
+}

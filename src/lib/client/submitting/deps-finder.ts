@@ -1,0 +1,160 @@
+/**
+ * Asks signers which keys a transaction uses, and whether one that has failed lacked a key
+ * (protocol/clients.md, *Finding keys*).
+ */
+import type { Id } from '../../base/bytes.js'
+import { fromJson, toJson } from '../../base/codec.js'
+import { MusigError } from '../../base/errors.js'
+import { Unsupported } from '../../contract/capabilities.js'
+import type { DepsCheckResponse, SuggestedDepsResponse } from '../../contract/dry-run.js'
+import { EPOCH_KEY } from '../../core/model/dependency-keys.js'
+import { dependencyKeys, type Transaction, transactionCodec } from '../../core/model/transaction.js'
+import { namesUndeclaredKey } from '../../machines/isolated-keyed-state.js'
+import type { Endpoint } from '../connections/endpoints.js'
+import type { NodeConnections } from '../connections/node-connections.js'
+import { clientClosedError, errorPriority, ignoreFailure, withWholeTimeout } from '../connections/retry-policy.js'
+import { CHECK_MS, within } from '../reading/read-failover.js'
+import { ageIn, isRecent } from '../reading/state-queries.js'
+import type { ResultVerifier } from '../verifying/result-verifier.js'
+import type { ClientResult } from '../verifying/verify-results.js'
+
+/** The keys that a signer has suggested, or why it has not. */
+type Suggestion = { signer: Endpoint; deps: string[]; isCutOff: boolean } | { signer: Endpoint; error: unknown }
+
+/** Serves the attempts of one submission. */
+export class DepsFinder {
+  /** The signers in the order in which they are asked. One that was asked moves to the end. */
+  readonly #signers: Endpoint[]
+
+  constructor(
+    private readonly nodes: NodeConnections,
+    private readonly verifier: ResultVerifier | undefined,
+  ) {
+    this.#signers = nodes.order()
+  }
+
+  /**
+   * Returns the first keys that a signer suggests, but those of a signer that is cut off only if no
+   * other has any. No error of one signer ends the search, and every error that this method throws
+   * is definite, because nothing is submitted.
+   */
+  async suggest(transaction: Transaction, timeoutMs: number): Promise<string[]> {
+    const startedAt = performance.now()
+    const refusals = this.verifier?.replies()
+    const tooOld: string[] = []
+    let stale: string[] | undefined
+    let best: MusigError | undefined
+    for await (const suggestion of this.#askInTurn(transaction, timeoutMs)) {
+      if ('deps' in suggestion) {
+        if (!suggestion.isCutOff) return suggestion.deps
+        stale ??= suggestion.deps
+        continue
+      }
+      const { signer, error } = suggestion
+      if (!(error instanceof MusigError)) throw error
+      if (this.nodes.isClosed) throw clientClosedError(false)
+      if (error.code === 'BAD_INPUT' && (refusals?.add(signer, '') ?? true)) throw notSubmitted(error)
+      if (error instanceof Unsupported) tooOld.push(signer.name)
+      else if (errorPriority(error) >= errorPriority(best)) best = error
+    }
+    if (stale) return stale
+    if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE'))
+      throw notSubmitted(withWholeTimeout(best, timeoutMs, startedAt))
+    throw new Unsupported('auto-deps', tooOld.sort(), 'the keys must be listed until then')
+  }
+
+  /**
+   * Asks one more signer after each reply, and whenever none has come for a while. That time is so
+   * short that an honest signer is asked well before the deadline, even if all others stall.
+   */
+  async *#askInTurn(transaction: Transaction, timeoutMs: number): AsyncGenerator<Suggestion> {
+    const deadline = performance.now() + timeoutMs
+    const patienceMs = timeoutMs / ((this.verifier?.replies().needed ?? this.#signers.length) + 1)
+    const pending = new Map<Endpoint, Promise<Suggestion>>()
+    const finished = new AbortController()
+    const take = (suggestion: Suggestion) => {
+      pending.delete(suggestion.signer)
+      return suggestion
+    }
+    try {
+      for (const signer of [...this.#signers]) {
+        this.#signers.push(...this.#signers.splice(0, 1))
+        const leftMs = Math.max(1, Math.round(deadline - performance.now()))
+        const asked = this.#ask(signer, transaction, leftMs, finished.signal).catch((error: unknown) => ({
+          signer,
+          error,
+        }))
+        const suggestion = await within(Promise.race(pending.set(signer, asked).values()), patienceMs)
+        if (suggestion) yield take(suggestion)
+        if (performance.now() >= deadline) break
+      }
+      while (pending.size > 0) yield take(await Promise.race(pending.values()))
+    } finally {
+      finished.abort()
+    }
+  }
+
+  async #ask(signer: Endpoint, transaction: Transaction, timeoutMs: number, signal: AbortSignal): Promise<Suggestion> {
+    const response = await this.nodes.request({
+      method: 'POST',
+      path: `/api/deps?timeoutMs=${timeoutMs}`,
+      body: { transaction: toJson(transactionCodec, { ...transaction, signature: null }) },
+      timeoutMs,
+      order: [signer],
+      needs: 'auto-deps',
+      inSession: true,
+      signal,
+    })
+    let deps: string[]
+    try {
+      deps = fromJson(dependencyKeys, (response as Partial<SuggestedDepsResponse> | null)?.deps, 'deps')
+    } catch (error) {
+      throw error instanceof MusigError ? this.nodes.culprits.report(signer, error.message) : error
+    }
+    // The client would sign a reconfiguration.
+    if (deps.includes(EPOCH_KEY)) throw this.nodes.culprits.report(signer, `it suggests the reserved key ${EPOCH_KEY}`)
+    const isCurrent =
+      isRecent(ageIn(response as object)) || (await this.nodes.canCommit(this.nodes.indexOf(signer), CHECK_MS))
+    return { signer, deps, isCutOff: !isCurrent }
+  }
+
+  /**
+   * Whether a transaction has certainly changed nothing, because it used an undeclared key. Its
+   * verified receipt must say so, and enough signers must confirm that the node wrote this reason,
+   * and not the application.
+   */
+  async lackedKey({ txId, verified, receipt }: ClientResult, timeoutMs: number): Promise<boolean> {
+    if (!this.verifier || !verified || receipt?.ok !== false || !namesUndeclaredKey(receipt.reason)) return false
+    const replies = this.verifier.replies()
+    const decided = new AbortController()
+    await Promise.all(
+      this.nodes.order().map(async (signer) => {
+        const reply = await this.#check(signer, txId, timeoutMs, decided.signal).catch(ignoreFailure)
+        if (reply !== undefined && replies.add(signer, String(reply))) decided.abort()
+      }),
+    )
+    return replies.count('true') >= replies.needed
+  }
+
+  async #check(signer: Endpoint, txId: Id, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    const path = `/api/deps/${txId}?timeoutMs=${Math.ceil(timeoutMs)}`
+    const response = await this.nodes.request({
+      method: 'GET',
+      path,
+      timeoutMs,
+      order: [signer],
+      needs: 'auto-deps',
+      signal,
+    })
+    return (response as Partial<DepsCheckResponse> | null)?.usedUndeclaredKey === true
+  }
+}
+
+function notSubmitted(cause: MusigError): MusigError {
+  // The connections take any POST for a submission.
+  const reason = cause.message.replace(/; the transaction may have happened.*/s, '')
+  return new MusigError(cause.code, `cannot find the keys, so nothing was submitted: ${reason}`, {
+    cause,
+    isMaybe: false,
+  })
+}

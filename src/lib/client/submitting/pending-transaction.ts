@@ -1,0 +1,144 @@
+/**
+ * The client's state for a transaction in flight, and the rule for which transactions share one
+ * request. `transaction-sender.ts` sends the requests.
+ */
+import { fromCbor, toCbor } from '../../base/codec.js'
+import { MusigError } from '../../base/errors.js'
+import { sizeOf, type Transaction, transactionsCodec } from '../../core/model/transaction.js'
+import type { ClientResult } from '../verifying/verify-results.js'
+
+/** The result of a submitted transaction. `via` is the index of the signer that reported it. */
+export type SubmittedTransaction = ClientResult & { via: number }
+
+/** How a submission ends. */
+export type Outcome = SubmittedTransaction | Error
+
+/** The options for sending a transaction, with all defaults filled in. */
+export interface SendOptions {
+  to: number | 'any' | undefined
+  timeoutMs: number
+  wait: 'executed' | 'none'
+  /** Whether a signer may already have admitted the transaction. */
+  again: boolean
+  /** Whether the transaction is sent to no other signer than `to`. */
+  isPinned?: boolean
+}
+
+/**
+ * The most transactions, and (below) the most bytes, in one request. Signers reject larger ones.
+ */
+export const MAX_TRANSACTIONS_PER_REQUEST = 1000
+const MAX_REQUEST_BYTES = 512 * 1024
+/** Transactions share a request only if their remaining times differ by at most this fraction. */
+const DEADLINE_TOLERANCE = 0.1
+
+/**
+ * Receives a transaction's result or error. `hasResponse` is true if a signer responded about this
+ * particular transaction. `signer` is the source of the outcome, unless that sums up several.
+ */
+export type OnSettled = (outcome: Outcome, hasResponse: boolean, signer: number | undefined) => void
+
+/** The progress of the copies of one request, in a cluster with fair order. */
+export interface SentCopies {
+  /** Whether the client knows all signers. */
+  isToAll: boolean
+  /** Resolves when the copies have left, so that the request itself may follow. */
+  left: Promise<void>
+  /** Resolves when half of the copies are answered or have failed, and (below) when all are. */
+  acknowledged: Promise<void>
+  answered: Promise<void>
+}
+
+/**
+ * A transaction in flight. The object is kept small, because a client may create tens of thousands
+ * each second.
+ */
+export class PendingTransaction {
+  readonly transaction: Transaction
+  readonly to: SendOptions['to']
+  readonly wait: SendOptions['wait']
+  readonly deadline: number
+  readonly onSettled: OnSettled
+  #again: boolean
+  /** The number of copies that signers may hold, in a cluster with fair order. */
+  copies = 0
+  lastCopies: SentCopies | undefined = undefined
+  isPinned: boolean
+  /** The signer for which the transaction was last queued. */
+  signer = 0
+  /** Whether a signer has responded to a request with this transaction. */
+  wasReceived = false
+  tried = NO_SIGNERS
+  /** The signers that have sent a false response about the transaction. */
+  culprits = NO_SIGNERS
+  bestError: Error | undefined = undefined
+  /** The latest failure at each signer that was tried. */
+  failures: Map<number, string> | undefined = undefined
+  /** The transactions of the request in flight that carries this transaction, if there is one. */
+  request: readonly PendingTransaction[] | undefined = undefined
+  isDone = false
+
+  constructor(
+    transaction: Transaction,
+    { to, timeoutMs, wait, again, isPinned = false }: SendOptions,
+    onSettled: OnSettled,
+  ) {
+    this.transaction = transaction
+    this.to = to
+    this.wait = wait
+    this.deadline = performance.now() + timeoutMs
+    this.#again = again
+    this.isPinned = isPinned
+    this.onSettled = onSettled
+  }
+
+  /** Whether a signer may already have admitted the transaction, or a copy of it. */
+  get again(): boolean {
+    return this.#again || this.copies > 0
+  }
+
+  set again(again: boolean) {
+    this.#again = again
+  }
+}
+
+export const NO_SIGNERS: ReadonlySet<number> = new Set()
+
+/** Returns the error with which signers refuse a transaction that breaks a limit of its format. */
+export function encodingError(transaction: Transaction): MusigError | undefined {
+  try {
+    const bytes = toCbor(transactionsCodec, [transaction])
+    fromCbor(transactionsCodec, bytes, bytes.length, 'transactions')
+    return undefined
+  } catch (error) {
+    if (error instanceof MusigError) return error
+    throw error
+  }
+}
+
+/** Returns the body of a request with these transactions. */
+export function encodeRequest(request: readonly PendingTransaction[]): Uint8Array {
+  return toCbor(
+    transactionsCodec,
+    request.map(({ transaction }) => transaction),
+  )
+}
+
+/** Removes and returns as many of the oldest queued transactions as may share one request. */
+export function takeNextRequest(queue: PendingTransaction[], limit: number): PendingTransaction[] {
+  const [first] = queue
+  const now = performance.now()
+  const taken: PendingTransaction[] = []
+  let bytes = 0
+  for (const pending of queue) {
+    bytes += sizeOf(pending.transaction)
+    const isCompatible =
+      first &&
+      pending.wait === first.wait &&
+      Math.abs(pending.deadline - first.deadline) <= DEADLINE_TOLERANCE * Math.abs(first.deadline - now)
+    if (pending !== first && (!isCompatible || taken.length >= limit || bytes > MAX_REQUEST_BYTES)) break
+    taken.push(pending)
+  }
+  queue.splice(0, taken.length)
+  return taken
+}

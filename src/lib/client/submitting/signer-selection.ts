@@ -1,0 +1,84 @@
+/**
+ * Selects the signer to which a transaction is submitted. All clients use the same signer, and
+ * switch to another one every ten seconds. Conflicting transactions therefore meet in one batch,
+ * and batches are large, which matters because a batch costs the signers about the same whatever
+ * its size. Clients agree through their clocks, without communicating. A signer that cannot commit
+ * is skipped until it recovers.
+ */
+import { platform } from '../platform/node.js'
+
+/** How long all transactions go to the same signer, in milliseconds. */
+const ROTATION_MS = 10_000
+/** How often a signer that cannot commit is probed, in milliseconds. */
+const PROBE_INTERVAL_MS = 1_000
+
+/** The properties of a transaction that affect the selection of its signer. */
+export interface SelectionInput {
+  /** The signer that the caller asked for. `any` selects a signer at random. */
+  to: number | 'any' | undefined
+  /** The signers that were already tried for this transaction. */
+  tried: ReadonlySet<number>
+}
+
+export class SignerSelector {
+  /** Returns the indexes of the signers that have not been evicted. */
+  readonly #signers: () => readonly number[]
+  /** Resolves with true if a signer responds in time and reports that it can commit. */
+  readonly #canCommit: (signer: number, timeoutMs: number) => Promise<boolean>
+  /** The signers that cannot commit, each with the timer of its next probe. */
+  readonly #unhealthy = new Map<number, NodeJS.Timeout>()
+
+  constructor(
+    signers: () => readonly number[],
+    canCommit: (signer: number, timeoutMs: number) => Promise<boolean>,
+    private readonly isAvoided: (signer: number) => boolean = () => false,
+  ) {
+    this.#signers = signers
+    this.#canCommit = canCommit
+  }
+
+  /** Returns the next signer to try, or undefined if all signers were tried. */
+  next({ to, tried }: SelectionInput, time = Date.now()): number | undefined {
+    if (typeof to === 'number' && !tried.has(to)) return to
+    const turn = Math.floor(to === 'any' ? Math.random() * 2 ** 32 : time / ROTATION_MS)
+    let best: { signer: number; weight: number } | undefined
+    for (const signer of this.#signers()) {
+      if (tried.has(signer)) continue
+      // Signers that cannot commit, and culprits, come last.
+      const isLast = this.#unhealthy.has(signer) || this.isAvoided(signer)
+      const weight = rendezvousWeight(turn, signer) - (isLast ? 2 ** 32 : 0)
+      if (!best || weight > best.weight) best = { signer, weight }
+    }
+    return best?.signer
+  }
+
+  /** Records that a signer cannot commit or is unreachable, and probes it until it recovers. */
+  markUnhealthy(signer: number): void {
+    if (!this.#unhealthy.has(signer)) this.#scheduleProbe(signer)
+  }
+
+  /** Stops all probes. */
+  close(): void {
+    for (const timer of this.#unhealthy.values()) clearTimeout(timer)
+    this.#unhealthy.clear()
+  }
+
+  #scheduleProbe(signer: number): void {
+    const probe = async () => {
+      if (await this.#canCommit(signer, PROBE_INTERVAL_MS)) this.#unhealthy.delete(signer)
+      else if (this.#unhealthy.has(signer)) this.#scheduleProbe(signer)
+    }
+    this.#unhealthy.set(
+      signer,
+      platform.setBackgroundTimeout(() => void probe(), PROBE_INTERVAL_MS),
+    )
+  }
+}
+
+/** Returns a signer's weight in a rotation period: pseudo-random, but the same at every client. */
+function rendezvousWeight(turn: number, signer: number): number {
+  let bits = turn ^ Math.imul(signer + 1, 0x9e3779b1)
+  bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b)
+  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35)
+  return (bits ^ (bits >>> 16)) >>> 0
+}

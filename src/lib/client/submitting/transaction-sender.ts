@@ -1,0 +1,504 @@
+/**
+ * Sends a client's transactions to the signers. Transactions that are submitted while a request to
+ * their signer is in flight are combined into the next request, and each still gets its own result.
+ * If a signer cannot commit and another signer can, the same transaction is sent there too; it is
+ * executed only once. `signer-selection.ts` selects the signer, and `pending-transaction.ts`
+ * decides which transactions share a request. With fair order, `copy-sender.ts` sends each request
+ * to the other signers first.
+ */
+import type { Id } from '../../base/bytes.js'
+import { renewIfEmpty } from '../../base/collections.js'
+import { MusigError } from '../../base/errors.js'
+import { type PackedResults, unpackResults } from '../../contract/packed-results.js'
+import { assertDecoded, type Transaction } from '../../core/model/transaction.js'
+import type { FailureDetector } from '../connections/failure-detector.js'
+import { ConnectionFailed, errorIn, NO_RESPONSE } from '../connections/http-call.js'
+import type { SubmitRequest } from '../connections/node-connections.js'
+import {
+  clientClosedError,
+  differentReasons,
+  errorForCaller,
+  errorPriority,
+  isResponse,
+  mayHaveLapsed,
+  mayHaveTakenEffect,
+  shouldTryAnotherNode,
+  unreachableError,
+  withWholeTimeout,
+} from '../connections/retry-policy.js'
+import { platform } from '../platform/node.js'
+import { FalseResponse } from '../verifying/culprits.js'
+import type { CopySender } from './copy-sender.js'
+import {
+  encodeRequest,
+  encodingError,
+  MAX_TRANSACTIONS_PER_REQUEST,
+  NO_SIGNERS,
+  type OnSettled,
+  type Outcome,
+  PendingTransaction,
+  type SendOptions,
+  type SubmittedTransaction,
+  takeNextRequest,
+} from './pending-transaction.js'
+import type { SignerSelector } from './signer-selection.js'
+import { explainUnknownOutcome } from './unknown-outcome.js'
+
+type Outcomes = [PendingTransaction, Outcome][]
+
+/**
+ * Pairs the results in a response, or in one part of it, with their transactions. An error makes
+ * the whole request fail.
+ */
+export type PartReader = (part: PackedResults & { places?: number[] }) => Outcomes | Promise<Outcomes>
+
+const UNVERIFIED = { verified: false }
+
+/**
+ * With more transactions than this in flight, one request carries at most half of them, so that the
+ * client can prepare one half while the signers work on the other. A batch costs as much as several
+ * hundred unsigned transactions, so splitting pays much earlier for signed ones.
+ */
+const SPLIT_THRESHOLD = { signed: 100, unsigned: 1000 }
+/** The most requests that may be in flight to one signer before it acknowledges one of them. */
+const MAX_UNACKNOWLEDGED = 2
+/**
+ * A queued transaction is sent after this many milliseconds, even if earlier requests are
+ * unacknowledged.
+ */
+const MAX_QUEUE_DELAY_MS = 50
+/** A transaction that timed out is not retried if fewer milliseconds than this remain. */
+const MIN_RETRY_TIME_MS = 20
+/** The pause after all signers were tried, in milliseconds. */
+const RETRY_PAUSE_MS = 100
+/**
+ * The longest backoff from a busy signer, in milliseconds. The signer may be free sooner than it
+ * announced.
+ */
+const MAX_BACKOFF_MS = 1_000
+/**
+ * A signer is probed when it has not responded for this multiple of the average latency. The two
+ * constants below bound that interval, in milliseconds.
+ */
+const PROBE_LATENCY_FACTOR = 4
+const MIN_PROBE_INTERVAL_MS = 300
+const MAX_PROBE_INTERVAL_MS = 3_000
+/** How long a definite error waits for the other signers to refuse their copies too. */
+const MAX_REFUSAL_WAIT_MS = 500
+/** The weight of the latest response in the moving average of the latency. */
+const LATENCY_SMOOTHING = 0.1
+
+export interface TransactionSenderOptions {
+  /** Returns the indexes of the signers that have not been evicted. */
+  signers: () => readonly number[]
+  selector: SignerSelector
+  failureDetector: FailureDetector<number>
+  /** Throws `BAD_INPUT` if there is no such signer. */
+  checkSigner: (signer: number) => void
+  /**
+   * Sends a request. Resolves with the response, or with undefined if the response was streamed.
+   */
+  post: (signer: number, request: SubmitRequest) => Promise<unknown>
+  copies?: CopySender | undefined
+  /** Called with a signer that returned results for transactions whose caller did not name it. */
+  onExecuted: (signer: number) => void
+  /** Returns a description of the signers, for error messages. */
+  describeSigners: () => string
+}
+
+export class TransactionSender {
+  readonly #options: TransactionSenderOptions
+  /**
+   * For each signer, the queued transactions and the number of unacknowledged requests.
+   * - `isDue`: whether a flush is scheduled for the end of this event loop turn.
+   * - `timer`: flushes the queue even if earlier requests are unacknowledged.
+   * - `busy`: the signer reported that it accepts nothing before `freeAt`. The client sends it
+   *   nothing before `until`, which may be earlier.
+   */
+  readonly #queues: {
+    transactions: PendingTransaction[]
+    unacknowledged: number
+    isDue: boolean
+    timer?: NodeJS.Timeout | undefined
+    busy?: { until: number; freeAt: number; error: MusigError } | undefined
+  }[] = []
+  #pending = new Set<PendingTransaction>()
+  /** The moving average of the response latency, in milliseconds. */
+  #averageLatencyMs = 0
+  #isClosed = false
+  protected readonly verifies: boolean = false
+
+  constructor(options: TransactionSenderOptions) {
+    this.#options = options
+  }
+
+  submit(transaction: Transaction, options: SendOptions): Promise<SubmittedTransaction> {
+    return new Promise((resolve, reject) => {
+      this.#check(transaction, options)
+      this.#submitOne(transaction, options, (outcome) =>
+        outcome instanceof Error ? reject(outcome) : resolve(outcome),
+      )
+    })
+  }
+
+  /**
+   * Resolves with a result or an error for each transaction, in order. Rejects with one of the
+   * errors if no signer responded about any of the transactions.
+   */
+  submitAll(transactions: readonly Transaction[], options: SendOptions): Promise<(SubmittedTransaction | Error)[]> {
+    return new Promise((resolve, reject) => {
+      for (const transaction of transactions) this.#check(transaction, options)
+      const outcomes: (SubmittedTransaction | Error)[] = []
+      let missing = transactions.length
+      let hasAnyResponse = false
+      if (missing === 0) resolve(outcomes)
+      transactions.forEach((transaction, index) => {
+        this.#submitOne(transaction, options, (outcome, hasResponse) => {
+          outcomes[index] = outcome
+          hasAnyResponse ||= hasResponse
+          if (--missing > 0) return
+          if (hasAnyResponse) resolve(outcomes)
+          // The caller takes this error for all transactions, so it is definite only if all are.
+          else reject(outcomes.find((one) => one instanceof Error && mayHaveTakenEffect(one)) ?? outcomes[0])
+        })
+      })
+    })
+  }
+
+  #check(transaction: Transaction, { to }: SendOptions): void {
+    assertDecoded(transaction)
+    if (typeof to === 'number') this.#options.checkSigner(to)
+  }
+
+  /** Every error passes through here on its way to the caller. */
+  #submitOne(given: Transaction, options: SendOptions, onSettled: OnSettled): void {
+    // Ids are cached by object, and the caller may change this one and submit it again.
+    const transaction = { ...given }
+    const startedAt = performance.now()
+    this.start(transaction, options, (outcome, hasResponse, signer) => {
+      if (!(outcome instanceof MusigError)) return onSettled(outcome, hasResponse, signer)
+      const error = withWholeTimeout(outcome, options.timeoutMs, startedAt)
+      onSettled(error.definite ? error : explainUnknownOutcome(error, this.idOf(transaction)), hasResponse, signer)
+    })
+  }
+
+  /** Undefined, because the id depends on the cluster, which only a trusted manifest identifies. */
+  protected idOf(_transaction: Transaction): Id | undefined {
+    return undefined
+  }
+
+  /** Submits one transaction of the caller. */
+  protected start(transaction: Transaction, options: SendOptions, onSettled: OnSettled): void {
+    this.dispatch(new PendingTransaction(transaction, options, onSettled))
+  }
+
+  protected dispatch(pending: PendingTransaction): void {
+    this.#pending.add(pending)
+    this.#tryNextSigner(pending)
+  }
+
+  /** Stops retrying a transaction, without reporting an outcome. */
+  protected cancel(pending: PendingTransaction): void {
+    pending.isDone = true
+    this.#pending.delete(pending)
+    this.#pending = renewIfEmpty(this.#pending)
+  }
+
+  /** Ends every pending transaction with an error. The transactions may still be executed. */
+  close(): void {
+    this.#isClosed = true
+    for (const pending of this.#pending)
+      this.#settle(pending, clientClosedError(pending.again || pending.request !== undefined))
+    for (const queue of this.#queues) clearTimeout(queue?.timer)
+  }
+
+  /** Queues a transaction for the next signer to try, or gives up on it. */
+  #tryNextSigner(pending: PendingTransaction): void {
+    if (pending.isDone) return
+    const { to, tried, again, deadline } = pending
+    if (pending.isPinned && pending.bestError && tried.size > 0) return this.#settle(pending, pending.bestError)
+    const isOver = this.#isClosed || (tried.size > 0 && performance.now() >= deadline)
+    const at = isOver ? undefined : this.#options.selector.next({ to, tried })
+    if (at !== undefined) return this.#enqueue(pending, at)
+    if (pending.culprits.size > 0 && this.#options.signers().every((signer) => pending.culprits.has(signer))) {
+      const message = 'every signer sent a false response; the transaction may have happened'
+      return this.#settle(pending, new MusigError('TIMED_OUT', message))
+    }
+    const isTimeLeft = deadline - performance.now() > RETRY_PAUSE_MS
+    // If a signer may have admitted the transaction, resubmit it until its outcome is known or its
+    // deadline passes. If no signer admitted it, give up and let the caller decide.
+    if (this.#isClosed || !again || !isTimeLeft) return this.#settle(pending, this.#finalError(pending))
+    pending.tried = NO_SIGNERS
+    setTimeout(() => this.#tryNextSigner(pending), RETRY_PAUSE_MS)
+  }
+
+  #finalError({ bestError: last, again, failures }: PendingTransaction): Error {
+    if (last instanceof MusigError && !again) return last
+    const reasons = [...(failures ?? [])].map(([signer, reason]) => ({ name: `signer ${signer}`, reason }))
+    return unreachableError(this.#options.describeSigners(), last, again, differentReasons(reasons))
+  }
+
+  #enqueue(pending: PendingTransaction, at: number): void {
+    this.#queues[at] ??= { transactions: [], unacknowledged: 0, isDue: false }
+    const queue = this.#queues[at]
+    const { busy } = queue
+    pending.signer = at
+    if (busy && busy.until > performance.now() && busy.freeAt > pending.deadline && !this.#awaitsCopies(pending))
+      return this.#settle(pending, errorForCaller(busy.error, pending.again, true), false, at)
+    queue.transactions.push(pending)
+    if (queue.isDue) return
+    queue.isDue = true
+    // Flush at the end of this event loop turn, so that callers that are woken by the same response
+    // share the next request.
+    platform.defer(() => this.#flush(at))
+  }
+
+  /**
+   * Sends a signer's queued transactions if few enough requests are unacknowledged, or if `isLate`
+   * says that they have waited too long.
+   */
+  #flush(at: number, isLate = false): void {
+    const queue = this.#queues[at]
+    if (!queue) return
+    queue.isDue = false
+    const threshold = SPLIT_THRESHOLD[queue.transactions[0]?.transaction.signature ? 'signed' : 'unsigned']
+    const limit = Math.min(MAX_TRANSACTIONS_PER_REQUEST, Math.max(threshold, Math.ceil(this.#pending.size / 2)))
+    const backoffMs = (queue.busy?.until ?? 0) - performance.now()
+    for (
+      let mustSend = isLate;
+      backoffMs <= 0 && queue.transactions.length > 0 && (mustSend || queue.unacknowledged < MAX_UNACKNOWLEDGED);
+      mustSend = false
+    )
+      void this.#send(
+        at,
+        takeNextRequest(queue.transactions, limit).filter(({ isDone }) => !isDone),
+      )
+    // A signer must not be able to keep transactions from the others by saying that it is busy.
+    const held = backoffMs > 0 ? queue.transactions.filter((pending) => this.#awaitsCopies(pending)) : []
+    while (held.length > 0) {
+      const request = takeNextRequest(held, limit)
+      this.#options.copies?.send(request, at, encodeRequest(request))
+    }
+    clearTimeout(queue.timer)
+    const laterMs = Math.max(MAX_QUEUE_DELAY_MS, backoffMs)
+    queue.timer = queue.transactions.length > 0 ? setTimeout(() => this.#flush(at, true), laterMs) : undefined
+  }
+
+  /** Whether a transaction is to be copied, and has not been yet. */
+  #awaitsCopies(pending: PendingTransaction): boolean {
+    return !pending.lastCopies && !pending.isDone && this.#options.copies?.select([pending]).length === 1
+  }
+
+  async #send(at: number, transactions: readonly PendingTransaction[]): Promise<void> {
+    const [first] = transactions
+    const queue = this.#queues[at]
+    if (!first || !queue) return
+    const { selector, failureDetector, post, copies } = this.#options
+    const { wait, deadline } = first
+    const sentAt = performance.now()
+    let [isUnacknowledged, isFirstPart, isPacedByCopies] = [true, true, false]
+    queue.unacknowledged++
+    for (const pending of transactions) pending.request = transactions
+    const acknowledge = () => {
+      if (!isUnacknowledged) return
+      isUnacknowledged = false
+      queue.unacknowledged--
+      if (!queue.isDue) this.#flush(at)
+    }
+    let body: Uint8Array
+    let read: PartReader | undefined
+    const checks: Promise<void>[] = []
+    const receive = (part: object) => {
+      read ??= this.readerFor(at, transactions, body)
+      const outcomes = read(part as PackedResults)
+      if (Array.isArray(outcomes)) return this.#onOutcomes(at, transactions, outcomes)
+      checks.push(
+        outcomes.then(
+          (checked) => this.#onOutcomes(at, transactions, checked),
+          (error: Error) => this.#onRequestFailed(at, transactions, error),
+        ),
+      )
+    }
+    const onPart = (part: object) => {
+      if (!isFirstPart)
+        this.#averageLatencyMs += LATENCY_SMOOTHING * (performance.now() - sentAt - this.#averageLatencyMs)
+      isFirstPart = false
+      receive(part)
+      if (!isPacedByCopies) acknowledge()
+    }
+    const others = this.#options.signers().filter((signer) => signer !== at)
+    const waiting = failureDetector.wait(
+      at,
+      others,
+      Math.min(MAX_PROBE_INTERVAL_MS, Math.max(MIN_PROBE_INTERVAL_MS, PROBE_LATENCY_FACTOR * this.#averageLatencyMs)),
+    )
+    waiting.signal.addEventListener('abort', () => {
+      selector.markUnhealthy(at)
+      this.#onRequestFailed(at, transactions, new ConnectionFailed('the signer cannot commit', true))
+    })
+    try {
+      body = encodeRequest(transactions)
+      const copied = copies?.select(transactions) ?? []
+      const isWhole = copied.length === transactions.length
+      const sent = copied.length > 0 ? copies?.send(copied, at, isWhole ? body : encodeRequest(copied)) : undefined
+      if (sent) {
+        // The other signers set the pace, so that this one cannot hold the next request back.
+        isPacedByCopies = true
+        void sent.acknowledged.then(acknowledge)
+        await sent.left
+        if (this.#isClosed) return
+      }
+      const response = await post(at, {
+        body,
+        wait,
+        timeoutMs: Math.max(1, Math.round(deadline - performance.now())),
+        isSentToAll: isWhole && sent?.isToAll,
+        // A proof would not cover the receipt of a transaction without keys.
+        prove: this.verifies && transactions.some(({ transaction }) => transaction.deps.length > 0),
+        onPart,
+        onRepeat: () => {
+          for (const pending of transactions) pending.again = true
+        },
+      })
+      if (response) receive(response)
+      if (checks.length > 0) await Promise.all(checks)
+      // Check first, because creating an error is slow and usually every transaction has its
+      // result.
+      if (transactions.some(({ isDone }) => !isDone))
+        this.#onRequestFailed(
+          at,
+          transactions,
+          new ConnectionFailed('the response ended before all results arrived', true),
+        )
+    } catch (error) {
+      if (error instanceof ConnectionFailed) selector.markUnhealthy(at)
+      const isAllUnresponsive = error instanceof MusigError && error.code === 'TIMED_OUT' && waiting.isUnresponsive()
+      this.#onRequestFailed(
+        at,
+        transactions,
+        isAllUnresponsive
+          ? unreachableError(this.#options.describeSigners(), new ConnectionFailed(NO_RESPONSE, true), true)
+          : (error as Error),
+      )
+    } finally {
+      waiting.end()
+      acknowledge()
+    }
+  }
+
+  /** Returns the function that reads the response to one request. This sender believes it. */
+  protected readerFor(at: number, request: readonly PendingTransaction[], _body: Uint8Array): PartReader {
+    return (part) =>
+      unpackResults(part, at).flatMap((result, i): Outcomes => {
+        const pending = request[part.places?.[i] ?? i]
+        return pending ? [[pending, errorIn(result) ?? Object.assign(result as SubmittedTransaction, UNVERIFIED)]] : []
+      })
+  }
+
+  #onOutcomes(at: number, request: readonly PendingTransaction[], outcomes: Outcomes): void {
+    let isChosen = false
+    for (const [pending, outcome] of outcomes) {
+      if (pending.isDone) continue
+      if (outcome instanceof Error) {
+        if (pending.request === request) this.#retryOrSettle(at, [pending], outcome, true)
+        continue
+      }
+      if (pending.to !== at) isChosen = true
+      pending.wasReceived = true
+      this.#settle(pending, outcome, true, at)
+    }
+    if (isChosen) this.#options.onExecuted(at)
+  }
+
+  /**
+   * Handles a failed request. Transactions that have since moved to another request are not
+   * affected.
+   */
+  #onRequestFailed(at: number, request: readonly PendingTransaction[], error: Error): void {
+    this.#retryOrSettle(
+      at,
+      request.filter((pending) => !pending.isDone && pending.request === request),
+      error,
+    )
+  }
+
+  /**
+   * Retries each transaction after an error, or ends it with that error. `hasResponse` is true if
+   * the signer responded about these particular transactions.
+   */
+  #retryOrSettle(at: number, unsettled: readonly PendingTransaction[], error: Error, hasResponse = false): void {
+    // The error stays definite only if the copies are refused too, which is known moments later.
+    const answers = new Set(unsettled.flatMap(({ copies, lastCopies }) => (copies > 0 && lastCopies?.answered) || []))
+    if (answers.size === 0 || mayHaveTakenEffect(error)) return this.#handleError(at, unsettled, error, hasResponse)
+    for (const pending of unsettled) pending.request = undefined
+    const proceed = () => {
+      clearTimeout(timer)
+      if (answers.size === 0) return
+      answers.clear()
+      const open = unsettled.filter(({ isDone }) => !isDone)
+      this.#handleError(at, open, error, hasResponse)
+    }
+    const timer = setTimeout(proceed, MAX_REFUSAL_WAIT_MS)
+    void Promise.all(answers).then(proceed)
+  }
+
+  #handleError(at: number, unsettled: readonly PendingTransaction[], error: Error, hasResponse: boolean): void {
+    if (isResponse(error)) for (const pending of unsettled) pending.wasReceived = true
+    // One undecodable transaction makes the whole request fail, so split the request to isolate it.
+    const isSplit =
+      error instanceof MusigError &&
+      error.code === 'BAD_ENCODING' &&
+      unsettled.length > 1 &&
+      // Otherwise a Byzantine signer could turn one request into two thousand.
+      (!this.verifies || unsettled.some(({ transaction }) => encodingError(transaction)))
+    if (isSplit) {
+      if (!error.definite) for (const pending of unsettled) pending.again = true
+      const half = Math.ceil(unsettled.length / 2)
+      for (const part of [unsettled.slice(0, half), unsettled.slice(half)]) void this.#send(at, part)
+      return
+    }
+    for (const pending of unsettled) {
+      pending.request = undefined
+      const isLate = error instanceof MusigError && (error.code === 'TIMED_OUT' || error.code === 'NO_QUORUM')
+      const isTimeLeft = pending.deadline - performance.now() > MIN_RETRY_TIME_MS
+      if (!shouldTryAnotherNode(error) && !(isLate && isTimeLeft)) {
+        this.#settle(
+          pending,
+          errorForCaller(error, pending.again, mayHaveLapsed(pending.transaction, error)),
+          hasResponse,
+          at,
+        )
+        continue
+      }
+      if (mayHaveTakenEffect(error)) pending.again = true
+      if (error instanceof FalseResponse) pending.culprits = new Set([...pending.culprits, at])
+      if (errorPriority(error) >= errorPriority(pending.bestError)) pending.bestError = error
+      pending.failures = (pending.failures ?? new Map<number, string>()).set(at, error.message)
+      const afterMs = error instanceof MusigError ? error.afterMs : undefined
+      if (afterMs !== undefined) this.#backOff(at, error as MusigError, afterMs)
+      // A signer that reported a timeout has received the transaction, so retry at the same signer.
+      if (isLate) this.#enqueue(pending, at)
+      else {
+        // Do not fail over from a signer that is merely busy. The other signers share its load, and
+        // would process the same transactions in more batches. That does not apply if they hold
+        // copies, because they then have the result too.
+        if (afterMs === undefined || this.#options.copies?.isSpread(pending))
+          pending.tried = new Set([...pending.tried, at])
+        this.#tryNextSigner(pending)
+      }
+    }
+  }
+
+  /** Stops sending to a busy signer for the time that it announced, within fixed bounds. */
+  #backOff(at: number, error: MusigError, forMs: number): void {
+    const [queue, now] = [this.#queues[at], performance.now()]
+    if (!queue || (queue.busy && queue.busy.until > now)) return
+    queue.busy = { until: now + Math.min(MAX_BACKOFF_MS, Math.max(RETRY_PAUSE_MS, forMs)), freeAt: now + forMs, error }
+  }
+
+  #settle(pending: PendingTransaction, outcome: Outcome, hasResponse = false, signer?: number): void {
+    if (pending.isDone) return
+    this.cancel(pending)
+    pending.onSettled(outcome, hasResponse, signer)
+  }
+}

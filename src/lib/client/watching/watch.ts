@@ -1,0 +1,210 @@
+/**
+ * Keeps a watch connected to so many signers that one of them is honest (protocol/watches.md).
+ * Whichever proves a change first delivers it, so withholding one delays nothing, and the client
+ * never has to poll.
+ */
+import { MusigError } from '../../base/errors.js'
+import { API_LIMITS } from '../../contract/api-constants.js'
+import type { KeyValue } from '../../contract/proofs.js'
+import { DEFAULT_TIMEOUT_MS } from '../client-options.js'
+import type { Endpoint, NodeRef } from '../connections/endpoints.js'
+import type { NodeConnections } from '../connections/node-connections.js'
+import { clientClosedError, ignoreFailure } from '../connections/retry-policy.js'
+import { platform } from '../platform/node.js'
+import type { Timer } from '../platform/platform.js'
+import type { ResultVerifier } from '../verifying/result-verifier.js'
+import { ADDRESSES_ADVICE } from '../verifying/signer-finder.js'
+import { WatchStream } from './watch-stream.js'
+import { type WatchedValue, WatchedValues } from './watched-values.js'
+
+/** How often the connections are checked. A node has one such period to send what it owes. */
+const CHECK_MS = 2_000
+/**
+ * After this long without a message, another node is tried, and after the second the node is left.
+ */
+const [SILENT_MS, DEAD_MS] = [2 * API_LIMITS.watchHeartbeatMs, 30_000]
+/**
+ * The longest pause before a node that has failed is tried again. Random pauses spread the load.
+ */
+const RETRY_MS = 4_000
+/** How long too few nodes may serve the watch before the caller is warned. */
+const WARN_MS = 5_000
+
+/** Options of `Client.watch`. */
+export interface WatchOptions {
+  /** The only node to ask. Its values are verified, but it could withhold newer ones. */
+  from?: NodeRef | undefined
+  /** How long to wait for the first values, in milliseconds; 10,000 by default. */
+  timeoutMs?: number | undefined
+  /**
+   * Called once each time too few nodes have served the watch for some seconds, so that its values
+   * may be out of date. The watch keeps trying. The code is `BAD_INPUT` if the nodes refuse the
+   * token. By default, the client prints a warning.
+   */
+  warning?: ((problem: MusigError) => void) | undefined
+}
+
+export class Watch {
+  /** Resolves when the first values have been delivered. */
+  readonly started: Promise<void>
+  #starting: { resolve: () => void; reject: (error: unknown) => void; timer: Timer } | undefined
+  readonly #values: WatchedValues
+  readonly #streams = new Map<Endpoint, WatchStream>()
+  readonly #failures = new Map<Endpoint, { error: MusigError; retryAt: number }>()
+  /** The latest values at the last check, and those at the one before, which every node owes. */
+  #checked: readonly KeyValue[] = []
+  #owed: readonly KeyValue[] = []
+  #shortage: { since: number; isReported: boolean } | undefined
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(
+    private readonly nodes: NodeConnections,
+    private readonly verifier: ResultVerifier | undefined,
+    private readonly keys: readonly string[],
+    private readonly onValue: (value: WatchedValue) => void,
+    private readonly options: WatchOptions,
+  ) {
+    const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    this.#values = new WatchedValues(verifier, nodes.session)
+    this.started = new Promise((resolve, reject) => {
+      const timeOut = () => this.close(this.#problem(`cannot start the watch within ${timeoutMs} ms`, 'TIMED_OUT'))
+      this.#starting = { resolve, reject, timer: setTimeout(timeOut, timeoutMs) }
+    })
+    this.#start().catch((error: unknown) => this.close(error))
+  }
+
+  close(error: unknown = clientClosedError(false)): void {
+    this.#isClosed = true
+    clearInterval(this.#timer)
+    clearTimeout(this.#starting?.timer)
+    this.#starting?.reject(error)
+    this.#values.stop()
+    for (const stream of this.#streams.values()) this.#leave(stream)
+  }
+
+  /** Undefined if the caller relies on one node to send every change. */
+  get #trust(): ResultVerifier | undefined {
+    return this.options.from === undefined ? this.verifier : undefined
+  }
+
+  get #needed(): number {
+    return (this.#trust?.manifest.syncByzantineBound ?? 0) + 1
+  }
+
+  #candidates(): Endpoint[] {
+    return this.#trust?.signers.list() ?? this.nodes.order(this.options.from)
+  }
+
+  async #start(): Promise<void> {
+    await this.#trust?.signers.find()
+    const known = this.#candidates().length
+    if (known < this.#needed)
+      throw new MusigError(
+        'CHECK_FAILED',
+        `a watch needs ${this.#needed} signers, but the client has the addresses of ${known} current ones; ${ADDRESSES_ADVICE}; to rely on one node for changes, name it with from`,
+      )
+    if (this.#isClosed) return
+    this.#timer = setInterval(() => this.#check(), CHECK_MS)
+    this.#adjust()
+  }
+
+  #check(): void {
+    this.#owed = this.#checked
+    this.#checked = this.#starting ? [] : this.#values.latest
+    for (const stream of [...this.#streams.values()])
+      if (performance.now() - stream.heardAt > DEAD_MS)
+        stream.fail(new MusigError('UNREACHABLE', `it has sent nothing for ${DEAD_MS} ms`))
+    this.#adjust()
+    if (!this.#shortage || this.#starting) return
+    this.#trust?.signers.find().catch(ignoreFailure)
+    if (this.#shortage.isReported || performance.now() - this.#shortage.since < WARN_MS) return
+    this.#shortage.isReported = true
+    const { warning = ({ message }) => platform.warn(message) } = this.options
+    warning(this.#problem('the watch may be out of date'))
+  }
+
+  /**
+   * Connects to further nodes while too few serve the watch. A node that lags is left only once
+   * another one serves in its place, because in an overloaded cluster all of them lag (WATCH-6).
+   */
+  #adjust(): void {
+    if (this.#isClosed) return
+    const [candidates, needed, now] = [this.#candidates(), this.#needed, performance.now()]
+    for (const stream of this.#streams.values()) if (!candidates.includes(stream.endpoint)) this.#leave(stream)
+    const streams = [...this.#streams.values()]
+    const serving = streams.filter((stream) => this.#serves(stream)).slice(0, needed)
+    if (serving.length === needed) {
+      for (const stream of streams) if (!serving.includes(stream)) this.#leave(stream)
+      this.#shortage = undefined
+      return this.#deliverFirstValues()
+    }
+    this.#shortage ??= { since: now, isReported: false }
+    if (this.#starting && candidates.filter((endpoint) => !this.#failures.has(endpoint)).length < needed)
+      return this.close(this.#problem('cannot start the watch'))
+    const opening = streams.filter(({ isComplete, startedAt }) => !isComplete && now - startedAt < CHECK_MS / 2)
+    const retryAt = (endpoint: Endpoint) => this.#failures.get(endpoint)?.retryAt ?? 0
+    const unused = candidates.filter((endpoint) => !this.#streams.has(endpoint) && retryAt(endpoint) <= now)
+    const missing = Math.max(0, needed - serving.length - opening.length)
+    for (const endpoint of unused.sort((a, b) => retryAt(a) - retryAt(b)).slice(0, missing)) this.#connect(endpoint)
+  }
+
+  #serves(stream: WatchStream): boolean {
+    const isHeard = performance.now() - stream.heardAt < SILENT_MS
+    return stream.isComplete && isHeard && !this.#owed.some((value) => stream.lacks(value))
+  }
+
+  /**
+   * The first values wait for enough signers, because a Byzantine one could be the fastest, with
+   * the true proof of a value that is a year old (WATCH-5).
+   */
+  #deliverFirstValues(): void {
+    if (!this.#starting) return
+    clearTimeout(this.#starting.timer)
+    this.#values.start(this.keys, this.onValue)
+    this.#starting.resolve()
+    this.#starting = undefined
+  }
+
+  #connect(endpoint: Endpoint): void {
+    const stream = new WatchStream(endpoint, {
+      keys: this.keys,
+      culprits: this.nodes.culprits,
+      accept: (value) => this.#values.accept(endpoint, value),
+      completed: () => {
+        this.#failures.delete(endpoint)
+        this.#adjust()
+      },
+      failed: (error) => {
+        this.#streams.delete(endpoint)
+        this.#failures.set(endpoint, { error, retryAt: performance.now() + RETRY_MS * (0.25 + 0.75 * Math.random()) })
+        this.#adjust()
+      },
+    })
+    this.#streams.set(endpoint, stream)
+  }
+
+  #leave(stream: WatchStream): void {
+    stream.close()
+    this.#streams.delete(stream.endpoint)
+  }
+
+  /** Describes the nodes that do not serve the watch. If they all fail alike, it has their code. */
+  #problem(summary: string, code?: 'TIMED_OUT'): MusigError {
+    const lagging = new MusigError('UNREACHABLE', 'it is silent, or has not sent the latest values')
+    const hasWaited = !this.#starting || code === 'TIMED_OUT'
+    const problems = this.#candidates().flatMap((endpoint) => {
+      const stream = this.#streams.get(endpoint)
+      const error = this.#failures.get(endpoint)?.error ?? (hasWaited && stream && !this.#serves(stream) && lagging)
+      return error ? [{ code: error.code, text: `${endpoint.name}: ${error.message}` }] : []
+    })
+    const [shared = 'UNREACHABLE', ...others] = new Set(problems.map((problem) => problem.code))
+    const need = this.#needed === 1 ? 'no node serves it' : `fewer than ${this.#needed} signers serve it`
+    const message = [`${summary}, because ${need}`, ...problems.map(({ text }) => text)].join('; ')
+    // A node that has dropped its connection may not have been asked again yet. It must not hide
+    // that enough others refuse the token, because the caller is warned only once.
+    const isRefused = problems.filter((problem) => problem.code === 'BAD_INPUT').length >= this.#needed
+    const mixed = isRefused ? 'BAD_INPUT' : 'UNREACHABLE'
+    return new MusigError(code ?? (others.length === 0 ? shared : mixed), message, { isMaybe: false })
+  }
+}
