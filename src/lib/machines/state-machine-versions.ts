@@ -47,6 +47,8 @@ export const PORTABLE_RULES = 5
 export const SYNCHRONOUS_RULES = 6
 /** The version whose engine is `quickjs3`. Only sandboxed files have it. */
 export const QUICKJS3_RULES = 7
+/** The version whose engine is `quickjs4`, which has grants and the migration of timers. */
+export const QUICKJS4_RULES = 8
 /**
  * Clients of earlier releases do not understand the name of a later engine. For them, it is spelled
  * `quickjs1`, with `offset` added to the stack budget (SANDBOX-14).
@@ -164,6 +166,11 @@ export function withSynchronousRules(name: string): string {
 /** The name of a keyed file under the earlier rules of the state machine `current`. */
 export function earlierKeyedName(name: string, current: string): string {
   return `${parseMachineName(name).machine}${callsToJson(current) ? `/${CALLS_TO_JSON}` : ''}/keyed`
+}
+
+/** Under any other state machine, clients may have written the keys of grants themselves. */
+export function hasGrants(name: string): boolean {
+  return (parseSandboxedName(name)?.version ?? 0) >= QUICKJS4_RULES
 }
 
 export function hasPortableRules(name: string): boolean {
