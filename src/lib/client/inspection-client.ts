@@ -28,7 +28,7 @@ import type { NodeConnections } from './connections/node-connections.js'
 import { downloadState } from './reading/download-state.js'
 import { type BatchRange, type ExportedOrder, fetchOrderFile } from './reading/fetch-order-file.js'
 import type { ReadFailover } from './reading/read-failover.js'
-import { ageIn, isRecent } from './reading/state-queries.js'
+import { ageIn, isRecent } from './state-queries.js'
 
 /**
  * The methods of `Client` that inspect a node. Each returns the report of one node, which the

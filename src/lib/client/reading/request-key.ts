@@ -9,9 +9,9 @@ import { valueHash } from '../../machines/keyed-state-digest.js'
 import type { ValueFact } from '../../protocols/results/facts.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
+import { ageIn, executedIn } from '../state-queries.js'
 import { FalseResponse, Unproved } from '../verifying/culprits.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
-import { ageIn, executedIn } from './state-queries.js'
 
 /** What one node says about a key. Only `stored` can be proved. */
 export interface KeyReply {

@@ -10,6 +10,16 @@ import type { KeyValue } from '../../contract/proofs.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
 import { ignoreFailure } from '../connections/retry-policy.js'
+import {
+  coverUntracked,
+  isRecent,
+  linearizableRead,
+  nothingAt,
+  plainRead,
+  type ReadResponse,
+  requestQuery,
+  type StateQuery,
+} from '../state-queries.js'
 import { OPT_OUT_ADVICE } from '../verifying/culprits.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import { type Floor, isBefore, type KeyVersion } from '../verifying/seen-heights.js'
@@ -20,16 +30,6 @@ import { readMajorityValue } from './majority-read.js'
 import { PathMeanings } from './path-meanings.js'
 import { type ReadFailover, within } from './read-failover.js'
 import { type KeyReply, olderValueError, requestKey } from './request-key.js'
-import {
-  coverUntracked,
-  isRecent,
-  linearizableRead,
-  nothingAt,
-  plainRead,
-  type ReadResponse,
-  requestQuery,
-  type StateQuery,
-} from './state-queries.js'
 
 /** How long one signer may take to prove a value before the others are asked, in milliseconds. */
 const PROOF_PATIENCE_MS = 500

@@ -14,7 +14,7 @@ import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
 import { clientClosedError, errorPriority, ignoreFailure, withWholeTimeout } from '../connections/retry-policy.js'
 import { CHECK_MS, within } from '../reading/read-failover.js'
-import { ageIn, isRecent } from '../reading/state-queries.js'
+import { ageIn, isRecent } from '../state-queries.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import type { ClientResult } from '../verifying/verify-results.js'
 

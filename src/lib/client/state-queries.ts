@@ -3,12 +3,12 @@
  * linearizable reads. Both rely on a parameter that an older node would ignore, so both accept only
  * responses from nodes that have the capability. `verified-reads.ts` builds on these queries.
  */
-import { MusigError } from '../../base/errors.js'
-import { excerpt } from '../../base/normalize-user-input.js'
-import type { Endpoint } from '../connections/endpoints.js'
-import type { NodeConnections, NodeRef } from '../connections/node-connections.js'
-import { readMajorityValue } from './majority-read.js'
-import type { ReadFailover } from './read-failover.js'
+import { MusigError } from '../base/errors.js'
+import { excerpt } from '../base/normalize-user-input.js'
+import type { Endpoint } from './connections/endpoints.js'
+import type { NodeConnections, NodeRef } from './connections/node-connections.js'
+import { readMajorityValue } from './reading/majority-read.js'
+import type { ReadFailover } from './reading/read-failover.js'
 
 /** The value at a path of the state machine. */
 export interface ReadResponse {
