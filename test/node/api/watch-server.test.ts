@@ -133,6 +133,30 @@ test('a large value that finds no room is not measured again for each watcher', 
   assert.ok(measured > 0 && measured <= node.certificates, `${measured} times`)
 })
 
+test('large values follow each other as the connection drains, without waiting for further rounds', async () => {
+  const node = startNode()
+  const keys = Array.from({ length: 8 }, (_, i) => `k${i}`)
+  for (const key of keys) node.write(key, 'x'.repeat(70_000))
+  const watcher = await node.watch(`key=${keys.join('&key=')}`)
+  const { send } = watcher
+  let drain: (() => void) | undefined
+  watcher.send = (message, flushed) => {
+    send(message)
+    if (message.type !== 'value') return
+    watcher.bufferedBytes = message.text.length
+    drain = flushed
+  }
+  await until('the first value fills the buffer', () => drain !== undefined)
+  node.write('k7', 'new')
+  for (const _ of keys) {
+    watcher.bufferedBytes = 0
+    drain?.()
+  }
+  assert.equal([watcher.values.length, node.certificates], [8, 1])
+  await sees(watcher, 'k7=new@2')
+  assert.is(watcher.values.length, 9)
+})
+
 test('a node that is cut off ends its watches and admits none', async () => {
   const node = startNode()
   const watcher = await node.watch('key=a')

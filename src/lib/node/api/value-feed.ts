@@ -1,7 +1,7 @@
 /**
  * Sends the proved values of watched keys when they change (protocol/watches.md). The feed
  * works in rounds. A round needs one result certificate, and one message for each key, however many
- * watchers it has. Only the names of keys are queued, so a slow watcher skips values.
+ * watchers it has. Only the names of keys outlast a round, so a slow watcher skips values.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getOrAdd } from '../../base/collections.js'
@@ -24,8 +24,14 @@ export interface Watcher {
   readonly keys: readonly string[]
   /** Whether earlier messages fill its buffer. */
   readonly isBusy: boolean
-  /** Returns false if there is no room for the message now. */
-  offer(text: string, bytes: number): boolean
+  /** Returns false if there is no room for the message now. Otherwise calls `flushed` later. */
+  offer(text: string, bytes: number, flushed: () => void): boolean
+}
+
+interface Message {
+  key: string
+  text: string
+  bytes: number
 }
 
 interface Delivery {
@@ -41,6 +47,13 @@ export class ValueFeed {
    * The watchers that lack the latest value of each key. The key that has waited longest is first.
    */
   readonly #due = new Map<string, Set<Watcher>>()
+  /**
+   * The messages of the latest round that follow as soon as a watcher's buffer drains. Over TLS, one
+   * large value always fills the buffer, so a watcher would otherwise get only one in each round.
+   */
+  readonly #deferred = new Map<Watcher, { message: Message; unpaid: number }[]>()
+  /** How many messages the feed has yet to pause for. */
+  #debt = 0
   #isRunning = false
   readonly #unsubscribe: () => void
 
@@ -63,6 +76,7 @@ export class ValueFeed {
   }
 
   remove(watcher: Watcher): void {
+    this.#deferred.delete(watcher)
     for (const byKey of [this.#watchers, this.#due])
       for (const key of watcher.keys) {
         byKey.get(key)?.delete(watcher)
@@ -74,6 +88,7 @@ export class ValueFeed {
     this.#unsubscribe()
     this.#watchers.clear()
     this.#due.clear()
+    this.#deferred.clear()
   }
 
   /**
@@ -99,44 +114,67 @@ export class ValueFeed {
     this.#isRunning = true
     try {
       await awaitTurn()
-      while (this.#due.size > 0) {
-        const messages = await this.#sendRound()
-        const pauseMs = Math.max(API_LIMITS.watchPauseMs, (1000 * messages) / API_LIMITS.watchMessagesPerSecond)
+      while (this.#due.size > 0 || this.#debt > 0) {
+        await this.#sendRound()
+        const pauseMs = Math.max(API_LIMITS.watchPauseMs, (1000 * this.#debt) / API_LIMITS.watchMessagesPerSecond)
+        this.#debt = 0
         await sleep(pauseMs, undefined, { ref: false })
       }
     } catch (error) {
       this.failed(error)
     }
     this.failure = undefined
+    this.#deferred.clear()
+    this.#debt = 0
     this.#isRunning = false
   }
 
-  /** Returns how many messages the round counts as. */
-  async #sendRound(): Promise<number> {
+  async #sendRound(): Promise<void> {
     const round = this.#takeRound()
     if (!round) return this.#retry([], 'it is upgrading or restoring its state')
     if (round.length === 0) {
       this.failure = undefined
-      return 0
+      return
     }
+    this.#deferred.clear()
     const certificate = await this.state.results.certify(round.map(({ value }) => subjectOf(value)))
     if (typeof certificate === 'string') return this.#retry(round, certificate)
     this.failure = undefined
-    let [messages, nextTurnAt] = [0, MESSAGES_PER_TURN]
+    let nextTurnAt = this.#debt + MESSAGES_PER_TURN
     for (const { value, watchers } of round) {
       const text = JSON.stringify({ ...value, proof: certificate.prove([subjectOf(value)]) } satisfies ProvedValue)
-      const bytes = Buffer.byteLength(text)
+      const message = { key: value.key, text, bytes: Buffer.byteLength(text) }
       for (const watcher of watchers) {
-        const isSent = watcher.offer(text, bytes)
-        if (!isSent) this.#queue(value.key, watcher)
+        const isSent = this.#offer(watcher, message)
         // Watchers that have filled the buffers could otherwise have a value prepared in every round for free.
-        messages += isSent || watcher === watchers[0] ? weightOf(text) : 1
-        if (messages < nextTurnAt) continue
-        nextTurnAt = messages + MESSAGES_PER_TURN
+        const paid = isSent || watcher === watchers[0] ? weightOf(text) : 1
+        if (!isSent) {
+          this.#queue(value.key, watcher)
+          getOrAdd(this.#deferred, watcher, () => []).push({ message, unpaid: weightOf(text) - paid })
+        }
+        this.#debt += paid
+        if (this.#debt < nextTurnAt) continue
+        nextTurnAt = this.#debt + MESSAGES_PER_TURN
         await awaitTurn()
       }
     }
-    return messages
+  }
+
+  #offer(watcher: Watcher, { text, bytes }: Message): boolean {
+    return watcher.offer(text, bytes, () => this.#sendDeferred(watcher))
+  }
+
+  /** Sends one more message. If that fails, its key is still due in the next round. */
+  #sendDeferred(watcher: Watcher): void {
+    const next = watcher.isBusy ? undefined : this.#deferred.get(watcher)?.shift()
+    if (!next || !this.#offer(watcher, next.message)) return
+    this.#debt += next.unpaid
+    const { key } = next.message
+    const due = this.#due.get(key)
+    // The shared set means that the key has changed again since this value was read.
+    if (!due || due === this.#watchers.get(key)) return
+    due.delete(watcher)
+    if (due.size === 0) this.#due.delete(key)
   }
 
   /** Reads the keys that have waited longest. Returns undefined if the state cannot be read now. */
@@ -158,10 +196,9 @@ export class ValueFeed {
     return round
   }
 
-  #retry(round: readonly Delivery[], reason: string): 0 {
+  #retry(round: readonly Delivery[], reason: string): void {
     for (const { value, watchers } of round) for (const watcher of watchers) this.#queue(value.key, watcher)
     this.failure = { reason, since: this.failure?.since ?? performance.now() }
-    return 0
   }
 }
 

@@ -28,7 +28,7 @@ export class WatcherConnection implements Watcher {
     return !this.channel.isOpen || this.channel.bufferedBytes > MAX_BUFFERED_BYTES
   }
 
-  offer(text: string, bytes: number): boolean {
+  offer(text: string, bytes: number, flushed: () => void): boolean {
     if (this.isBusy) return false
     try {
       this.lease.take(bytes)
@@ -41,6 +41,7 @@ export class WatcherConnection implements Watcher {
       this.lease.giveBack(bytes)
       // On a slow link, pings queue behind the values.
       this.#hasResponded = true
+      flushed()
     })
     return true
   }
