@@ -5,9 +5,14 @@ import type { Crypto } from '../../../src/lib/bls/backend.js'
 import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import { decodeMessage, encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
 import type { ResultMessage, Subject } from '../../../src/lib/core/model/result-messages.js'
-import { OwnReceiptFact, type ReceiptFact } from '../../../src/lib/protocols/results/facts.js'
+import { OwnReceiptFact, type ReceiptFact, type ValueFact } from '../../../src/lib/protocols/results/facts.js'
 import type { ResultCertificate } from '../../../src/lib/protocols/results/result-certificate.js'
-import type { CertifyFailure, NodeAddress, ShareKeys } from '../../../src/lib/protocols/results/result-host.js'
+import type {
+  Audience,
+  CertifyFailure,
+  NodeAddress,
+  ShareKeys,
+} from '../../../src/lib/protocols/results/result-host.js'
 import { ResultProtocol } from '../../../src/lib/protocols/results/result-protocol.js'
 import type { ResultRules } from '../../../src/lib/protocols/results/result-rules.js'
 import {
@@ -78,6 +83,8 @@ export class ResultCluster {
   preferred: ShareKeys = 'bls'
   readonly withoutLinkShares = new Set<number>()
   readonly withoutPages = new Set<number>()
+  audience: Audience = 'unrestricted'
+  newSalts = (_count: number): ValueFact[] | undefined => undefined
   /** Changes a message in flight, or drops it by returning undefined. */
   intercept = ({ message }: Sent): ResultMessage | undefined => message
   readonly #nodes = new Map<NodeAddress, TestNode>()
@@ -119,6 +126,7 @@ export class ResultCluster {
         Object.assign(call, { outcome, tookMs: this.timeline.now - startedAt })
       },
       this.preferred,
+      this.audience,
     )
     return call
   }
@@ -160,6 +168,7 @@ export class ResultCluster {
                 isSupportedBy: (signer) => !this.withoutLinkShares.has(signer),
               },
         subtreeOf: (subject) => node().subtrees.get(subjectName(subject)) ?? 'later',
+        newSalts: (count) => this.newSalts(count),
         isLogVerified: () => node().isLogVerified,
         isConnected: (signer) => !this.disconnected.has(signer),
         supportsPages: (signer) => !this.withoutPages.has(signer),

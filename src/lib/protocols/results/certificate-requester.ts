@@ -7,7 +7,8 @@ import type { DivergenceDetector } from './divergence-detector.js'
 import { resultThreshold } from './proof.js'
 import { type CertifiedResults, ResultCertificate } from './result-certificate.js'
 import { RESULT_LIMITS, type ResultContext } from './result-context.js'
-import type { CertifyCallback, CertifyFailure, LinkSigning } from './result-host.js'
+import type { Audience, CertifyCallback, CertifyFailure, LinkSigning } from './result-host.js'
+import { addSalts, MAX_SALTED_SUBJECTS, needsSalts } from './salts.js'
 import { ShareCollector, SignerPreference } from './share-collector.js'
 import { isSameSummary, type Subtree, subjectName } from './subjects.js'
 
@@ -20,6 +21,7 @@ interface Call {
   subjects: Map<string, Subject>
   /** This node's subtrees by name, as far as it has them. */
   subtrees: Map<string, Subtree>
+  audience: Audience
   deadline: number
   done: CertifyCallback
 }
@@ -27,6 +29,8 @@ interface Call {
 interface Request {
   calls: Call[]
   collector: ShareCollector
+  /** The subtrees of the salts by name, if the request has salts. */
+  salts: Map<string, Subtree> | undefined
   /** Whether the request has been repeated. It then holds up no other request. */
   isOverdue: boolean
 }
@@ -52,11 +56,12 @@ export class CertificateRequester {
     this.#startedAt = ctx.host.now()
   }
 
-  certify(subjects: readonly Subject[], done: CertifyCallback): void {
+  certify(subjects: readonly Subject[], done: CertifyCallback, audience: Audience): void {
     if (this.#waiting.size >= RESULT_LIMITS.waitingCalls) return done('busy')
     const call: Call = {
       subjects: new Map(subjects.map((subject) => [subjectName(subject), subject])),
       subtrees: new Map(),
+      audience,
       deadline: this.ctx.host.now() + this.ctx.manifest.timing.recoveryTimeoutMs,
       done,
     }
@@ -120,19 +125,23 @@ export class CertificateRequester {
   /** Returns the oldest ready calls whose subjects fit into one request. */
   #readyCalls(): Call[] {
     const [calls, names] = [[] as Call[], new Set<string>()]
+    let limit: number = MAX_SUBJECTS
     for (const call of this.#waiting) {
       if (!isReady(call)) continue
       for (const name of call.subjects.keys()) names.add(name)
-      if (names.size > MAX_SUBJECTS) break
+      if (call.audience !== 'unrestricted') limit = MAX_SALTED_SUBJECTS
+      if (calls.length > 0 && names.size > limit) break
       calls.push(call)
     }
     return calls
   }
 
   #start(calls: Call[]): void {
-    const subjects = [...new Map(calls.flatMap((call) => [...call.subjects])).values()]
+    const wanted = [...new Map(calls.flatMap((call) => [...call.subjects])).values()]
+    const salted = needsSalts(calls) ? addSalts(this.ctx.host, wanted) : undefined
+    const subjects = salted?.subjects ?? wanted
     const collector = new ShareCollector(this.ctx, this.#preference, subjects, () => this.#advance(request), this.link)
-    const request = { calls, collector, isOverdue: false }
+    const request = { calls, collector, salts: salted?.salts, isOverdue: false }
     this.#scheduleRetry(request)
     if (collector.canSucceed(this.#isReachable)) collector.start()
     this.#advance(request)
@@ -224,8 +233,12 @@ export class CertificateRequester {
     })
     const certificate = new ResultCertificate(certified, matching)
     this.#startRequests()
-    for (const { subjects, done } of request.calls) {
+    // A salt that the signers could not supply has a digest of zeros, which hides nothing.
+    const isSalted = request.salts !== undefined && matching.every((subtree, i) => i % 2 === 0 || subtree)
+    const revealsOthers = !isSalted && needsSalts(request.calls)
+    for (const { subjects, audience, done } of request.calls) {
       if (this.ctx.divergence) done('diverged')
+      else if (revealsOthers && audience !== 'unrestricted') done('not-retained')
       else done([...subjects.values()].every((subject) => certificate.factsOf(subject)) ? certificate : 'not-retained')
     }
   }
@@ -245,7 +258,7 @@ export class CertificateRequester {
 }
 
 /** Returns this node's subtree of each subject of a request whose calls are all ready. */
-function ownSubtrees({ calls, collector }: Request): Subtree[] {
-  const subtrees = new Map(calls.flatMap((call) => [...call.subtrees]))
+function ownSubtrees({ calls, collector, salts = new Map() }: Request): Subtree[] {
+  const subtrees = new Map([...salts, ...calls.flatMap((call) => [...call.subtrees])])
   return collector.subjects.map((subject) => subtrees.get(subjectName(subject)) as Subtree)
 }

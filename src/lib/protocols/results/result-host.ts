@@ -5,6 +5,7 @@
 import type { Id } from '../../base/bytes.js'
 import type { Bls, SignedBy } from '../../bls/backend.js'
 import type { ResultMessage, Subject } from '../../core/model/result-messages.js'
+import type { ValueFact } from './facts.js'
 import type { ResultCertificate } from './result-certificate.js'
 import type { Subtree } from './subjects.js'
 
@@ -13,6 +14,12 @@ export type NodeAddress = number | string
 
 /** The keys that sign the shares of a certificate. */
 export type ShareKeys = 'bls' | 'link'
+
+/**
+ * Who gets the proofs from a certificate: readers of everything, one user who gets all requested
+ * subjects, or several users who each get some of them.
+ */
+export type Audience = 'unrestricted' | 'user' | 'users'
 
 /** Signs and verifies shares with link keys. */
 export interface LinkSigning {
@@ -36,6 +43,8 @@ export interface ResultHost {
   subtreeOf(subject: Subject): Subtree | 'later' | 'never'
   /** Like `subtreeOf`, for callers that need no facts. */
   summaryOf?(subject: Subject): Pick<Subtree, 'size' | 'digest'> | 'later' | 'never'
+  /** Returns the facts that `count` random keys have no value, unless the state cannot be read now. */
+  newSalts?(count: number): ValueFact[] | undefined
   /**
    * Whether this node stands by its results. It does not while it verifies its log after a restart
    * or is non-voting, and then gives no share and compares nothing.

@@ -14,8 +14,17 @@ import { type LookupJob, LookupQueue } from './lookup-queue.js'
 import { resultThreshold } from './proof.js'
 import type { CertifiedResults } from './result-certificate.js'
 import { canReceive, RESULT_LIMITS, type ResultContext } from './result-context.js'
-import type { CertifyCallback, CertifyFailure, Divergence, NodeAddress, ResultHost, ShareKeys } from './result-host.js'
+import type {
+  Audience,
+  CertifyCallback,
+  CertifyFailure,
+  Divergence,
+  NodeAddress,
+  ResultHost,
+  ShareKeys,
+} from './result-host.js'
 import { ALL_RESULT_RULES, type ResultRules } from './result-rules.js'
+import { MAX_SALTED_SUBJECTS } from './salts.js'
 import { leavesJob, shareJob } from './share-responder.js'
 
 export interface ResultProtocolOptions {
@@ -61,11 +70,22 @@ export class ResultProtocol {
    * `done` is called exactly once, possibly before this method returns. A caller that prefers link
    * keys may still get a BLS certificate.
    */
-  certify(subjects: readonly Subject[], done: CertifyCallback, preferred: ShareKeys = 'bls'): void {
-    invariant(subjects.length > 0 && subjects.length <= MAX_SUBJECTS, 'the subjects fit into one request')
+  certify(
+    subjects: readonly Subject[],
+    done: CertifyCallback,
+    preferred: ShareKeys = 'bls',
+    audience: Audience = 'unrestricted',
+  ): void {
+    const limit = audience === 'users' ? MAX_SALTED_SUBJECTS : MAX_SUBJECTS
+    invariant(subjects.length > 0 && subjects.length <= limit, 'the subjects fit into one request')
     if (this.#ctx.isClosed) done('closed')
     else if (this.#ctx.divergence) done('diverged')
-    else this.#requesters[preferred === 'link' && this.#canUseLinkKeys() ? 'link' : 'bls'].certify(subjects, done)
+    else
+      this.#requesters[preferred === 'link' && this.#canUseLinkKeys() ? 'link' : 'bls'].certify(
+        subjects,
+        done,
+        audience,
+      )
   }
 
   /**

@@ -4,6 +4,7 @@
  * batches that have not committed, and back through the changes of recent batches.
  */
 
+import { randomUUID } from 'node:crypto'
 import type { Id } from '../../base/bytes.js'
 import type { KeyValue } from '../../contract/proofs.js'
 import type { StartedBatch } from '../../execution/started-batch.js'
@@ -80,6 +81,16 @@ export class ValuesByHeight {
       values.push(value)
     }
     return values
+  }
+
+  /** Returns the facts about `count` keys that nobody can guess, unless the state cannot be read. */
+  randomAbsentKeys(count: number): ValueFact[] | undefined {
+    const keys = Array.from({ length: count }, () => randomUUID())
+    // All unused keys have the same height.
+    const [first] = this.read(keys.slice(0, 1), this.state.executor.executedBatches) ?? []
+    return (
+      first && keys.map((key) => ({ type: 'value', epoch: first.epoch, key, height: first.height, valueHash: null }))
+    )
   }
 
   /** Returns undefined if no committed batch above the height has changed the key. */
