@@ -2,6 +2,7 @@
 import { toHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { type Manifest, type ManifestArgument, withThresholds } from '../core/model/manifest.js'
+import type { UserIdentity } from './connections/endpoints.js'
 import type { NodeConnectionsOptions, NodeRef } from './connections/node-connections.js'
 import { platform } from './platform/node.js'
 import type { Culprit } from './verifying/culprits.js'
@@ -16,6 +17,8 @@ import type { Culprit } from './verifying/culprits.js'
  * - `token`: the API token, which is needed for writes and for all requests to remote signers. With
  *   `clusterFile`, it defaults to the content of the file `token` in the cluster's folder. Of a
  *   token from `musig access add`, a remote signer gets only a credential that no other accepts.
+ * - `user`: with a token of the role `user`, the Ed25519 key that the client proves to the signers.
+ *   It is also the default `secretKey` of new transactions. This option needs a trusted manifest.
  * - `connections`: the maximum number of concurrent requests to one node, 64 by default. Further
  *   requests wait.
  * - `manifest`: a manifest that you trust, so never one that a single node has sent. `addresses`
@@ -31,6 +34,7 @@ export type ClientOptions = (
   | { clusterFile: string }
 ) & {
   token?: string | undefined
+  user?: { secretKey: Uint8Array } | undefined
   connections?: number | undefined
   manifest?: ManifestArgument | undefined
   verify?: boolean | undefined
@@ -78,5 +82,19 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   if (!first && verify)
     throw new MusigError('BAD_INPUT', 'a client cannot verify without a trusted manifest; give the option “manifest”')
   const given = first && (() => manifest ?? file?.content.manifest ?? first)
-  return { nodes, given, listed: () => file?.content.manifest, trusted: verify === false ? undefined : given }
+  const user = options.user && identityOf(options.user.secretKey, given)
+  return {
+    nodes: { ...nodes, user },
+    given,
+    listed: () => file?.content.manifest,
+    trusted: verify === false ? undefined : given,
+  }
+}
+
+function identityOf(secretKey: unknown, manifest: (() => Manifest) | undefined): UserIdentity {
+  if (!(secretKey instanceof Uint8Array) || secretKey.length !== 32)
+    throw new MusigError('BAD_INPUT', 'the option “user” must be { secretKey }, with a Uint8Array of 32 bytes')
+  if (!manifest)
+    throw new MusigError('BAD_INPUT', 'a user’s credentials depend on the cluster; give the option “manifest”')
+  return { secretKey, manifest }
 }

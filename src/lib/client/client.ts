@@ -125,6 +125,7 @@ const TRANSACTION_READ = {
  * const { receipt } = await client.submit(newTransaction(manifest, { ...transfer, secretKey }))
  */
 export class Client extends InspectionClient {
+  readonly #userKey: Uint8Array | undefined
   readonly #nodes: NodeConnections
   /** The functions that end the running subscriptions and watches. */
   readonly #subscriptions = new Set<() => void>()
@@ -149,6 +150,7 @@ export class Client extends InspectionClient {
     const signers = () => nodes.signers
     const canCommit = (signer: number, timeoutMs: number) => nodes.canCommit(signer, timeoutMs)
     this.#nodes = nodes
+    this.#userKey = found.user?.secretKey
     this.#failover = failover
     this.#selector = new SignerSelector(signers, canCommit, (signer) => nodes.isAvoided(signer))
     const sending: TransactionSenderOptions = {
@@ -203,7 +205,7 @@ export class Client extends InspectionClient {
    */
   async submitNew(content: Submission, options: Omit<SubmitOptions, 'again'> = {}): Promise<SubmissionResult> {
     const submit = (transaction: Transaction) => this.submit(transaction, options)
-    return submitNew({ ...(await this.#submitter(options)), submit }, content)
+    return submitNew({ ...(await this.#submitter(options)), submit }, this.#withSender(content))
   }
 
   /**
@@ -227,7 +229,11 @@ export class Client extends InspectionClient {
 
   /** Returns the transaction that `submitNew` would submit first, for example for `dryRun`. */
   async prepare(content: Submission, options: Pick<SubmitOptions, 'timeoutMs'> = {}): Promise<Transaction> {
-    return prepareTransaction(await this.#submitter(options), content)
+    return prepareTransaction(await this.#submitter(options), this.#withSender(content))
+  }
+
+  #withSender(content: Submission): Submission {
+    return this.#userKey && !content.secretKey ? { ...content, secretKey: this.#userKey } : content
   }
 
   async #submitter({ timeoutMs = DEFAULT_TIMEOUT_MS }: SubmitOptions) {

@@ -4,12 +4,13 @@
  * token is therefore a secret key, and a signer gets only a credential: the token's public key, and
  * its signature over that signer's link key. A text of any other form is a plain token.
  */
-import { concat, fromHex, toHex, utf8 } from '../base/bytes.js'
+import { concat, fromHex, type Id, toHex, utf8 } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import type { Ed25519 } from '../bls/backend.js'
 
 const TOKEN = /^musig_token1_([0-9a-f]{64})$/
 const CREDENTIAL = /^musig_cred1_([0-9a-f]{64})([0-9a-f]{128})$/
+const USER_CREDENTIAL = /^musig_user1_([0-9a-f]{192})([0-9a-f]{64})([0-9a-f]{128})$/
 
 /** Returns the token whose secret key is these 32 random bytes. */
 export function formatToken(secretKey: Uint8Array): string {
@@ -22,6 +23,11 @@ export function formatToken(secretKey: Uint8Array): string {
  */
 export function isPlainToken(token: string): boolean {
   if (TOKEN.test(token) || CREDENTIAL.test(token)) return false
+  if (isUserCredential(token))
+    throw new MusigError(
+      'BAD_INPUT',
+      'this is a user’s credential for one signer; give the token and the user’s key instead',
+    )
   if (!/_(token|cred)1_[0-9a-f]{16}/i.test(token)) return true
   throw new MusigError(
     'BAD_INPUT',
@@ -52,6 +58,52 @@ export function provedTokenKey(given: string, linkKey: Uint8Array, ed25519: Ed25
 /** Whether a text has the form of a credential, valid or not. */
 export function isCredential(given: string): boolean {
   return CREDENTIAL.test(given)
+}
+
+/** The signer at which a user's credential is valid. */
+export interface CredentialScope {
+  clusterId: Id
+  linkKey: Uint8Array
+}
+
+/** Adds the proof of a client key to a token's credential. */
+export function userCredentialFor(
+  credential: string,
+  secretKey: Uint8Array,
+  scope: CredentialScope,
+  ed25519: Ed25519,
+): string {
+  const digits = credential.slice('musig_cred1_'.length)
+  const signature = ed25519.sign(secretKey, userStatementFor(digits, scope))
+  return `musig_user1_${digits}${toHex(ed25519.publicKey(secretKey))}${toHex(signature)}`
+}
+
+/** Whether a text claims to be a user's credential, well-formed or not. */
+export function isUserCredential(given: string): boolean {
+  return given.startsWith('musig_user1_')
+}
+
+/**
+ * Returns the client key that a user's credential proves, in hex, and the token's credential in it,
+ * which the caller must still verify.
+ */
+export function readUserCredential(
+  given: string,
+  scope: CredentialScope,
+  ed25519: Ed25519,
+): { publicKey: string; credential: string } | undefined {
+  const [, digits, publicKey, signature] = USER_CREDENTIAL.exec(given) ?? []
+  if (digits === undefined || publicKey === undefined || signature === undefined) return undefined
+  if (!ed25519.verify(fromHex(publicKey), userStatementFor(digits, scope), fromHex(signature))) return undefined
+  return { publicKey, credential: `musig_cred1_${digits}` }
+}
+
+/**
+ * A client key signs the bare id of a transaction. This statement is longer than an id and has no
+ * part that a signer chooses, so a signer cannot turn a credential into a signed transaction.
+ */
+function userStatementFor(credentialDigits: string, { clusterId, linkKey }: CredentialScope): Uint8Array {
+  return concat(utf8('musig_user1_'), fromHex(clusterId), linkKey, fromHex(credentialDigits.slice(0, 64)))
 }
 
 function secretKeyOf(token: string): Uint8Array | undefined {

@@ -3,8 +3,11 @@
  * machine, and otherwise over TLS to a server that proves the link key in the manifest.
  * A browser checks the server's web certificate instead.
  */
+
+import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
-import { credentialFor, isPlainToken } from '../../contract/credentials.js'
+import { credentialFor, isPlainToken, userCredentialFor } from '../../contract/credentials.js'
+import type { Manifest } from '../../core/model/manifest.js'
 import { apiUrl } from '../../system/address-validation.js'
 import { platform } from '../platform/node.js'
 import type { Agents } from '../platform/platform.js'
@@ -23,8 +26,14 @@ export interface Endpoint extends Agents {
   url: URL
   /** What this node gets of the client's token with writes. It must reach no other node. */
   writeToken?: string | undefined
-  /** The same for reads. A local node needs it only from a web page. */
+  /** The same for reads. A local node needs it only from a web page or a user. */
   readToken: string | undefined
+}
+
+/** The client key that a user proves to the signers of a cluster. */
+export interface UserIdentity {
+  manifest: () => Manifest
+  secretKey: Uint8Array
 }
 
 /**
@@ -35,6 +44,7 @@ interface ConnectionOptions {
   linkKeys?: readonly (Uint8Array | undefined)[] | undefined
   publicKeys?: readonly (string | undefined)[] | undefined
   token?: string | undefined
+  user?: UserIdentity | undefined
   /** The maximum number of concurrent requests to one node. */
   connections: number
 }
@@ -46,7 +56,7 @@ interface ConnectionOptions {
 export function createEndpoints(
   addresses: readonly string[],
   kind: 'signer' | 'peer',
-  { linkKeys, publicKeys, token, connections }: ConnectionOptions,
+  { linkKeys, publicKeys, token, user, connections }: ConnectionOptions,
 ): Endpoint[] {
   const urls = addresses.map((address, i) => apiUrl(address, `the address of ${kind} ${i}`))
   return urls.map((url, i) => {
@@ -54,8 +64,10 @@ export function createEndpoints(
     const identity = { node: kind === 'signer' ? i : { peer: i }, name, publicKey: publicKeys?.[i], url }
     const linkKey = url.protocol === 'https:' ? linkKeys?.[i] : undefined
     const agents = platform.createAgents({ url, name, linkKey, connections })
-    const needsToken = url.protocol === 'https:' || platform.readsNeedToken
-    const writeToken = token && tokenFor(i, token, urls, linkKeys)
+    const needsToken = url.protocol === 'https:' || platform.readsNeedToken || user !== undefined
+    const writeToken = user
+      ? userTokenFor(i, user, { token, linkKeys, publicKeys })
+      : token && tokenFor(i, token, urls, linkKeys)
     return { ...identity, ...agents, linkKey, writeToken, readToken: needsToken ? writeToken : undefined }
   })
 }
@@ -94,5 +106,28 @@ function tokenFor(
   throw new MusigError(
     'BAD_INPUT',
     `cannot derive the token’s credential for signer ${signer}, because its link key is unknown; give the cluster’s manifest`,
+  )
+}
+
+/** Unlike `tokenFor`, this never returns the token itself. An evicted signer may get nothing. */
+function userTokenFor(
+  signer: number,
+  { manifest, secretKey }: UserIdentity,
+  { token, linkKeys, publicKeys }: Omit<ConnectionOptions, 'connections'>,
+): string | undefined {
+  const { clusterId, signers } = manifest()
+  const linkKey =
+    linkKeys?.[signer] ?? signers.find(({ publicKey }) => toHex(publicKey) === publicKeys?.[signer])?.linkKey
+  if (!linkKey && publicKeys?.[signer] !== undefined) return undefined
+  if (!linkKey)
+    throw new MusigError(
+      'BAD_INPUT',
+      `cannot derive the user’s credential for signer ${signer}, because its link key is unknown; list the addresses in the order of the manifest`,
+    )
+  const credential = token && credentialFor(token, linkKey, platform.ed25519)
+  if (credential) return userCredentialFor(credential, secretKey, { clusterId, linkKey }, platform.ed25519)
+  throw new MusigError(
+    'BAD_INPUT',
+    'the option “user” needs a token that starts with musig_token1_; create one with: musig access add NAME --role user',
   )
 }

@@ -10,7 +10,7 @@ import { type OrderRules, readFairOrderHeader } from '../../contract/fair-order-
 import type { PackedResults } from '../../contract/packed-results.js'
 import { platform } from '../platform/node.js'
 import { type Culprit, Culprits } from '../verifying/culprits.js'
-import { createEndpoints, type Endpoint, type NodeRef, updateEndpoints } from './endpoints.js'
+import { createEndpoints, type Endpoint, type NodeRef, type UserIdentity, updateEndpoints } from './endpoints.js'
 import { FailureDetector } from './failure-detector.js'
 import { type CallOptions, ConnectionFailed, call, NO_RESPONSE } from './http-call.js'
 import {
@@ -101,6 +101,7 @@ interface SignerList {
 }
 
 export interface NodeConnectionsOptions extends SignerList {
+  user?: UserIdentity | undefined
   token?: string | undefined
   /** The maximum number of concurrent requests to one node. */
   connections?: number | undefined
@@ -369,8 +370,14 @@ export class NodeConnections {
 
   /** Follows new, moved and evicted nodes. Throws `BAD_INPUT` if an address is malformed. */
   #adopt({ addresses, peers = [], evicted = [], linkKeys, publicKeys }: SignerList): void {
-    const { connections = DEFAULT_CONNECTIONS } = this.#options
-    const endpoints = createEndpoints(addresses, 'signer', { linkKeys, publicKeys, token: this.#token, connections })
+    const { connections = DEFAULT_CONNECTIONS, user } = this.#options
+    const endpoints = createEndpoints(addresses, 'signer', {
+      linkKeys,
+      publicKeys,
+      token: this.#token,
+      user,
+      connections,
+    })
     // A reconfiguration only appends signers, and a restart only moves them. Any other list may
     // belong to a different cluster.
     const isSame = ({ url, publicKey }: Endpoint, listed: Endpoint | undefined) =>

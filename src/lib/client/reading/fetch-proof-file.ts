@@ -48,15 +48,23 @@ export class ProofFileFetcher {
       requireProof(endpoint, result)
       const { txId, index, position, receipt, batches } = result
       if (!isId(txId)) throw this.nodes.culprits.report(endpoint, 'a malformed result')
-      const { transactions } = await this.#get<BatchResponse>(`/api/batches/${txId}`, [endpoint])
+      const transaction = await this.#transactionOf(result, endpoint)
       const { file, verdict } = await this.#verify(endpoint, result.proof, () => {
-        const { signature: _signature, ...transaction } = Object(transactions[index ?? -1]?.transaction)
         const text = Object.keys(position).length === 0 ? null : canonicalJson(receipt as Json)
         return { type: 'receipt', transaction, batch: batches?.[0], index, position, receipt: text }
       })
       if (verdict.type === 'receipt' && verdict.txId.startsWith(id.toLowerCase())) return this.#recordSeen(file)
       throw this.nodes.culprits.report(endpoint, 'its proof is of another transaction')
     })
+  }
+
+  /** Older nodes send the content of a transaction only with its batch, which a user may not read. */
+  async #transactionOf(result: TransactionResult, endpoint: Endpoint): Promise<object> {
+    const { txId, index, keys: deps, payload, client, nonce, expiry } = result
+    if (payload !== undefined) return { deps, payload, client, nonce, expiry }
+    const { transactions } = await this.#get<Partial<BatchResponse>>(`/api/batches/${txId}`, [endpoint])
+    const { signature: _signature, ...transaction } = Object(transactions?.[index ?? -1]?.transaction)
+    return transaction
   }
 
   /**

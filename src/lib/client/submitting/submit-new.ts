@@ -26,7 +26,7 @@ export interface Submission {
   deps: readonly string[] | 'auto'
   /** The input for the state machine. */
   payload: Uint8Array
-  /** The client's Ed25519 secret key. Without it, the transaction is unsigned. */
+  /** The client's Ed25519 secret key. Without it or the option `user`, the transaction is unsigned. */
   secretKey?: Uint8Array | undefined
   /** The seconds until the transaction expires, with the default of `newTransaction`. */
   expiresIn?: number | undefined
