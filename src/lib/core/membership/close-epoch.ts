@@ -157,7 +157,7 @@ export class EpochCloser {
   }
 
   #onCertificateHeld(fenceId: Id, from: number): void {
-    this.certificates.missing.request([fenceId], [from])
+    this.certificates.missing.requestNeeded([fenceId], [from])
     this.#catchUp()
     this.onChange()
   }

@@ -9,6 +9,8 @@ export const THRESHOLDS = {
   batchesInFlight: 256,
   /** The same for their size, as estimated from earlier batches: a quarter of a send queue. */
   bytesInFlight: 4 * 1024 * 1024,
+  /** How many missing batches a node remembers on the word of other signers, without a proof. */
+  mentionedBatches: 16_384,
   /** A node that lacks this many batches of another signer's log is far behind. */
   farBehind: 64,
   /**

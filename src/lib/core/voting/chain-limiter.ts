@@ -14,7 +14,7 @@ import { LIMITS } from '../model/protocol-limits.js'
 import type { Batch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
-/** How many missing batches are remembered for each holder, and how many refused ones in all. */
+/** How many missing batches are remembered for each holder. */
 const MAX_REMEMBERED_BATCHES = 16_384
 
 /** Whether the journal holds at least `count` unexecuted batches of a root signer. */
@@ -42,7 +42,6 @@ export class ChainLimiter {
   readonly #named = new Set<Id>()
   /** For each signer, the missing batches that it claims to hold. */
   readonly #heldBy = new Map<number, Set<Id>>()
-  readonly #refused = new Set<Id>()
   /** By supplier and root signer, the excess batches that have passed since the first fence. */
   readonly #suppliedAfterFence = new Map<string, Set<Id>>()
   /** The first fence that each signer has supplied and that this signer did not hold. */
@@ -57,7 +56,7 @@ export class ChainLimiter {
 
   onBatchArrived({ id }: Batch): void {
     this.#arrivedAt.set(id, this.ctx.now)
-    for (const ids of [this.#named, this.#refused, ...this.#heldBy.values()]) ids.delete(id)
+    for (const ids of [this.#named, ...this.#heldBy.values()]) ids.delete(id)
   }
 
   onBatchesExecuted(ids: readonly Id[]): void {
@@ -65,23 +64,13 @@ export class ChainLimiter {
   }
 
   /** Exempts batches from all limits. A verified certificate or value must name them. */
-  markNeeded(ids: readonly Id[], holders: readonly number[]): void {
-    for (const batchId of ids) {
-      if (this.ctx.journal.hasArrived(batchId) || this.#named.has(batchId)) continue
-      this.#named.add(batchId)
-      this.fetchIfRefused(batchId, holders)
-    }
+  markNeeded(ids: readonly Id[]): void {
+    for (const batchId of ids) if (!this.ctx.journal.hasArrived(batchId)) this.#named.add(batchId)
   }
 
   /** Notes that a signer has sent HAVE, TIMEOUT or NOTICE for a missing batch. */
   addHolder(batchId: Id, signer: number): void {
     dropOldest(getOrAdd(this.#heldBy, signer, () => new Set()).add(batchId), MAX_REMEMBERED_BATCHES)
-  }
-
-  /** Requests a refused batch again now, because the fetcher may have backed off for long. */
-  fetchIfRefused(batchId: Id, holders: readonly number[]): void {
-    if (!this.#refused.has(batchId)) return
-    for (const signer of new Set(holders)) this.ctx.send(signer, { type: 'fetch', ids: [batchId] })
   }
 
   /**
@@ -95,9 +84,7 @@ export class ChainLimiter {
 
   /** Whether to turn a batch away for now. */
   refuses(batch: Batch, delivery: Delivery): boolean {
-    const isRefused = !this.isNeeded(batch.id) && this.#exceedsLimits(batch, delivery)
-    if (isRefused) dropOldest(this.#refused.add(batch.id), MAX_REMEMBERED_BATCHES)
-    return isRefused
+    return !this.isNeeded(batch.id) && this.#exceedsLimits(batch, delivery)
   }
 
   #exceedsLimits(batch: Batch, delivery: Delivery): boolean {

@@ -25,6 +25,7 @@ import { type Batch, isSignedBatch } from '../../core/model/transaction.js'
 import { byzantineBoundOf } from '../../core/model/witnesses.js'
 import type { DurableRecord } from '../../core/model/write-ahead-log-records.js'
 import { NodeContext, type NodeContextOptions } from '../../core/node-context.js'
+import { AwaitedBatches } from '../../core/sync/awaited-batches.js'
 import { BatchFetcher } from '../../core/sync/batch-fetcher.js'
 import { ClosingCertificates } from '../../core/sync/exchange-epoch-closing-certificates.js'
 import { LogSync } from '../../core/sync/log-sync.js'
@@ -69,6 +70,7 @@ export class Learner implements Steppable {
   readonly #confirmations: Confirmations
   #logSync: LogSync
   #missingBatches: BatchFetcher
+  readonly #awaited: AwaitedBatches
   readonly #readBarrier: ReadBarrier
   readonly #closings: ClosingCertificates
   /**
@@ -117,6 +119,7 @@ export class Learner implements Steppable {
     })
     this.#logSync = this.#newLogSync()
     this.#missingBatches = this.#newMissingBatches()
+    this.#awaited = new AwaitedBatches(ctx, (ids) => this.#missingBatches.requestNeeded(ids, []))
     this.#closings = new ClosingCertificates(ctx)
     this.#readBarrier = new ReadBarrier(ctx, {
       isExecuted: (batchId) =>
@@ -358,7 +361,7 @@ export class Learner implements Steppable {
     if (problem !== undefined) return this.#distrust(from, `a closing certificate with ${problem}`, closing.batchId)
     const { held } = this.#closings
     if (held?.epoch !== journal.manifest.epoch) return
-    this.#missingBatches.request([held.batchId], [from])
+    this.#missingBatches.requestNeeded([held.batchId], [from])
     // A peer that has more batches than the epoch ends with has used a certificate that was
     // replaced.
     const isContradicted = journal.logs.count >= held.executed && !isSameSet(held, journal.executedSet)
@@ -461,8 +464,9 @@ export class Learner implements Steppable {
     const { journal } = this.#ctx
     for (const batchId of batchIds) {
       if (!journal.isExecuted(batchId))
-        this.#missingBatches.request(journal.get(batchId)?.committed?.value.predecessors ?? [], candidates)
+        this.#missingBatches.requestNeeded(journal.get(batchId)?.committed?.value.predecessors ?? [], candidates)
     }
+    this.#awaited.watch()
   }
 
   #deliver(executed: ExecutedBatch): void {
