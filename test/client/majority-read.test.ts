@@ -51,4 +51,15 @@ test('the read fails if too few signers respond or too few agree', async () => {
   )
 })
 
+test('a signer is not asked again while the others are merely slow', async () => {
+  const asked: number[] = []
+  const readFrom = async (signer: number) => {
+    asked.push(signer)
+    if (signer > 0) await new Promise((resolve) => setTimeout(resolve, 30))
+    return 'same'
+  }
+  assert.is(await readMajorityValue([0, 1], readFrom, 60_000), 'same')
+  assert.equal(asked, [0, 1])
+})
+
 test.run()

@@ -21,6 +21,7 @@ export const CAPABILITIES = {
   'machine-upgrade': 'upgrades and repairs of the state machine',
   'result-proofs': 'proofs of receipts and values',
   'link-proofs': 'proofs that are signed with link keys',
+  'partial-values': 'reads that leave out slow keys',
   'receipt-pages': 'proofs of receipts in pages',
   'cluster-time': 'measuring clocks',
   'list-search': 'searching transactions by sender or key prefix',

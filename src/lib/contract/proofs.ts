@@ -61,7 +61,7 @@ export interface EndOfBatch extends ProofFields {
 
 /** The response to `GET /api/values`. With `prove`, the tree numbers `values` from 0. */
 export interface ValuesResponse extends Partial<ProofFields> {
-  /** The values, in the order of the request. */
+  /** The values, in the order of the request. With `partial`, some or all may be missing. */
   values: KeyValue[]
   /** The number of batches that the state includes. */
   executed: number
@@ -80,6 +80,8 @@ export interface ValuesResponse extends Partial<ProofFields> {
    * has the default meaning.
    */
   isDefaultPath?: boolean
+  /** With `partial`, in place of `isDefaultPath`: the same for each value, or null if unknown. */
+  areDefaultPaths?: (boolean | null)[]
   /** The time at which the node would judge an expiry, in Unix milliseconds. @schema number */
   timeMs: number
 }

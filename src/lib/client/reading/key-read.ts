@@ -12,7 +12,8 @@ import type { ResultVerifier } from '../verifying/result-verifier.js'
 import { isBefore } from '../verifying/seen-heights.js'
 import { answerOf } from './key-of-path.js'
 import { readMajorityValue } from './majority-read.js'
-import { type KeyReply, requestKey } from './request-key.js'
+import type { KeyRequester } from './read-grouper.js'
+import type { KeyReply } from './request-key.js'
 
 /** What enough signers agree on. */
 export interface AgreedKey {
@@ -44,6 +45,7 @@ export interface SignersRead {
 export async function readKeyFromSigners(
   nodes: NodeConnections,
   verifier: ResultVerifier,
+  requestKey: KeyRequester,
   { path, key, fresh, verifyAge = false, signers, needed, timeoutMs }: SignersRead,
 ): Promise<AgreedKey> {
   /** The first reply of each signer already includes everything that the read must include. */
@@ -58,7 +60,7 @@ export async function readKeyFromSigners(
     const first = firstReplies.get(endpoint)
     const prove = first !== undefined && firstReplies.size >= needed
     const request = { key, fresh, prove, isMatched: verifyAge, asPath, timeoutMs: leftMs }
-    const reply = await requestKey(nodes, verifier, endpoint, request)
+    const reply = await requestKey(endpoint, request)
     if (!first) firstReplies.set(endpoint, reply)
     latest.set(endpoint, reply)
     if (reply.isProved) proved.push(reply.stored)

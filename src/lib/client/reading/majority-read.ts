@@ -46,8 +46,7 @@ export async function readMajorityValue<Endpoint, Value>(
   const end = start + timeoutMs
   /** Values are remembered by their hashes, because a Byzantine signer may send many large ones. */
   const signersByValue = new Map<string, Set<Endpoint>>()
-  const finished = new AbortController()
-  const others = new AbortController()
+  const [finished, others, disagreement] = [new Latch(), new Latch(), new Latch()]
   let found: { text: string | undefined; signers: Endpoint[] } | undefined
   let failed = 0
   const tooOld: Unsupported[] = []
@@ -56,7 +55,7 @@ export async function readMajorityValue<Endpoint, Value>(
   const read = async (endpoint: Endpoint) => {
     for (
       let pauseMs: number = FIRST_PAUSE_MS;
-      !finished.signal.aborted && performance.now() < end;
+      !finished.isOpen && performance.now() < end;
       pauseMs = Math.min(MAX_PAUSE_MS, 2 * pauseMs)
     ) {
       try {
@@ -64,30 +63,30 @@ export async function readMajorityValue<Endpoint, Value>(
         const hash = value === undefined ? '' : sha256OfText(canonicalJson(value as Json))
         const agreeing = getOrAdd(signersByValue, hash, () => new Set()).add(endpoint)
         if (agreeing.size >= needed) found ??= { text: JSON.stringify(value), signers: [...agreeing] }
-        if (found) return finished.abort()
-        if (signersByValue.size > 1) others.abort()
+        if (found) return finished.open()
+        if (signersByValue.size > 1) for (const latch of [others, disagreement]) latch.open()
       } catch (error) {
         if (error instanceof Unsupported) tooOld.push(error)
         else if (!found) last = error
-        others.abort()
-        if (++failed > toleratedFailures) finished.abort()
+        others.open()
+        if (++failed > toleratedFailures) finished.open()
         return
       }
+      // While the others are merely slow, asking again would only add to an overload.
+      await disagreement.wait(end - performance.now())
+      if (!disagreement.isOpen) return
       // All signers are asked again at the same moments, so that a changing value can match.
-      await pause(pauseMs - ((performance.now() - start) % pauseMs), finished.signal)
+      await finished.wait(pauseMs - ((performance.now() - start) % pauseMs))
     }
   }
   const readLater = async (endpoint: Endpoint) => {
-    await pause(OTHERS_AFTER_MS, AbortSignal.any([others.signal, finished.signal]))
+    await others.wait(OTHERS_AFTER_MS)
     await read(endpoint)
   }
   const all = endpoints.map((endpoint, i) => (i < needed ? read(endpoint) : readLater(endpoint)))
   // Once the outcome is settled, do not wait for the remaining responses.
-  await Promise.race([
-    Promise.all(all),
-    new Promise((resolve) => finished.signal.addEventListener('abort', resolve, { once: true })),
-  ])
-  finished.abort()
+  await Promise.race([Promise.all(all), finished.wait()])
+  for (const latch of [finished, others, disagreement]) latch.open()
   if (found) {
     onAgreed?.(found.signers)
     // The text is parsed again, because JSON such as `1e999` matches another value.
@@ -106,15 +105,27 @@ export async function readMajorityValue<Endpoint, Value>(
   throw new Unsupported(unsupported.capability, nodes, endpoints.length > 1 ? consequence : undefined)
 }
 
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve()
-    const end = () => {
-      clearTimeout(timer)
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-    const timer = setTimeout(end, ms)
-    signal.addEventListener('abort', end)
-  })
+/** Opens once. It is much cheaper than an `AbortController`, of which each read would need three. */
+class Latch {
+  isOpen = false
+  readonly #waiting = new Set<() => void>()
+
+  open(): void {
+    this.isOpen = true
+    for (const resume of this.#waiting) resume()
+  }
+
+  /** Resolves when the latch is open, or after `limitMs`. */
+  wait(limitMs?: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.isOpen) return resolve()
+      const resume = () => {
+        clearTimeout(timer)
+        this.#waiting.delete(resume)
+        resolve()
+      }
+      const timer = limitMs === undefined ? undefined : setTimeout(resume, Math.max(0, limitMs))
+      this.#waiting.add(resume)
+    })
+  }
 }

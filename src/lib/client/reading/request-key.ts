@@ -1,14 +1,15 @@
 /**
- * Requests the stored value of one key from one node, and checks the form of the response and its
+ * Requests the stored values of keys from one node, and checks the form of the response and its
  * proof (protocol/reads.md, *Verified reads*).
  */
-import { MusigError } from '../../base/errors.js'
+import { MusigError, present } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import type { KeyValue } from '../../contract/proofs.js'
 import { valueHash } from '../../machines/keyed-state-digest.js'
 import type { ValueFact } from '../../protocols/results/facts.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
+import { platform } from '../platform/node.js'
 import { ageIn, executedIn } from '../state-queries.js'
 import { FalseResponse, Unproved } from '../verifying/culprits.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
@@ -41,6 +42,9 @@ export interface KeyRequest {
   timeoutMs: number
 }
 
+/** A request for the values of distinct keys. With `partial`, the node may leave out any of them. */
+type KeysRequest = Omit<KeyRequest, 'key'> & { keys: readonly string[]; partial: boolean }
+
 /** Returns the fact that a proof of a stored value must cover. */
 export function valueFact({ epoch, key, height, text }: KeyValue): ValueFact {
   return { type: 'value', epoch, key, height, valueHash: text === null ? null : valueHash(key, text) }
@@ -54,37 +58,67 @@ export async function requestKey(
   nodes: NodeConnections,
   verifier: ResultVerifier,
   endpoint: Endpoint,
-  { key, fresh, prove, isMatched = false, asPath = false, timeoutMs }: KeyRequest,
+  { key, ...request }: KeyRequest,
 ): Promise<KeyReply> {
-  const parameters = `${prove ? '&prove' : ''}${fresh ? '&fresh' : ''}${asPath ? '&asPath' : ''}&timeoutMs=${Math.ceil(timeoutMs)}`
+  const replies = await requestKeys(nodes, verifier, endpoint, { ...request, keys: [key], partial: false })
+  return present(replies.get(key), 'the reply about the requested key')
+}
+
+/** Like `requestKey`, with one request and one proof for several keys. */
+export async function requestKeys(
+  nodes: NodeConnections,
+  verifier: ResultVerifier,
+  endpoint: Endpoint,
+  { keys, partial, fresh, prove, isMatched = false, asPath = false, timeoutMs }: KeysRequest,
+): Promise<Map<string, KeyReply>> {
+  const flags = { prove, linkProof: prove && platform.nativeEd25519, fresh, asPath, partial }
+  const parameters = [
+    ...keys.map((key) => `key=${encodeURIComponent(key)}`),
+    ...Object.entries(flags).flatMap(([name, isSet]) => (isSet ? [name] : [])),
+    `timeoutMs=${Math.ceil(timeoutMs)}`,
+  ]
   const response = (await nodes.request({
     method: 'GET',
-    path: `/api/values?key=${encodeURIComponent(key)}${parameters}`,
-    needs: 'result-proofs',
+    path: `/api/values?${parameters.join('&')}`,
+    needs: partial ? 'partial-values' : 'result-proofs',
     inSession: !fresh,
     isMatched,
     timeoutMs,
     order: [endpoint],
   })) as Record<string, unknown>
-  const { values, proof, queries, isDefaultPath, timeMs } = response
-  const stored = Array.isArray(values) && values.length === 1 ? readKeyValue(values[0], key) : undefined
-  if (!stored) throw nodes.culprits.report(endpoint, `it is not a value of the key “${excerpt(key)}”`)
+  const { proof, queries, isDefaultPath, areDefaultPaths, timeMs } = response
+  const values = readKeyValues(response['values'], keys)
+  if (!values || (!partial && values.length < keys.length))
+    throw nodes.culprits.report(endpoint, `it is not a value of the key “${excerpt(keys.join('” or “'))}”`)
   let isProved = prove && proof !== undefined && proof !== null
   try {
-    if (isProved) await verifier.verify(endpoint, [valueFact(stored)], proof, timeoutMs)
+    if (isProved) await verifier.verify(endpoint, values.map(valueFact), proof, timeoutMs)
   } catch (error) {
     if (error instanceof FalseResponse || !(error instanceof Unproved)) throw error
     isProved = false
   }
-  return {
+  const meanings: unknown[] = Array.isArray(areDefaultPaths) ? areDefaultPaths : [isDefaultPath]
+  const replyOf = (stored: KeyValue, meaning: unknown): KeyReply => ({
     stored,
     isProved,
     queries: typeof queries === 'string' ? queries : 'own',
-    isDefaultPath: typeof isDefaultPath === 'boolean' ? isDefaultPath : undefined,
+    isDefaultPath: typeof meaning === 'boolean' ? meaning : undefined,
     timeMs: Number.isFinite(timeMs) ? Number(timeMs) : undefined,
     ageMs: fresh ? 0 : ageIn(response),
     executed: executedIn(response),
+  })
+  return new Map(values.map((stored, i) => [stored.key, replyOf(stored, meanings[i])]))
+}
+
+/** Returns undefined unless these are well-formed values of requested keys, in their order. */
+function readKeyValues(json: unknown, requested: readonly string[]): KeyValue[] | undefined {
+  if (!Array.isArray(json)) return undefined
+  const values: KeyValue[] = []
+  for (const key of requested) {
+    const value = readKeyValue(json[values.length], key)
+    if (value) values.push(value)
   }
+  return values.length === json.length ? values : undefined
 }
 
 /** Returns undefined unless this is a well-formed value of the requested key. */

@@ -29,10 +29,14 @@ import { type AgreedKey, readKeyFromSigners } from './key-read.js'
 import { readMajorityValue } from './majority-read.js'
 import { PathMeanings } from './path-meanings.js'
 import { type ReadFailover, within } from './read-failover.js'
-import { type KeyReply, olderValueError, requestKey } from './request-key.js'
+import { groupKeyRequests, type KeyRequester } from './read-grouper.js'
+import { type KeyReply, olderValueError } from './request-key.js'
 
-/** How long one signer may take to prove a value before the others are asked, in milliseconds. */
-const PROOF_PATIENCE_MS = 500
+/**
+ * How long one signer may take to prove a value before the others are asked: as long as several
+ * reads from a majority, within bounds. The time of such a read counts for `validMs`.
+ */
+const PROOF_PATIENCE = { leastMs: 500, mostMs: 2_000, majorityReads: 4, validMs: 10_000 }
 /** How long a pinned read waits for the signers to confirm a limit or what paths mean, in milliseconds. */
 const SIGNERS_PATIENCE_MS = 1_000
 /** The most proved values that are confirmed one by one. Beyond that, a read barrier covers them all. */
@@ -60,6 +64,9 @@ type ProofReply = KeyReply & { isReplay: boolean }
 
 export class VerifiedReads {
   readonly #meanings = new PathMeanings(() => this.verifier.manifest)
+  readonly #requestKey: KeyRequester
+  /** When a majority last served a key without a read barrier, and how long that took. */
+  #lastMajority = { at: 0, tookMs: 0 }
   #responsive: ReadonlySet<Endpoint> = new Set()
   /**
    * The latest reads, by key, in which one node proved a new value. That node may have withheld its
@@ -71,7 +78,9 @@ export class VerifiedReads {
     private readonly nodes: NodeConnections,
     private readonly failover: ReadFailover,
     private readonly verifier: ResultVerifier,
-  ) {}
+  ) {
+    this.#requestKey = groupKeyRequests(nodes, verifier)
+  }
 
   /** Throws the errors of `Client.query`. */
   async read(query: VerifiedQuery): Promise<ReadResponse> {
@@ -163,13 +172,23 @@ export class VerifiedReads {
     const reply = this.#prove(endpoint, read)
     // A client that knows too few signers has nobody else to ask.
     if (this.#signers().length < this.verifier.replies().needed) return reply.catch(unlessUnsupported)
-    return within(reply.catch(ignoreFailure), Math.min(PROOF_PATIENCE_MS, read.leftMs() / 2))
+    return within(reply.catch(ignoreFailure), Math.min(this.#proofPatienceMs, read.leftMs() / 2))
+  }
+
+  /**
+   * If a majority is slow too, the cluster is overloaded, and asking it for every read would make
+   * that worse. The prover's own speed must not count, or a Byzantine one could stretch the wait.
+   */
+  get #proofPatienceMs(): number {
+    const { at, tookMs } = this.#lastMajority
+    const { leastMs, mostMs, majorityReads, validMs } = PROOF_PATIENCE
+    return performance.now() - at > validMs ? leastMs : Math.min(mostMs, Math.max(leastMs, majorityReads * tookMs))
   }
 
   /** Requests a proved value. If it may be older than one seen, repeats the read with a barrier. */
   async #prove(endpoint: Endpoint, { key, floor, fresh, leftMs }: KeyRead): Promise<ProofReply> {
     const request = (isFresh: boolean) =>
-      requestKey(this.nodes, this.verifier, endpoint, { key, fresh: isFresh, prove: true, timeoutMs: leftMs() })
+      this.#requestKey(endpoint, { key, fresh: isFresh, prove: true, timeoutMs: leftMs() })
     const first = await request(fresh)
     const reply = !fresh && isBelow(first.stored, floor) ? await request(true) : first
     return { ...reply, isReplay: isBelow(reply.stored, floor?.exact) }
@@ -209,7 +228,9 @@ export class VerifiedReads {
   async #askSigners({ path, key, fresh, verifyAge, leftMs }: KeyRead): Promise<AgreedKey> {
     const { clusterId } = this.verifier.manifest
     const read = { path, key, fresh, verifyAge, ...(await this.#quorum()), timeoutMs: leftMs() }
-    const agreed = await readKeyFromSigners(this.nodes, this.verifier, read)
+    const startedAt = performance.now()
+    const agreed = await readKeyFromSigners(this.nodes, this.verifier, this.#requestKey, read)
+    if (!fresh) this.#lastMajority = { at: performance.now(), tookMs: performance.now() - startedAt }
     this.#meanings.record(clusterId, path, agreed)
     return agreed
   }

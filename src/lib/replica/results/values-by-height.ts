@@ -19,6 +19,8 @@ export const RECENT_CHANGES = { batches: 4096, keys: 65_536 }
 /** How many batches that left a key unchanged are searched for its earlier value. */
 const MAX_UNCHANGED_HEIGHTS = 64
 
+type BatchFilter = (height: number, position: number) => boolean
+
 export class ValuesByHeight {
   /** The latest committed batches, oldest first. */
   readonly #recent = new Map<Id, { epoch: number; changes: readonly ValueChange[] }>()
@@ -93,6 +95,11 @@ export class ValuesByHeight {
     )
   }
 
+  /** Whether no task that affects a key is unfinished in the first `batches` batches. Loads no value. */
+  isReadable(key: string, batches: number): boolean {
+    return this.#writesOn(key, this.#epochAfter(batches), (_, position) => position < batches) !== undefined
+  }
+
   /** Returns undefined if no committed batch above the height has changed the key. */
   #hashBeforeNextChange(epoch: number, key: string, height: number): { hash: Id | null } | 'never' | undefined {
     const { journal, executor } = this.state
@@ -106,10 +113,22 @@ export class ValuesByHeight {
   }
 
   /** Returns the committed value of a key, followed by the writes of the batches that count. */
-  #valueAfter(key: string, epoch: number, counts: (height: number, position: number) => boolean): KeyValue | undefined {
+  #valueAfter(key: string, epoch: number, counts: BatchFilter): KeyValue | undefined {
+    const { values } = this.state.executor.machine
+    const writes = this.#writesOn(key, epoch, counts)
+    if (!values || !writes) return undefined
+    const { height, written } = writes
+    return { key, epoch, height, text: (written ? written.value : values.get(key)) ?? null }
+  }
+
+  /** Returns a key's height after the uncommitted batches that count, and their last write to it. */
+  #writesOn(
+    key: string,
+    epoch: number,
+    counts: BatchFilter,
+  ): { height: number; written: { value: StoredValue } | undefined } | undefined {
     const { journal, executor } = this.state
-    const { values } = executor.machine
-    if (!values || !this.#isStoreAtCommit) return undefined
+    if (!this.#isStoreAtCommit) return undefined
     let height = executor.heightOf(key)
     let written: { value: StoredValue } | undefined
     for (; ; height++) {
@@ -120,7 +139,7 @@ export class ValuesByHeight {
       if (!started?.values || started.executed.batch.epoch !== epoch || !started.hasReceipts(key)) return undefined
       written = started.values.written(key) ?? written
     }
-    return { key, epoch, height, text: (written ? written.value : values.get(key)) ?? null }
+    return { height, written }
   }
 
   /**
