@@ -1,8 +1,10 @@
 // runs in CI
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
 import { isFiring } from '../../../src/lib/machines/timers.js'
 import { TIMER_INDEX } from '../../../src/lib/replica/timers/timer-index.js'
+import { TimerService } from '../../../src/lib/replica/timers/timer-service.js'
 import { type Scenario, scenario } from '../simulation/scenario.js'
 import type { TimerOrder } from '../simulation/timer-application.js'
 import { MISFIRINGS, misfire, submit, transactionOf } from '../simulation/timer-sweep.js'
@@ -45,6 +47,46 @@ for (const how of MISFIRINGS)
       await expectCount(s, 8, 15_000)
       assert.is(modelOf(s).totals['void firings'] > 0, how !== 'never')
     }))
+
+test('two signers of seven cannot take the turns of the others by closing links', () =>
+  scenario({ ...FOUR, n: 7 }, async (s) => {
+    const all = [0, 1, 2, 3, 4, 5, 6]
+    const services = all.flatMap((host) => {
+      const replica = present(s.host(host).replica, 'a running signer')
+      const { role } = replica
+      const { self } = role.signer
+      role.timers.stop()
+      if (self === 0 || self === 6) return []
+      const withClosedLinks = {
+        signer: role.signer,
+        lag: role.lag,
+        submit: role.submit.bind(role),
+        /** The links with which a count of the connected signers would give another one the turn. */
+        get connected() {
+          const choices = [all, all.slice(1), all.slice(0, -1), all.slice(1, -1)]
+          const chosen = choices.find((some) => some[Math.floor(role.timeMs / 1000) % some.length] !== self) ?? all
+          return new Set(chosen.filter((other) => other !== self))
+        },
+      }
+      return new TimerService(replica, withClosedLinks, Uint8Array.of(self))
+    })
+    for (const service of services) service.start()
+    await setInEveryTurn(s)
+    await expectCount(s, 8, 15_000)
+    for (const service of services) service.stop()
+    assert.ok(modelOf(s).maxLateMs < 3_500, `${modelOf(s).maxLateMs} virtual ms`)
+  }))
+
+test('a client that keeps changing the keys of its due timers delays no other timer', () =>
+  scenario({ ...FOUR, lateShare: 1, hopTimeoutMs: 1000 }, async (s) => {
+    await set(s, ['t'], 2_000)
+    for (let round = 0; !modelOf(s).counts.has('count:all'); round++) {
+      assert.ok(round < 100, 'the other timer fires')
+      const order = { names: namesOf('own', 32), delayMs: -1_000, counter: `count:${round}`, repeats: 0, fails: false }
+      submit(s.cluster, s.host(Math.floor(s.replica(0).role.timeMs / 1000) % 4), [transactionOf(s.cluster, order)])
+      await s.advance(50)
+    }
+  }))
 
 test('more timers than the index holds survive an upgrade and a power loss while they fire', () =>
   scenario({ ...FOUR, overrides: [[TIMER_INDEX, { kept: 4 }]] }, async (s) => {

@@ -2,7 +2,8 @@
  * Follows the timers in a signer's committed state, and keeps a firing ready for each of the first
  * due ones (protocol/timers.md, *Submitting firings*). Nothing here is stored or affects a receipt.
  */
-import { type Id, utf8 } from '../../base/bytes.js'
+import { type Id, toHex, utf8 } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import { digestOf } from '../../base/hash.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { defaultExpiry } from '../../core/model/retention.js'
@@ -34,6 +35,8 @@ export class DueTimers {
   readonly #index = new TimerIndex()
   readonly #firings = new Map<string, Firing>()
   readonly #txIds = new Set<Id>()
+  /** For each timer that was set again while it was due, a digest of the keys that it then got. */
+  readonly #rewritten = new Map<string, string>()
   /** A moving average of the handlers' durations. */
   #handlerMs = WINDOW.workMs / WINDOW.first
   #isRefilling = false
@@ -74,12 +77,21 @@ export class DueTimers {
     const changed = values?.changes?.map(([key]) => key) ?? batch.keys
     for (const key of new Set([...fired, ...changed.filter(isTimerKey)])) {
       const timer = this.#read(key)
-      this.discard(key)
       // A due timer that clients keep rewriting keeps its place, or it would never reach the front.
-      if (timer && timer.atMs <= timeMs && this.#index.isDue(key) && !fired.has(key)) continue
+      // But a rewrite can make a firing fail. A timer that stayed at the front, or came there with
+      // ever new keys, would take the room of the others without firing (TIMER-9).
+      const isQueued = this.#index.isDue(key) && !this.#firings.has(key) && !fired.has(key)
+      if (isQueued && timer && timer.atMs <= timeMs && this.#keepsKeys(key, timer)) continue
+      this.#rewritten.delete(key)
+      this.discard(key)
       // A timer that is set for a past time has been due only since this batch.
       this.#index.set(key, timer && Math.max(timer.atMs, timeMs))
     }
+  }
+
+  #keepsKeys(key: string, { deps }: Timer): boolean {
+    const digest = toHex(digestOf(utf8(JSON.stringify(deps))))
+    return getOrAdd(this.#rewritten, key, () => digest) === digest
   }
 
   onApplied(txId: Id, durationMs: number): void {

@@ -118,12 +118,20 @@ export class TimerService {
   }
 
   /**
-   * Signers need not agree on who is connected: each has its turns, and an overlap does no harm.
+   * A signer has its own turns, and those of the disconnected signers directly before it (TIMER-7).
+   * A closed link can only add turns. If it could move them, Byzantine signers would close a link
+   * whenever an honest signer's turn came. An overlap does no harm.
    */
   #hasTurn(timeMs: number): boolean {
+    if (timeMs % TURN_MS >= TURN_MS - HANDOVER_MS) return false
     const { connected, signer } = this.role
-    const rank = [...connected].filter((other) => other < signer.self).length
-    return Math.floor(timeMs / TURN_MS) % (connected.size + 1) === rank && timeMs % TURN_MS < TURN_MS - HANDOVER_MS
+    const { n } = this.replica.journal.manifest
+    for (let step = 0; step < n; step++) {
+      const owner = (Math.floor(timeMs / TURN_MS) + step) % n
+      if (owner === signer.self) return true
+      if (connected.has(owner)) break
+    }
+    return false
   }
 
   async #submit(timers: DueTimers, firings: readonly Firing[], now: number): Promise<void> {
