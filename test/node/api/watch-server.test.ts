@@ -59,7 +59,15 @@ function startNode() {
   } as unknown as WatchServerOptions['state']
   const revocations = new Revocations(() => assert.not(node.isRevoked), 10)
   const awaitCaughtUp = async () => node.isCurrent
-  const server = new WatchServer({ state, revocations, awaitCaughtUp, failed: console.error, heartbeatMs: 10 })
+  const identify = ({ headers }: IncomingMessage) => [String(headers.authorization)] as const
+  const server = new WatchServer({
+    state,
+    revocations,
+    identify,
+    awaitCaughtUp,
+    failed: console.error,
+    heartbeatMs: 10,
+  })
   stops.push(
     () => server.close(),
     () => revocations.close(),
@@ -70,9 +78,9 @@ function startNode() {
       stored.set(key, { height: before.height + 1, text })
       onCommit({}, [], false, { values: { changes: [[key, before.text, text]] } })
     },
-    async watch(query: string) {
+    async watch(query: string, authorization = 'first') {
       const channel = new Channel()
-      const start = await server.admit({ url: `/api/watch?${query}`, headers: {} } as IncomingMessage)
+      const start = await server.admit({ url: `/api/watch?${query}`, headers: { authorization } } as IncomingMessage)
       return Object.assign(channel, { disconnect: start(channel) })
     },
   })
@@ -89,6 +97,16 @@ test('watchers share certificates, up to a limit that a disconnect makes room in
   assert.is(node.certificates, 1)
   watchers[0]?.disconnect()
   await node.watch('key=a')
+})
+
+test('a token that holds all watches loses its newest one to another token', async () => {
+  const node = startNode()
+  const outcomes = await Promise.allSettled(Array.from({ length: 1025 }, () => node.watch('key=a')))
+  const watchers = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []))
+  await sees(await node.watch('key=b', 'second'), 'b=null@0')
+  assert.match(watchers.pop()?.end ?? '', /^unavailable .* more than its share/)
+  assert.ok(watchers.every(({ isOpen }) => isOpen))
+  assert.match(await node.watch('key=a').then(String, String), /reached its limit/)
 })
 
 test('a key is sent after a change that was undone, but not after a write of the same value', async () => {

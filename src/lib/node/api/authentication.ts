@@ -11,6 +11,7 @@ import { CAPABILITIES_HEADER, VERSION_HEADER } from '../../contract/capabilities
 import { isCredential, provedTokenKey } from '../../contract/credentials.js'
 import { FAIR_ORDER_HEADER } from '../../contract/fair-order-header.js'
 import { nodeEd25519 } from '../../crypto/ed25519.js'
+import { type IdentifyCaller, LOCAL_CALLER } from './caller.js'
 import { isEventsRequest } from './event-stream-channel.js'
 import { checkHost, checkOrigin, HttpError, REACHED_HEADER, READ_METHODS } from './request-validation.js'
 import { digestOfToken } from './token-digests.js'
@@ -22,6 +23,8 @@ import { urlOf } from './url-parameters.js'
 export interface Authenticator {
   /** Authenticates a request. Called for every request. */
   check(request: IncomingMessage): void
+  /** Absent if the node cannot tell its callers apart. */
+  identify?: IdentifyCaller
   /** Authorizes a write request to a resource: `transactions` or `faults`. */
   checkWrite(request: IncomingMessage, resource: string): void
   /** Authorizes an export of the whole state. Absent if every reader may export. */
@@ -119,6 +122,7 @@ export function localAuthenticator(token: string, linkKey: Uint8Array, access?: 
     },
     checkWrite: (request, resource) => checksFor(request).checkWrite(request, resource),
     checkExport: (request) => checksFor(request).checkExport?.(request),
+    identify: (request) => checksFor(request).identify?.(request) ?? LOCAL_CALLER,
     isPermanent,
     recheck(request) {
       if (isPermanent(request)) return
@@ -217,6 +221,7 @@ export function remoteAuthenticator(token: string, linkKey: Uint8Array, access?:
       const caller = admit(request)
       if (caller) rateLimiter.admitRequest(caller)
     },
+    identify: (request) => [callerOf(request).name],
     checkWrite: (request, resource) => authorize(request, () => checkRole(request, resource)),
     checkExport: (request) => authorize(request, () => checkOperator(request)),
     recheck(request) {

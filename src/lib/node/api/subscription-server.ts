@@ -12,11 +12,13 @@ import { keyFilter } from '../../contract/key-filter.js'
 import { sharesOf } from '../../system/process-limits.js'
 import { MAX_FRAGMENTS } from '../links/framing.js'
 import { type Certifier, wantsProof } from './add-proofs.js'
+import { type Caller, type IdentifyCaller, LOCAL_CALLER } from './caller.js'
 import { EventStreamChannel, lastEventIdOf } from './event-stream-channel.js'
 import { BatchProofs } from './prove-batches-for-subscribers.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
+import { StreamPlaces } from './stream-places.js'
 import type { StartStream, SubscriberChannel } from './subscriber-channel.js'
 import { ResultLines, SubscriberConnection, type SubscriberOptions } from './subscriber-connection.js'
 import { findResumePoint, type ResumePoint } from './subscription-resume-point.js'
@@ -34,6 +36,7 @@ export interface SubscriptionServerOptions {
   awaitCaughtUp: AwaitCaughtUp
   certifier: Certifier
   revocations: Revocations
+  identify?: IdentifyCaller | undefined
   /** Headers for every response to a handshake. */
   headers: Readonly<Record<string, string>>
   /** Throws if this caller may not open a WebSocket now. */
@@ -48,6 +51,7 @@ export interface SubscriptionServerOptions {
 
 /** A request that this node can serve. */
 interface Admitted {
+  caller: Caller
   options: SubscriberOptions
   point: ResumePoint
 }
@@ -63,8 +67,9 @@ export class SubscriptionServer {
     autoPong: false,
   })
   readonly #subscribers = new Set<SubscriberConnection>()
-  /** The number of handshakes whose cursor is being checked. They count as subscribers. */
-  #pending = 0
+  readonly #places = new StreamPlaces('subscribers', () =>
+    Math.min(API_LIMITS.subscribers, Math.floor(sharesOf().apiConnections / 2)),
+  )
   #isClosed = false
   readonly #lines: ResultLines
   readonly #briefLines: ResultLines
@@ -140,9 +145,7 @@ export class SubscriptionServer {
   /** `after` is empty for a start at the present, and undefined if no cursors are wanted. */
   async #admit(request: IncomingMessage, after: string | undefined): Promise<Admitted> {
     const { state, awaitCaughtUp, failed } = this.options
-    const limit = Math.min(API_LIMITS.subscribers, Math.floor(sharesOf().apiConnections / 2))
-    if (this.#subscribers.size + this.#pending >= limit)
-      throw new HttpError(503, `this node has reached its limit of ${limit} subscribers; use another node`)
+    const caller = this.options.identify?.(request) ?? LOCAL_CALLER
     const url = urlOf(request)
     const cursor = after ? readCursor(after) : undefined
     const options: SubscriberOptions = {
@@ -153,21 +156,22 @@ export class SubscriptionServer {
       partial: cursor?.partial ?? new Map(),
       failed,
     }
-    if (after === undefined) return { options, point: { backlog: [], next: state.executor.executedBatches } }
-    this.#pending++
-    try {
-      return { options, point: await findResumePoint(state, cursor, awaitCaughtUp) }
-    } finally {
-      this.#pending--
-    }
+    const point = await this.#places.reserve(caller, async () =>
+      after === undefined
+        ? { backlog: [], next: state.executor.executedBatches }
+        : findResumePoint(state, cursor, awaitCaughtUp),
+    )
+    return { caller, options, point }
   }
 
   /** Starts a subscription, and returns the function to call when its connection has closed. */
-  #add(request: IncomingMessage, channel: SubscriberChannel, { options, point }: Admitted): () => void {
+  #add(request: IncomingMessage, channel: SubscriberChannel, { caller, options, point }: Admitted): () => void {
     const subscriber = new SubscriberConnection(channel, options, point)
     this.#subscribers.add(subscriber)
     const unwatch = this.options.revocations.watch(request, ({ message }) => subscriber.close('revoked', message))
+    const leave = this.#places.occupy(caller, (reason) => subscriber.close('unavailable', reason))
     return () => {
+      leave()
       this.#subscribers.delete(subscriber)
       unwatch()
     }

@@ -9,10 +9,12 @@ import { checkWatchedKeys } from '../../contract/watch.js'
 import { ByteBudget } from '../../system/byte-budget.js'
 import { sharesOf } from '../../system/process-limits.js'
 import { awaitTurn } from '../../system/shared-turns.js'
+import { type Caller, type IdentifyCaller, LOCAL_CALLER } from './caller.js'
 import { EventStreamChannel } from './event-stream-channel.js'
 import type { NodeStatusSource } from './node-status.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, HttpError } from './request-validation.js'
+import { StreamPlaces } from './stream-places.js'
 import type { StartStream, SubscriberChannel } from './subscriber-channel.js'
 import type { Revocations } from './token-revocation.js'
 import { urlOf } from './url-parameters.js'
@@ -28,6 +30,7 @@ export interface WatchServerOptions {
   /** A read barrier that ends when the batches are committed. */
   awaitCaughtUp: AwaitCaughtUp
   revocations: Revocations
+  identify?: IdentifyCaller | undefined
   /** Called with internal errors, which the client did not cause. */
   failed: (error: unknown) => void
   heartbeatMs?: number
@@ -35,8 +38,9 @@ export interface WatchServerOptions {
 
 export class WatchServer {
   readonly #watchers = new Set<WatcherConnection>()
-  /** The number of requests that wait for their read barrier. They count as watchers. */
-  #pending = 0
+  readonly #places = new StreamPlaces('watchers', () =>
+    Math.min(API_LIMITS.watchers, Math.floor(sharesOf().apiConnections / 4)),
+  )
   #isClosed = false
   #isConfirming = false
   readonly #feed: ValueFeed
@@ -90,24 +94,23 @@ export class WatchServer {
     const { state, awaitCaughtUp } = this.options
     const keys = urlOf(request).searchParams.getAll('key')
     checkWatchedKeys(keys)
-    const limit = Math.min(API_LIMITS.watchers, Math.floor(sharesOf().apiConnections / 4))
-    if (this.#watchers.size + this.#pending >= limit)
-      throw new HttpError(503, `this node has reached its limit of ${limit} watchers; use another node`)
-    this.#pending++
-    const isCurrent = await awaitCaughtUp(keys, API_LIMITS.watchLagMs).finally(() => this.#pending--)
+    const caller = this.options.identify?.(request) ?? LOCAL_CALLER
+    const isCurrent = await this.#places.reserve(caller, () => awaitCaughtUp(keys, API_LIMITS.watchLagMs))
     if (this.#isClosed || !isCurrent) throw new HttpError(503, this.#isClosed ? STOPPING : NOT_CURRENT)
     if (!state.executor.machine.values)
       throw new MusigError('UNSUPPORTED', 'only a keyed state machine has values to watch; use a subscription instead')
-    return (channel) => this.#add(request, channel, keys)
+    return (channel) => this.#add(request, caller, channel, keys)
   }
 
-  #add(request: IncomingMessage, channel: SubscriberChannel, keys: readonly string[]): () => void {
+  #add(request: IncomingMessage, caller: Caller, channel: SubscriberChannel, keys: readonly string[]): () => void {
     const lease = this.#unsent.lease()
     const watcher = new WatcherConnection(keys, channel, lease)
     this.#watchers.add(watcher)
     this.#feed.add(watcher)
     const unwatch = this.options.revocations.watch(request, ({ message }) => channel.close('revoked', message))
+    const leave = this.#places.occupy(caller, (reason) => channel.close('unavailable', reason))
     return () => {
+      leave()
       this.#watchers.delete(watcher)
       this.#feed.remove(watcher)
       lease.end()
