@@ -120,9 +120,11 @@ export {
   updatePayload,
 } from './lib/machines/json-document-store.js'
 export type {
+  Grants,
   KeyedState,
   KeyedStateMachine,
   KeyRange,
+  SandboxState,
   StateWithTimers,
   StoredEntry,
   Timer,

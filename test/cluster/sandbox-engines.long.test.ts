@@ -74,7 +74,7 @@ for (const [release, name, engine] of [
 ] as const) {
   const folder = `${RELEASED}/${release}/${name}`
   if (existsSync(folder))
-    test(`the stored cluster ${name} of ${release} replays to the same digests, and moves to quickjs3`, () =>
+    test(`the stored cluster ${name} of ${release} replays to the same digests, and moves to quickjs4`, () =>
       withCounters(name, async (cluster) => {
         rmSync(`${bench.home}/clusters/${name}`, { recursive: true, force: true })
         mkdirSync(`${bench.home}/clusters`, { recursive: true, mode: 0o700 })
@@ -92,7 +92,7 @@ for (const [release, name, engine] of [
         await cluster.musig('machine', 'upgrade', cluster.path('machine/metered.mjs'))
         assert.equal((await cluster.count('tally:new', '10')).receipt, { ok: true, result: 1 })
         const peers = stored.peers.map(({ index }) => ({ peer: index }))
-        assert.is(engineIn((await cluster.awaitOneState([...signers, ...peers])).machine.name), 'quickjs3')
+        assert.is(engineIn((await cluster.awaitOneState([...signers, ...peers])).machine.name), 'quickjs4')
       }))
   else skipped(1, `the stored cluster ${name} of ${release} is not on this machine`)
 }

@@ -49,7 +49,7 @@ test('JSON and YAML give the same cluster, whose id covers the values', async ()
     ['b', { a: [ann], z: 1.5 }],
     ['c', { a: [ann], z: 2 }],
   ])
-  assert.match(manifest.machine, '-3001024/keyed')
+  assert.match(manifest.machine, '-4001024/keyed')
   assert.is((await create('v.json', json, '--machine', machine)).manifest.clusterId, manifest.clusterId)
   const other = await create('v.json', json.replace('yes', 'no'), '--machine', machine)
   assert.is.not(other.manifest.clusterId, manifest.clusterId)
@@ -60,7 +60,7 @@ test('JSON and YAML give the same cluster, whose id covers the values', async ()
 test('text about a genesis state names the real engine, and JSON keeps the name of the manifest', async () => {
   const { folder, manifest } = await create('e.yaml', 'a: 1', '--machine', machine)
   const verify = ['verify', 'state', join(folder, 'genesis.jsonl')]
-  const engine = /quickjs3-\d+-\d+-1024\/keyed/
+  const engine = /quickjs4-\d+-\d+-1024\/keyed/
   assert.match((await bench.here(verify)).stdout, engine)
   assert.is((await good(verify))['machine'], manifest.machine)
   await bench.refused([...verify, '--machine', bench.file('other.mjs', 'export {}')], 2, 'BAD_INPUT', engine)

@@ -35,6 +35,7 @@ export const CAPABILITIES = {
   'keyed-rules-5': 'version 5 of the rules for keyed state machines',
   'keyed-rules-6': 'the sandbox engine quickjs2',
   'keyed-rules-7': 'the sandbox engine quickjs3',
+  'keyed-rules-8': 'the sandbox engine quickjs4',
   'large-messages': 'messages of more than 8 MiB between nodes',
 } as const
 

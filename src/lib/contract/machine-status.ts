@@ -11,7 +11,7 @@ export type MachineCall = (typeof MACHINE_CALLS)[number]
 export interface DataFormat {
   /** Its `dataVersion`; null if it states none. */
   version: number | null
-  /** Whether it has the function `migrate`. */
+  /** Whether it has the function `migrate` or `migrateTimer`. */
   hasMigration: boolean
 }
 

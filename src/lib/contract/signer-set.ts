@@ -42,6 +42,8 @@ export interface SignerSetResponse {
   peersWithOlderEngine?: ConnectedPeer[]
   /** The peers that lack the capability `keyed-rules-7`. */
   peersWithoutQuickjs3?: ConnectedPeer[]
+  /** The peers that lack the capability `keyed-rules-8`. */
+  peersWithoutQuickjs4?: ConnectedPeer[]
   /**
    * Null unless the history is too large for a [version 1
    * reconfiguration](docs/operating/reconfiguration.md).

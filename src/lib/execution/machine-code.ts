@@ -9,7 +9,7 @@ import { access, stat } from 'node:fs/promises'
 import { extname, resolve } from 'node:path'
 import { MusigError, shellWord } from '../base/errors.js'
 import type { SandboxBudgets } from '../machines/sandbox-budgets.js'
-import { keyedName, parseMachineName, QUICKJS3_RULES } from '../machines/state-machine-versions.js'
+import { keyedName, parseMachineName, QUICKJS4_RULES } from '../machines/state-machine-versions.js'
 import { systemCode } from '../system/private-files.js'
 import { readLimited } from '../system/size-limited-read.js'
 import { readDeclaration } from './sandbox/declaration.js'
@@ -69,7 +69,7 @@ export async function readMachineCode(name: string, file: string): Promise<Machi
       'BAD_INPUT',
       `the manifest names ${name}, but ${file} ${sandbox ? `declares itself as ${keyedName(digest, sandbox)}` : 'is not a module that asks for the sandbox'}; create the manifest or the proposal again from the file`,
     )
-  const version = sandbox && name === digest ? QUICKJS3_RULES : stated
+  const version = sandbox && name === digest ? QUICKJS4_RULES : stated
   return kind === 'module'
     ? { file, digest, version, kind, content: new Uint8Array(content), ...(sandbox && { sandbox }) }
     : { file: resolve(file), digest, version, kind, content: new Uint8Array() }

@@ -15,6 +15,7 @@ import { hideBatchIfKeyless } from './keyless-transactions.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
 import {
   callsToJson,
+  hasGrants,
   isMachineFile,
   nameInCluster,
   parseMachineName,
@@ -22,6 +23,7 @@ import {
   SYNCHRONOUS_RULES,
 } from './state-machine-versions.js'
 import { validateStoredEntry } from './stored-values.js'
+import { withGrants } from './with-grants.js'
 import { withTimers } from './with-timers.js'
 
 /** The position of a transaction for which the caller gives none. */
@@ -41,8 +43,9 @@ export function inMemory(
   name?: string,
   genesis?: string,
 ): StateMachine {
-  const guard = (given: KeyedStateMachine) =>
+  const plain = (given: KeyedStateMachine) =>
     guardKeyedMachine(given, onFailure, name === undefined || callsToJson(name))
+  const guard = name === undefined || hasGrants(name) ? withGrants(plain) : plain
   const hasTimers =
     name === undefined
       ? machine.onTimer !== undefined

@@ -4,7 +4,7 @@
  * `guardKeyedMachine` converts a user's state machine to it.
  */
 import type { Transaction } from '../core/model/transaction.js'
-import type { KeyedResult, KeyRange, StoredEntry, StoredValue } from './keyed-state-machine.js'
+import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry, StoredValue } from './keyed-state-machine.js'
 import type { Position } from './state-machine.js'
 
 /** What a query reads: these keys, or a range. A range without `limit` has no limit. */
@@ -50,6 +50,9 @@ export interface KeyedApplication {
    */
   startGarbageCollection?(time: number): EntryReader<ReadonlyMap<string, StoredValue>>
 }
+
+/** `guardKeyedMachine` with the caller's settings. */
+export type Guard = (machine: KeyedStateMachine) => KeyedApplication
 
 /** The writes of a transaction that changes nothing. */
 export const NO_WRITES: ReadonlyMap<string, StoredValue> = new Map()

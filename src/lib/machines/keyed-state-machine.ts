@@ -32,7 +32,7 @@ export type TimerSettings = {
 export type Timer = { name: string; atMs: number; deps: string[]; value: Json }
 
 /**
- * The state of a sandboxed state machine. A transaction that uses the timer `NAME` must declare the
+ * The state with the methods for timers. A transaction that uses the timer `NAME` must declare the
  * key `musig:timer:NAME`.
  */
 export interface StateWithTimers extends KeyedState {
@@ -43,6 +43,23 @@ export interface StateWithTimers extends KeyedState {
   /** Cancels the timer with this name, if there is one. */
   deleteTimer(name: string): void
 }
+
+/**
+ * Decides what callers with the role `user` may read. A reader is a client's public key, as bytes or
+ * in lowercase hex, or `'all'`. A transaction must declare the key `musig:reader:READER`.
+ */
+export interface Grants {
+  /**
+   * Lets a reader read a key or a query path, or with `prefix`, all that begin with it. Throws if
+   * the path has a star, or if the reader would have more than 256 grants.
+   */
+  grant(reader: Uint8Array | string, path: string, options?: { prefix?: boolean }): void
+  /** Removes the grant that was made with the same arguments. Other grants may still cover it. */
+  revoke(reader: Uint8Array | string, path: string, options?: { prefix?: boolean }): void
+}
+
+/** The state of a sandboxed state machine. */
+export interface SandboxState extends StateWithTimers, Grants {}
 
 /** At most `limit` keys that start with `prefix` and follow `after`, in UTF-8 byte order. */
 export interface KeyRange {
@@ -72,12 +89,17 @@ export interface KeyedStateMachine {
    * called for the paths for which `keysOf` returns keys, or for all paths without `keysOf`.
    */
   query?(path: string, values: ReadonlyMap<string, Json>): unknown
-  /** The version of the stored values' format. An upgrade calls `migrate` only if it changes. */
+  /** The version of the stored values' format. An upgrade migrates them only if it changes. */
   dataVersion?: number
-  /** At an upgrade to this version, returns the entries that replace one entry of the old state. */
-  migrate?(key: string, value: Json): Iterable<readonly [string, Json]>
+  /**
+   * At an upgrade to this version, returns the entries that replace one entry of the old state.
+   * Only a sandboxed state machine gets `grants`.
+   */
+  migrate?(key: string, value: Json, grants?: Grants): Iterable<readonly [string, Json]>
+  /** In a migration in the sandbox, returns what replaces a pending timer, or null to cancel it. */
+  migrateTimer?(timer: Timer): (TimerSettings & { name?: string }) | null
   /** At an upgrade from a whole-state machine, converts its snapshot to entries. */
-  migrateSnapshot?(snapshot: Uint8Array): Iterable<readonly [string, Json]>
+  migrateSnapshot?(snapshot: Uint8Array, grants?: Grants): Iterable<readonly [string, Json]>
 }
 
 /** A value as it is stored and hashed: canonical JSON text, or undefined for no value. */

@@ -1,7 +1,7 @@
 /** The engine and the budgets of an application in the sandbox (protocol/sandbox.md). */
 
 /** An engine never changes. The earlier ones have known faults, and remain for their histories. */
-export type SandboxEngine = 'quickjs1' | 'quickjs2' | 'quickjs3'
+export type SandboxEngine = 'quickjs1' | 'quickjs2' | 'quickjs3' | 'quickjs4'
 
 /** What one call may use, or what it has used. */
 export interface SandboxBudgets {

@@ -54,6 +54,7 @@ export const QUICKJS4_RULES = 8
  * `quickjs1`, with `offset` added to the stack budget (SANDBOX-14).
  */
 const ENGINES = {
+  quickjs4: { version: QUICKJS4_RULES, offset: 4_000_000 },
   quickjs3: { version: QUICKJS3_RULES, offset: 3_000_000 },
   quickjs2: { version: SYNCHRONOUS_RULES, offset: 2_000_000 },
   quickjs1: { version: PORTABLE_RULES, offset: 0 },
@@ -120,7 +121,7 @@ export function nameWithoutTimeBound(name: string): string {
 export function keyedName(
   digest: string,
   sandbox?: SandboxBudgets,
-  version = sandbox ? QUICKJS3_RULES : SYNCHRONOUS_RULES,
+  version = sandbox ? QUICKJS4_RULES : SYNCHRONOUS_RULES,
 ): string {
   if (!sandbox) return `${digest}/${version}/keyed`
   const name = sandboxedName(digest, engineOf(version), sandbox)
@@ -139,6 +140,7 @@ export function displayName(name: string): string {
 
 /** The engine of a sandboxed file with this version of the rules. */
 export function engineOf(version: number): SandboxEngine {
+  if (version >= QUICKJS4_RULES) return 'quickjs4'
   if (version >= QUICKJS3_RULES) return 'quickjs3'
   return version < SYNCHRONOUS_RULES ? 'quickjs1' : 'quickjs2'
 }
@@ -244,7 +246,7 @@ export function sandboxOf(name: string): SandboxBudgets | undefined {
 
 function parseSandboxedName(name: string): MachineName | undefined {
   const [, machine, engine, steps, memory, stack] =
-    /^(sha256:[0-9a-f]+)\/(quickjs[123])-(\d+)-(\d+)-(\d+)\/keyed$/.exec(name) ?? []
+    /^(sha256:[0-9a-f]+)\/(quickjs[1-4])-(\d+)-(\d+)-(\d+)\/keyed$/.exec(name) ?? []
   if (machine === undefined) return undefined
   const spelled = Object.values(ENGINES).find(({ offset }) => engine === 'quickjs1' && Number(stack) > offset)
   return {

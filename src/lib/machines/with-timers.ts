@@ -6,7 +6,7 @@ import { parseExactly } from '../base/json-depth.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
 import { withKeyProblemAsReason } from './isolated-keyed-state.js'
-import { failedResult, type KeyedApplication } from './keyed-application.js'
+import { failedResult, type Guard, type KeyedApplication } from './keyed-application.js'
 import type {
   KeyedResult,
   KeyedState,
@@ -15,6 +15,7 @@ import type {
   StoredEntry,
   StoredValue,
   Timer,
+  TimerSettings,
 } from './keyed-state-machine.js'
 import type { Position } from './state-machine.js'
 import { toStoredText } from './stored-values.js'
@@ -32,11 +33,7 @@ export function refusalOfFiring(transaction: Transaction): string | undefined {
   return isFiring(transaction) ? 'its payload is that of a timer’s firing, which only the signers submit' : undefined
 }
 
-/** `guard` is `guardKeyedMachine` with the caller's settings. */
-export function withTimers(
-  machine: KeyedStateMachine,
-  guard: (machine: KeyedStateMachine) => KeyedApplication,
-): KeyedApplication {
+export function withTimers(machine: KeyedStateMachine, guard: Guard): KeyedApplication {
   const onTimer = machine.onTimer?.bind(machine)
   const timers = new TimerAccess(onTimer !== undefined)
   const apply: KeyedStateMachine['apply'] = (transaction, state, position) =>
@@ -55,6 +52,12 @@ export function withTimers(
     return { ...result, writes: new Map([[key, undefined], ...result.writes]) }
   }
 
+  function migrateEntry(key: string, text: string): StoredEntry[] {
+    const timer = timerIn(key, text)
+    if (timer && machine.migrateTimer) return migratedTimer(timer, machine.migrateTimer(timer))
+    return timer || !migrate ? [[key, text]] : [...withValidTimers(migrate(key, text))]
+  }
+
   return {
     ...application,
     check: (transaction) => refusalOfFiring(transaction) ?? application.check(transaction),
@@ -66,9 +69,7 @@ export function withTimers(
       ),
     keysOf: (path) => (isTimerKey(path) ? defaultKeysOf(path) : application.keysOf(path)),
     startQuery: (path) => (isTimerKey(path) ? startDefaultQuery(path) : application.startQuery(path)),
-    ...(migrate && {
-      migrate: (key, text) => (timerIn(key, text) ? [[key, text]] : [...withValidTimers(migrate(key, text))]),
-    }),
+    ...((migrate || machine.migrateTimer) && { migrate: migrateEntry }),
     ...(migrateSnapshot && { migrateSnapshot: (snapshot) => withValidTimers(migrateSnapshot(snapshot)) }),
   }
 }
@@ -84,6 +85,14 @@ function dueTimerOf(firing: Transaction, { timeMs }: Position, read: Read): Time
   if (!timer || client !== null || timeMs === undefined || timeMs < timer.atMs) return undefined
   const expected = firingOf(timer, nonce, null).deps
   return expected.length === deps.length && expected.every((one, i) => one === deps[i]) ? timer : undefined
+}
+
+/** Only null cancels a timer, so that a forgotten `return` does not. */
+function migratedTimer(old: Timer, given: (TimerSettings & { name?: string }) | null | undefined): StoredEntry[] {
+  if (given === undefined) throw new TypeError('migrateTimer must return a timer, or null to cancel it')
+  if (given === null) return []
+  const { name, ...stored } = toTimer(given.name ?? old.name, parseExactly(toStoredText(given, true)))
+  return [[timerKey(name), toStoredText(stored)]]
 }
 
 function* withValidTimers(entries: Iterable<StoredEntry>): Iterable<StoredEntry> {

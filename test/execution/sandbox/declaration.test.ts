@@ -48,9 +48,10 @@ test('the name holds the engine and the budgets, and must agree with the file', 
   const source = `import 'musig:sandbox?stackKiB=64&steps=2000000000'\n${APPLY}`
   const [file, plain] = [fileOf(source), fileOf(APPLY)]
   const [machine, digest] = [await newMachineName(file), await machineFileName(file)]
-  assert.is(displayName(machine), `${digest}/quickjs3-2000000000-32-64/keyed`)
+  assert.is(displayName(machine), `${digest}/quickjs4-2000000000-32-64/keyed`)
   assert.is(machine, upgradeName(machine), 'earlier clients can read the genesis manifest')
   for (const [budgets, engine, capability] of [
+    ['2000000000-32-4000064', 'quickjs4', 'keyed-rules-8'],
     ['2000000000-32-3000064', 'quickjs3', 'keyed-rules-7'],
     ['2000000000-32-2000064', 'quickjs2', 'keyed-rules-6'],
     ['2000000000-32-64', 'quickjs1', 'keyed-rules-5'],
@@ -59,7 +60,7 @@ test('the name holds the engine and the budgets, and must agree with the file', 
     const { version, sandbox } = await readMachineCode(step.machine, file)
     assert.equal([engineOf(version), sandbox?.stackKiB, capabilityFor([step])], [engine, 64, capability])
     assert.is(validateMachineStep('ledger/4', step), undefined)
-    assert.is(upgradeName(machine) === step.machine, engine === 'quickjs3')
+    assert.is(upgradeName(machine) === step.machine, engine === 'quickjs4')
   }
   for (const name of [`${digest}/4/keyed`, machine.replace('64/keyed', '65/keyed')])
     assert.match(await failureOf(readMachineCode(name, file)), 'declares itself as')

@@ -2,11 +2,11 @@
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import { Sandbox } from '../../../src/lib/execution/sandbox/sandbox.js'
 import type { KeyedStateMachine } from '../../../src/lib/machines/keyed-state-machine.js'
-import { QUICKJS3_RULES } from '../../../src/lib/machines/state-machine-versions.js'
+import { QUICKJS4_RULES } from '../../../src/lib/machines/state-machine-versions.js'
 
 export function loadSandbox(
   source: string,
-  { budgets = '', version = QUICKJS3_RULES, print = (_text: string) => {} } = {},
+  { budgets = '', version = QUICKJS4_RULES, print = (_text: string) => {} } = {},
 ): Sandbox {
   const content = utf8(`import 'musig:sandbox?${budgets}'\n${source}`)
   function abort(error: unknown): never {

@@ -6,7 +6,7 @@ import { utf8 } from '../../../src/lib/base/bytes.js'
 import { keyedFunctionsOf } from '../../../src/lib/execution/keyed/keyed-functions.js'
 import { DIRTY_MAP, MemoryImage } from '../../../src/lib/execution/sandbox/memory-image.js'
 import { PRELUDES } from '../../../src/lib/execution/sandbox/prelude.js'
-import { meteredBuild } from '../../../src/lib/execution/sandbox/quickjs-build.js'
+import { buildOf, meteredBuild } from '../../../src/lib/execution/sandbox/quickjs-build.js'
 import type { Sandbox } from '../../../src/lib/execution/sandbox/sandbox.js'
 import type { MachineHost } from '../../../src/lib/execution/threads/machine-host.js'
 import { guardKeyedMachine } from '../../../src/lib/machines/guard-keyed-machine.js'
@@ -16,6 +16,7 @@ import {
   engineOf,
   PORTABLE_RULES,
   QUICKJS3_RULES,
+  QUICKJS4_RULES,
   SYNCHRONOUS_RULES,
 } from '../../../src/lib/machines/state-machine-versions.js'
 import { loadSandbox } from './load-sandbox.js'
@@ -52,7 +53,7 @@ const guard = (exports: object) =>
   guardKeyedMachine(exports as KeyedStateMachine, (_, error) => errors.push(error as Error))
 const digestOf = (data: string | Uint8Array) => createHash('sha256').update(data).digest('hex').slice(0, 32)
 
-function load(source: string, budgets = BUDGETS, version = QUICKJS3_RULES): Sandbox {
+function load(source: string, budgets = BUDGETS, version = QUICKJS4_RULES): Sandbox {
   return loadSandbox(source, { budgets, version, print: (text) => void printed.push(text) })
 }
 
@@ -294,12 +295,17 @@ for (const [version, more, digests] of [
     [CYCLES, 'void Promise.reject(1)', ...HOST_WORK],
     'b06d2d8d28d499a6151e045fca57bebf edf19682d04af35f590c68c32f006d69 14ae829324884a50ef8142608d0c583f',
   ],
+  [
+    QUICKJS4_RULES,
+    [CYCLES, ...HOST_WORK, 'state.grant("all", "a:", { prefix: true })', 'state.revoke(new Uint8Array(32), "a")'],
+    'b06d2d8d28d499a6151e045fca57bebf 5e64ca623cd5d9491b2bc38c4733ff9e 12a82fc3d091455b139dd6924e30674f',
+  ],
 ] as const)
   test(`the engine ${engineOf(version)} never changes`, () => {
     const [engine, loaded] = [engineOf(version), load(SOURCE, BUDGETS, version)]
     const programs = [...PROGRAMS, FLOATS, ...EXCESSES.map(([code]) => code), ...more]
     const costs = programs.map((code) => [apply(code, guard(loaded.exports)), loaded.usage()])
-    assert.is([meteredBuild(engine), PRELUDES[engine], JSON.stringify(costs)].map(digestOf).join(' '), digests)
+    assert.is([meteredBuild(buildOf(engine)), PRELUDES[engine], JSON.stringify(costs)].map(digestOf).join(' '), digests)
   })
 
 test('a receipt of more than 64 KiB fails its transaction', async () => {

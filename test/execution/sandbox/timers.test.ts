@@ -10,7 +10,7 @@ import type { MachineHost } from '../../../src/lib/execution/threads/machine-hos
 import { inMemory } from '../../../src/lib/machines/in-memory-keyed-machine.js'
 import type { StateWithTimers } from '../../../src/lib/machines/keyed-state-machine.js'
 import { withTimeMs } from '../../../src/lib/machines/state-machine.js'
-import { QUICKJS3_RULES, SYNCHRONOUS_RULES } from '../../../src/lib/machines/state-machine-versions.js'
+import { QUICKJS3_RULES, QUICKJS4_RULES, SYNCHRONOUS_RULES } from '../../../src/lib/machines/state-machine-versions.js'
 import { firingOf, timerIn } from '../../../src/lib/machines/timers.js'
 import { newFolder, openValues, startPooled } from '../keyed/runtime-bench.js'
 import { loadSandbox } from './load-sandbox.js'
@@ -35,7 +35,7 @@ let lastError = ''
 const values = new Map<string, string>()
 test.before.each(() => values.clear())
 
-function load(source: string, version = QUICKJS3_RULES) {
+function load(source: string, version = QUICKJS4_RULES) {
   const code = loadSandbox(source, { budgets: 'steps=20000000', version })
   const failed = (_: string, error: Error) => {
     lastError = error.message
@@ -166,6 +166,20 @@ test('a migration keeps timers, and can add only valid ones', async () => {
   assert.equal(await machine.migrate(KEY, '{"atMs":1}'), [[KEY, '{"atMs":1}']])
   assert.equal(await machine.migrate('a', `"[['${KEY}', { atMs: 2 }]]"`), [[KEY, '{"atMs":2}']])
   assert.throws(() => machine.migrate('a', `"[['${KEY}', { at: 2 }]]"`), /the timer “t” is invalid/)
+})
+
+test('migrateTimer rewrites, renames or cancels a timer, and cannot lose one by accident', async () => {
+  const source = `${APPLY}\nexport const migrateTimer = (timer) => eval(timer.value)`
+  const migrating = await load(source)
+  const migrate = (code: string, functions = migrating) =>
+    functions.migrate(KEY, JSON.stringify({ atMs: 1, value: code }))
+  assert.equal(migrate('({ ...timer, deps: ["b", "a"], value: 2 })'), [[KEY, '{"atMs":1,"deps":["a","b"],"value":2}']])
+  assert.equal(migrate('({ name: "t2", atMs: 3 })'), [[`${KEY}2`, '{"atMs":3,"deps":[],"value":null}']])
+  assert.equal(migrate('null'), [])
+  assert.throws(() => migrate('undefined'), /or null to cancel it/)
+  for (const code of ['[]', 'false', '({ ...timer, atMs: -1 })']) assert.throws(() => migrate(code), /“t” is invalid/)
+  assert.equal(migrating.migrate('other', '1'), [['other', '1']])
+  assert.is(migrate('null', await load(source, QUICKJS3_RULES)), undefined)
 })
 
 test('a version without a handler sets no timer, and keeps the pending ones', async () => {

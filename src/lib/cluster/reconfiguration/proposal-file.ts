@@ -54,6 +54,7 @@ export function leavingKeysOf(steps: readonly ReconfigurationStep[]): string[] {
 /** Returns the capability that a node needs to follow these steps in version 2. */
 export function capabilityFor(steps: readonly ReconfigurationStep[]): Capability {
   const engines = steps.filter(isMachineStep).map(({ machine }) => engineIn(machine))
+  if (engines.includes('quickjs4')) return 'keyed-rules-8'
   if (engines.includes('quickjs3')) return 'keyed-rules-7'
   if (engines.includes('quickjs2')) return 'keyed-rules-6'
   if (engines.includes('quickjs1')) return 'keyed-rules-5'

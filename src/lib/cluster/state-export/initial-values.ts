@@ -14,9 +14,10 @@ import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { writeExportFile } from '../../execution/state-export-file.js'
 import { checkMachineFile } from '../../execution/state-machine-loader.js'
 import { keyedBuiltIn } from '../../machines/built-in-machines.js'
+import { isGrantsKey, validateGrants } from '../../machines/grants.js'
 import { digestOfEntries } from '../../machines/keyed-state-digest.js'
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
-import { isKeyedMachine, newestName } from '../../machines/state-machine-versions.js'
+import { hasGrants, isKeyedMachine, newestName } from '../../machines/state-machine-versions.js'
 import { toStoredText, validateStoredEntry } from '../../machines/stored-values.js'
 import { requireTimerIn } from '../../machines/timers.js'
 import { Keyring, readPublicKey } from '../../node/keys/keyring.js'
@@ -110,7 +111,9 @@ export function entriesOf({ file, json }: InitialValues, machine: string): Store
     } catch (error) {
       throw error instanceof TypeError ? refuse(`“${key}”: ${error.message}`) : error
     }
-    const problem = validateStoredEntry(key, text)
+    const problem =
+      validateStoredEntry(key, text) ??
+      (isGrantsKey(key) && hasGrants(machine) ? validateGrants(key, value) : undefined)
     if (problem !== undefined) throw refuse(problem)
     const misfit = keyedBuiltIn(machine)?.validateEntry?.(key, text)
     if (misfit !== undefined) throw refuse(`${misfit}; correct it, or give your own state machine with --machine`)

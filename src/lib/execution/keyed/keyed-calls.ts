@@ -43,7 +43,10 @@ export async function createKeyedCalls(host: MachineHost): Promise<KeyedCalls> {
   let migration: AsyncIterator<StoredEntry[]> | undefined
   return {
     describe: () => functions.provided,
-    dataFormat: () => ({ version, hasMigration: functions.provided.includes('migrate') }),
+    dataFormat: () => ({
+      version,
+      hasMigration: functions.provided.some((name) => name === 'migrate' || name === 'migrateTimer'),
+    }),
     run: (group) => runGroup(host, functions, group, progress),
     beginMigration(source) {
       migration = migrate(host, functions, source)

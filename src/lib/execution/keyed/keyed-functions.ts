@@ -21,8 +21,14 @@ import { hideBatchIfKeyless } from '../../machines/keyless-transactions.js'
 import { MAX_SANDBOXED_RECEIPT_BYTES } from '../../machines/receipt-validation.js'
 import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
 import type { Position, Receipt } from '../../machines/state-machine.js'
-import { CALLS_TO_JSON, QUICKJS3_RULES, SYNCHRONOUS_RULES } from '../../machines/state-machine-versions.js'
+import {
+  CALLS_TO_JSON,
+  QUICKJS3_RULES,
+  QUICKJS4_RULES,
+  SYNCHRONOUS_RULES,
+} from '../../machines/state-machine-versions.js'
 import { requireSynchronous } from '../../machines/untrusted-calls.js'
+import { withGrants } from '../../machines/with-grants.js'
 import { withTimers } from '../../machines/with-timers.js'
 import type { MachineHost } from '../threads/machine-host.js'
 import type { Program } from '../threads/program.js'
@@ -31,7 +37,7 @@ import { callWatched } from './unfinished-work.js'
 
 const OPTIONAL_FUNCTIONS = ['check', 'keysOf', 'query', 'migrate', 'migrateSnapshot'] as const
 /** The name of a function that a keyed state machine may omit. */
-export type OptionalFunction = (typeof OPTIONAL_FUNCTIONS)[number] | 'onTimer'
+export type OptionalFunction = (typeof OPTIONAL_FUNCTIONS)[number] | 'onTimer' | 'migrateTimer'
 
 /** The maximum size of a program's response, in bytes. It leaves room for escaped characters. */
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024
@@ -107,13 +113,16 @@ function moduleFunctions(
   maxReceiptBytes?: number,
 ): KeyedFunctions {
   const hasTimers = version >= QUICKJS3_RULES
-  const optional: readonly OptionalFunction[] = hasTimers ? [...OPTIONAL_FUNCTIONS, 'onTimer'] : OPTIONAL_FUNCTIONS
+  const optional: readonly OptionalFunction[] = hasTimers
+    ? [...OPTIONAL_FUNCTIONS, 'onTimer', 'migrateTimer']
+    : OPTIONAL_FUNCTIONS
   const provided = optional.filter((name) => exports[name] !== undefined)
   const invalid = ['apply', ...provided].find((name) => typeof exports[name] !== 'function')
   if (invalid) throw new TypeError(`its export “${invalid}” is not a function`)
   const machine = exports as unknown as KeyedStateMachine
-  const guard = (given: KeyedStateMachine) =>
+  const plain = (given: KeyedStateMachine) =>
     guardKeyedMachine(given, onFailure, version >= CALLS_TO_JSON, maxReceiptBytes)
+  const guard = version >= QUICKJS4_RULES ? withGrants(plain) : plain
   const application = hasTimers ? withTimers(machine, guard) : guard(machine)
   return {
     provided,

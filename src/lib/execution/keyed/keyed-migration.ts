@@ -29,7 +29,7 @@ export async function* migrateEntries(
 ): EntryGroups {
   const thread = new MachineThread<KeyedCalls>(code, 'keyed', options)
   try {
-    if (!(await thread.call('describe')).includes('migrate')) yield* groups
+    if (!(await thread.call('dataFormat')).hasMigration) yield* groups
     else for await (const entries of groups) yield* migrateIn(thread, entries)
   } finally {
     thread.close()

@@ -14,7 +14,7 @@ import { MemoryImage } from './memory-image.js'
 import { HEAP_START, RUNTIME, TAG, VALUE_BYTES } from './memory-layout.js'
 import { ENTRY, PRELUDES } from './prelude.js'
 import { RESERVE_ENTRY } from './prelude-quickjs3.js'
-import { instantiate, isTrap, type QuickJs, trap } from './quickjs-build.js'
+import { buildOf, instantiate, isTrap, type QuickJs, trap } from './quickjs-build.js'
 import { sortItems } from './sort-items.js'
 
 const KIB = 1024
@@ -85,7 +85,7 @@ export class Engine {
     this.#limits = { ...MAX_BUDGETS, memoryMiB: budgets.memoryMiB }
     this.#budgetStart = HEAP_START + (this.#isCorrected ? PRELUDE_BYTES : 0)
     const heapBytes = this.#budgetStart - HEAP_START + (budgets.memoryMiB + FOR_TRACE.memoryMiB) * MIB
-    const { quickJs, memory } = instantiate(name, heapBytes, {
+    const { quickJs, memory } = instantiate(buildOf(name), heapBytes, {
       growHeap: (end) => this.#growHeap(end),
       now: () => (this.#host && (this.#isLoaded || !this.#isCorrected) ? this.#host.now() : 0),
       clear: (address, length) => this.#heap.write(address, new Uint8Array(length)),
@@ -106,7 +106,7 @@ export class Engine {
   /** Runs the top level of a module, and saves the image. Throws like `call`. */
   load(source: string): void {
     const [quickJs, heap] = [this.#quickJs, this.#heap]
-    if (this.name === 'quickjs3') this.#limits.steps += COMPILE_STEPS * source.length
+    if (buildOf(this.name) === 'quickjs3') this.#limits.steps += COMPILE_STEPS * source.length
     this.#resetMeters()
     try {
       this.#start()
@@ -115,13 +115,13 @@ export class Engine {
       const exception = quickJs.resolveException(heap.context, result)
       this.#enter(exception ? ENTRY.throw : ENTRY.load, exception || result)
       quickJs.executePendingJobs(heap.runtime, -1, heap.newBytes(new Uint8Array(4)))
-      if (this.name === 'quickjs3') {
+      if (buildOf(this.name) === 'quickjs3') {
         this.#enter(RESERVE_ENTRY)
         this.#atoms.keepAll()
       }
     } catch (error) {
       const failure = this.#explain(error)
-      if (failure instanceof BudgetExceeded && this.name === 'quickjs3')
+      if (failure instanceof BudgetExceeded && buildOf(this.name) === 'quickjs3')
         failure.message += ` while it loaded ${Buffer.byteLength(source)} bytes of code; ${LOAD_ADVICE[failure.budget]}`
       throw failure
     }

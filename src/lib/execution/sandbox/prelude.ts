@@ -9,6 +9,7 @@ import type { SandboxEngine } from '../../machines/sandbox-budgets.js'
 import { BUILT_INS } from './prelude-built-ins.js'
 import { JSON_CONVERSIONS, JSON_PARSE } from './prelude-json.js'
 import { QUICKJS3_BUILT_INS, RESERVE_CASE } from './prelude-quickjs3.js'
+import { GRANT_METHODS, MIGRATE_TIMER_CASE, RECEIPT_FIELDS } from './prelude-quickjs4.js'
 import { TIMER_CASE, TIMER_METHODS } from './prelude-timers.js'
 import { URLS } from './prelude-url.js'
 
@@ -246,7 +247,7 @@ const state = {
 }`
 
 /** `toText` names the function that converts the results of queries. */
-const callsWith = (cases: string, toText: string) => `
+const callsWith = (cases: string, toText: string, migrationArguments = '') => `
 let application
 function fail(error) {
   const parts = error instanceof Error ? [error.name, error.message, error.stack] : ['Error', error, '']
@@ -282,8 +283,8 @@ return (entry, input) => {
       case ${ENTRY.query}:
         input = parse(input)
         return ${toText}(synchronous(application.query(input[0], new Map(input[1]))), answerable)
-      case ${ENTRY.migrate}: return emit(application.migrate(...parse(input)))
-      case ${ENTRY.migrateSnapshot}: return emit(application.migrateSnapshot(new Uint8Array(input)))
+      case ${ENTRY.migrate}: return emit(application.migrate(...parse(input)${migrationArguments}))
+      case ${ENTRY.migrateSnapshot}: return emit(application.migrateSnapshot(new Uint8Array(input)${migrationArguments}))
       case ${ENTRY.load}: return void Promise.resolve(input).then((exports) => { application = exports }, fail)
       case ${ENTRY.describe}: return describe(input)
       case ${ENTRY.throw}: throw input
@@ -292,10 +293,12 @@ return (entry, input) => {
   } catch (error) { fail(error) }
 }`
 const CALLS = callsWith('', 'stringify')
+const QUICKJS3 = `${JSON_PARSE}${HELPERS}${GLOBALS}${BUILT_INS}${QUICKJS3_BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${JSON_CONVERSIONS}${TIMER_METHODS}`
 
 /** Each evaluates to a function that takes the host's function, and returns the one that it calls. */
 export const PRELUDES: Record<SandboxEngine, string> = {
   quickjs1: `(host) => { 'use strict';${HELPERS}${GLOBALS}${VALUES}${ARGUMENTS}${CALLS} }`,
   quickjs2: `(host) => { 'use strict';${HELPERS}${GLOBALS}${BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${CALLS} }`,
-  quickjs3: `(host) => { 'use strict';${JSON_PARSE}${HELPERS}${GLOBALS}${BUILT_INS}${QUICKJS3_BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${JSON_CONVERSIONS}${TIMER_METHODS}${callsWith(TIMER_CASE + RESERVE_CASE, 'answer')} }`,
+  quickjs3: `(host) => { 'use strict';${QUICKJS3}${callsWith(TIMER_CASE + RESERVE_CASE, 'answer')} }`,
+  quickjs4: `(host) => { 'use strict';${QUICKJS3}${GRANT_METHODS}${RECEIPT_FIELDS}${callsWith(TIMER_CASE + RESERVE_CASE + MIGRATE_TIMER_CASE, 'answer', ', grants')} }`,
 }

@@ -4,6 +4,8 @@
  */
 
 import { invariant, MusigError, shellWord } from '../../base/errors.js'
+import { GRANTS_PREFIX } from '../../machines/grants.js'
+import type { StoredEntry } from '../../machines/keyed-state-machine.js'
 import { isKeyedMachine, nameInCluster, parseMachineName } from '../../machines/state-machine-versions.js'
 import { captureSnapshotOf } from '../../machines/table.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
@@ -16,7 +18,8 @@ import type { MachineRuntime, RepairableRuntime } from '../machine-runtime.js'
 import { openRuntime, type RuntimeOptions } from '../open-runtime.js'
 import { WholeStateRuntime } from '../whole-state/whole-state-runtime.js'
 import { runsMigration } from './data-version.js'
-import { migratedEntries, type OldState } from './migrate-entries.js'
+import { migratedEntries, oldStateIn } from './migrate-entries.js'
+import { containsGrantsKeys, introducesGrants, withoutGrantsKeys } from './migrate-grants.js'
 import type { RunningVersion, StepPosition } from './running-version.js'
 
 /** The options of the first runtime, which also apply to the later ones. */
@@ -91,13 +94,16 @@ export class InstalledVersion implements RunningVersion {
           snapshot: await this.#snapshot(),
           migrates,
         })
-    const changesValues =
-      next instanceof PooledKeyedRuntime &&
-      migrates &&
-      (runsMigration(this.runtime.data, next.data, name) || !this.#isKeyed)
+    let changesValues = false
     try {
       this.#closing.signal.throwIfAborted()
-      if (changesValues && !next.values.replay(step.number, step.batchId)) await this.#migrate(code, next.values, step)
+      if (next instanceof PooledKeyedRuntime) {
+        const runsCode = migrates && (runsMigration(this.runtime.data, next.data, name) || !this.#isKeyed)
+        changesValues = runsCode || (await this.#removesGrantsKeys(name, next.values, step))
+        this.#closing.signal.throwIfAborted()
+        if (changesValues && !next.values.replay(step.number, step.batchId))
+          await this.#migrate(runsCode ? code : undefined, next.values, step)
+      }
     } catch (error) {
       await stop(next)
       throw error
@@ -133,16 +139,34 @@ export class InstalledVersion implements RunningVersion {
     return steps ? runInSlices(steps) : runtime.machine.snapshot()
   }
 
-  async #migrate(code: MachineCode, values: DurableValueStore, step: StepPosition): Promise<void> {
-    const write = (state: OldState) => {
+  /**
+   * Whether the step must remove values that would become grants (GRANT-7). A stored step is
+   * replayed whatever it did, because reading the values would undo it and all later batches.
+   */
+  async #removesGrantsKeys(name: string, values: DurableValueStore, step: StepPosition): Promise<boolean> {
+    if (!introducesGrants(this.name, name)) return false
+    if (this.isStored(step)) return true
+    const removes = await containsGrantsKeys(values)
+    if (removes) this.options.log?.warn({ prefix: GRANTS_PREFIX }, 'removing the values that would become grants')
+    return removes
+  }
+
+  /** Without `code`, this only removes the values under the keys of grants. */
+  async #migrate(code: MachineCode | undefined, values: DurableValueStore, step: StepPosition): Promise<void> {
+    const { log } = this.options
+    const write = async (entries: AsyncIterable<readonly StoredEntry[]>) => {
       const { signal } = this.#closing
       signal.throwIfAborted()
-      this.#writing = values.replace(untilAborted(migratedEntries(code, state, this.options.log), signal), step)
+      this.#writing = values.replace(untilAborted(entries, signal), step)
       return this.#writing
     }
-    if (!this.#isKeyed) return write({ type: 'snapshot', snapshot: await this.#snapshot() })
+    if (code && !this.#isKeyed)
+      return write(migratedEntries(code, { type: 'snapshot', snapshot: await this.#snapshot() }, log))
     const view = values.view()
-    return write({ type: 'entries', entries: view.entries(), bytes: values.snapshotBytes }).finally(() => view.close())
+    const entries = code
+      ? migratedEntries(code, oldStateIn(view, this.name, values.snapshotBytes), log)
+      : withoutGrantsKeys(view.entries())
+    return write(entries).finally(() => view.close())
   }
 
   async close(): Promise<void> {

@@ -48,6 +48,7 @@ export function signerSetResponse({
     peersWithOlderRules: peersWithout('keyed-rules-5'),
     peersWithOlderEngine: peersWithout('keyed-rules-6'),
     peersWithoutQuickjs3: peersWithout('keyed-rules-7'),
+    peersWithoutQuickjs4: peersWithout('keyed-rules-8'),
     version1Problem: validateVersion1Limits(journal) ?? null,
   }
 }
