@@ -47,6 +47,19 @@ test('only the abandoned batch for which another batch waits is recovered early'
   assert.is(countRecoveries(cluster), 1)
 })
 
+test('with the tolerance 1/3, a blocking batch is recovered sooner if its root signer is disconnected', () => {
+  const recoveries = [false, true].map((isGone) => {
+    const cluster = new SmallCluster({ n: 5, tolerance: '1/3', fanout: 4 })
+    abandon(cluster, ['a'])
+    cluster.run(HOP_MS)
+    if (isGone) cluster.crash(ROOT)
+    cluster.propose(0, ['a'])
+    cluster.run(cluster.manifest.timing.hopTimeoutMs / 6)
+    return countRecoveries(cluster)
+  })
+  assert.equal(recoveries, [0, 1])
+})
+
 test('without short waits, the waiting batch is not executed soon', () => {
   assert.not.ok(executesSoon(withAbandonedBatches(['a'], 1, false), ['a']))
 })

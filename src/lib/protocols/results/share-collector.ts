@@ -67,9 +67,14 @@ export class ShareCollector {
     this.id = requestId(ctx.manifest.epoch, subjects)
   }
 
-  /** Asks just enough signers. */
+  /**
+   * Asks just enough signers, and f more with the tolerance 1/3 (RESULT-13). A faulty signer could
+   * otherwise delay every certificate, by responding just before the request is repeated.
+   */
   start(): void {
-    const needed = resultThreshold(this.ctx.manifest) - (this.lacksOwnShare ? 1 : 0)
+    const { manifest } = this.ctx
+    const spare = manifest.hasLockRound ? manifest.crashBound : 0
+    const needed = resultThreshold(manifest) + spare - (this.lacksOwnShare ? 1 : 0)
     this.#ask(this.#missingSigners().slice(0, needed))
   }
 
