@@ -128,7 +128,7 @@ export const manifest = untypedComponent(
     tree: [
       untypedObject({
         strategy: [oneOf('random', 'regional'), 'How signers are arranged.'],
-        fanout: [count, 'The number of children of a signer.'],
+        fanout: [count, 'The most children that a signer has.'],
       }),
       'The shape of the tree through which votes are collected.',
     ],
@@ -140,6 +140,10 @@ export const manifest = untypedComponent(
     priority: optional(
       oneOf('epoch'),
       'Present if coordinators and ties follow a [priority list](docs/protocol/batches.md#priority).',
+    ),
+    treeBytes: optional(
+      count,
+      'Present if [a tree’s width](docs/protocol/batches.md#the-tree) follows the size of its batch.',
     ),
     genesisState: optional(
       untypedObject({ digest: [id, 'The digest of the state.'], checksum: [id, 'The checksum of its export.'] }),

@@ -49,6 +49,13 @@ export default class InspectTree extends MusigCommand {
       dependsOn: ['manifest'],
       helpValue: 'I',
     }),
+    'batch-bytes': Flags.integer({
+      description:
+        'The size of the encoded batch, for use with the --manifest of a cluster with --fanout auto. The batch’s description in the API has it as batchBytes.',
+      min: 1,
+      dependsOn: ['manifest'],
+      helpValue: 'N',
+    }),
     ...fromFlag,
     ...clusterFlag,
   }
@@ -73,7 +80,7 @@ export default class InspectTree extends MusigCommand {
       )
     } else {
       const given = readManifest(await readJsonInput(manifest))
-      data = { ...offlineTree(args.id, given, root), numbers: readNumbers(location, given) }
+      data = { ...offlineTree(args.id, given, root, flags['batch-bytes']), numbers: readNumbers(location, given) }
       if (!data.numbers) notes.push(`the numbers are indexes in the manifest of epoch ${given.epoch}; go by the names`)
       for (const note of notes) this.warn(note)
     }
@@ -94,10 +101,10 @@ export default class InspectTree extends MusigCommand {
 }
 
 /**
- * Derives the tree of a batch from the manifest. Throws `BAD_INPUT` if the batch id is incomplete
- * or the root signer does not exist.
+ * Derives the tree of a batch from the manifest. Throws `BAD_INPUT` if the batch id is incomplete,
+ * the root signer does not exist, or a size is needed and missing.
  */
-function offlineTree(typed: string | undefined, manifest: Manifest, root: number): TreeData {
+function offlineTree(typed: string | undefined, manifest: Manifest, root: number, batchBytes?: number): TreeData {
   if (typed === undefined) throw new MusigError('BAD_INPUT', 'with --manifest, give the full id of a batch')
   const batchId = idPrefix(typed, 'batch')
   if (batchId.length !== 64)
@@ -107,7 +114,12 @@ function offlineTree(typed: string | undefined, manifest: Manifest, root: number
     )
   if (root >= manifest.n)
     throw new MusigError('BAD_INPUT', `there is no signer ${root}; they are numbered 0 to ${manifest.n - 1}`)
-  const tree = treeOf(batchId, root, manifest)
+  if (manifest.treeBytes !== undefined && batchBytes === undefined)
+    throw new MusigError(
+      'BAD_INPUT',
+      'the trees of this cluster depend on the size of the batch; give --batch-bytes, or leave out --manifest to ask the signers',
+    )
+  const tree = treeOf(batchId, root, manifest, batchBytes)
   const nodes = tree.permutation.map((signer) => ({
     signer,
     parent: tree.parentOf(signer) ?? null,

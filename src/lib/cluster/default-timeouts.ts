@@ -24,8 +24,9 @@ const PER_LATENCY_MS: Timing = {
 }
 
 /**
- * Returns the timeouts for n signers. `distanceMs` is the largest one-way latency between two
- * signers. The timeouts grow with both values, and do not depend on the machine that computes them.
+ * Returns the timeouts for n signers that share a machine. `distanceMs` is the largest one-way
+ * latency between two signers. The timeouts grow with both values, and do not depend on the machine
+ * that computes them.
  */
 export function timingFor(n: number, distanceMs = 0): Timing {
   const slowdown = Math.min(MAX_SLOWDOWN, Math.max(1, n / MAX_SIGNERS_AT_LOCAL_TIMING))
@@ -40,6 +41,11 @@ export function timingFor(n: number, distanceMs = 0): Timing {
     reachBackMs: wait('reachBackMs', 1),
     syncIntervalMs: wait('syncIntervalMs'),
   }
+}
+
+/** Returns the timeouts for any number of signers that each have their own machine. */
+export function deploymentTiming(distanceMs: number): Timing {
+  return timingFor(1, distanceMs)
 }
 
 /**

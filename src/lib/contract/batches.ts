@@ -167,6 +167,8 @@ export interface TimelineResponse {
   initiator: number
   /** The progress of the batch at this node. */
   status: BatchStatus
+  /** The size of the encoded batch. Present if the tree depends on it, with `--fanout auto`. */
+  batchBytes?: number
   /** The events. Null after a restart or after many newer batches. */
   moments: TimelineEvent[] | null
 }

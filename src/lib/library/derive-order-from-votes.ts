@@ -158,13 +158,14 @@ export function countVotes(votes: readonly Vote[], bounds: Bounds): VoteCount {
 /**
  * Returns the tree along which a batch travels from its root signer, and the order in which
  * coordinators take over if the root signer fails. Only the manifest's `clusterId`, `epoch`, `n`,
- * `tree`, `priority` and signer regions are used. Throws `BAD_INPUT` if the batch id is malformed
- * or `root` is not a signer index.
+ * `tree`, `treeBytes`, `priority` and signer regions are used. In a cluster with `--fanout auto`,
+ * also pass the `batchBytes` of the batch's description (`Client.description`). Throws `BAD_INPUT`
+ * if that size is missing, the batch id is malformed or `root` is not a signer index.
  *
  * @example
  * drawTreeSvg(buildTree(manifest, batchId, 0))
  */
-export function buildTree(manifest: TreeParameters, batchId: Id, root: number): BatchTree {
+export function buildTree(manifest: TreeParameters, batchId: Id, root: number, batchBytes?: number): BatchTree {
   if (!/^[0-9a-f]{64}$/.test(batchId))
     throw new MusigError('BAD_INPUT', `“${excerpt(batchId)}” is not a batch id; expected 64 lower-case hex characters`)
   checkSize(manifest.n)
@@ -175,9 +176,14 @@ export function buildTree(manifest: TreeParameters, batchId: Id, root: number): 
     )
   if (!Number.isInteger(root) || root < 0 || root >= manifest.n)
     throw new MusigError('BAD_INPUT', `there is no signer ${root}; the signers are numbered 0 to ${manifest.n - 1}`)
+  if (manifest.treeBytes !== undefined && !(Number.isSafeInteger(batchBytes) && Number(batchBytes) > 0))
+    throw new MusigError(
+      'BAD_INPUT',
+      `the trees of this cluster depend on the size of the batch, which is given as ${batchBytes}; pass the batchBytes of its description`,
+    )
   // The core caches by object, and the caller may have changed this one.
   const parameters = { ...manifest }
-  const tree = treeOf(batchId, root, parameters)
+  const tree = treeOf(batchId, root, parameters, batchBytes)
   const nodes = tree.permutation.map((signer) => ({
     signer,
     parent: tree.parentOf(signer) ?? null,

@@ -56,6 +56,8 @@ export interface RunOptions {
   /** Whether to encode every message to count its bytes. Default: true. */
   countBytes?: boolean
   timing?: Partial<Timing>
+  /** The manifest's `treeBytes`, which narrows the star topology for large batches. */
+  treeBytes?: number | undefined
   /** Protocol rules that a test disables, to show that the checkers notice. */
   rules?: Partial<Rules & ResultRules>
   /** Wraps a signer, for example to make it Byzantine. */
@@ -164,13 +166,14 @@ export function startRun(settings: Scenario, options: RunOptions = {}): Run {
   }
 }
 
-function signersFor(scenario: Scenario, { crypto, timing }: RunOptions): Signers {
+function signersFor(scenario: Scenario, { crypto, timing, treeBytes }: RunOptions): Signers {
   const { n, tolerance, deltaMs, topology, regions, tree, wideArea } = scenario
   return getSigners(crypto ?? FAKE, {
     n,
     tolerance,
     deltaMs,
     fanout: topology === 'star' ? Math.max(2, n - 1) : 2,
+    treeBytes,
     regions: regions > 1 ? Array.from({ length: regions }, (_, i) => `region-${i}`) : [],
     tree,
     timing: { ...(wideArea ? WIDE_AREA_TIMING : {}), ...timing },

@@ -28,6 +28,7 @@ export interface SignersOptions {
   tolerance: string
   deltaMs: number
   fanout: number
+  treeBytes?: number | undefined
   /** The region names, to which signers are assigned round-robin. Empty if there are no regions. */
   regions: readonly string[]
   /** Whether the tree follows the regions. Default: `regional`. */
@@ -77,6 +78,7 @@ function makeSigners(
     tolerance,
     deltaMs,
     fanout,
+    treeBytes,
     regions,
     tree = 'regional',
     timing,
@@ -102,6 +104,7 @@ function makeSigners(
     machine: 'mixing',
     test: true,
     tree: { strategy: regions.length > 0 ? tree : 'random', fanout },
+    ...(treeBytes !== undefined && { treeBytes }),
     window,
     ...(retentionSeconds > 0 && { retentionSeconds }),
     ...(timeBoundMs > 0 && { timeBoundMs }),

@@ -28,12 +28,14 @@ test('signers that are far apart wait at least as long as in the simulated runs 
 })
 
 test('by default up to 8 signers get one process each, and larger clusters one process per core', () => {
-  for (const cores of [1, 2, 4, 64]) for (const n of [1, 5, 8]) assert.is(defaultPack(n, undefined, cores), 1)
-  assert.equal(
-    [defaultPack(9, undefined, 2), defaultPack(31, undefined, 2), defaultPack(31, undefined, 64)],
-    [5, 16, 1],
-  )
-  assert.is(defaultPack(31, 'machine.js', 2), 1)
+  for (const cores of [1, 2, 4, 64]) for (const n of [1, 5, 8]) assert.is(defaultPack(n, 'ledger', cores), 1)
+  assert.equal([defaultPack(9, 'ledger', 2), defaultPack(31, 'ledger', 2), defaultPack(31, 'ledger', 64)], [5, 16, 1])
+})
+
+test('signers with a user’s state machine share processes only if it runs in the sandbox', () => {
+  const file = `sha256:${'a'.repeat(64)}`
+  assert.is(defaultPack(31, `${file}/keyed`, 2), 1)
+  assert.is(defaultPack(31, `${file}/quickjs3-1000000-64-256/keyed`, 2), 16)
 })
 
 test('each signer is in one process, and the last one may hold fewer', () => {

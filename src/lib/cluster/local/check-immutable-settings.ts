@@ -10,6 +10,7 @@ import { loadCrypto } from '../../crypto/load-crypto.js'
 import { machineFileName } from '../../execution/state-machine-loader.js'
 import { isBuiltInVersion, parseMachineName } from '../../machines/state-machine-versions.js'
 import { type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
+import { chosenFanout } from '../fanout.js'
 import { orderModeOf } from '../order-mode.js'
 import { checkSeed, type RequestedSettings } from './create-cluster.js'
 
@@ -32,7 +33,7 @@ export function checkImmutableSettings(wanted: RequestedSettings, record: Cluste
     ['--tolerance', requested && (requested.a * b === requested.b * a ? `${a}/${b}` : wanted.tolerance), `${a}/${b}`],
     ['--machine', wanted.machine, isBuiltInVersion(wanted.machine ?? '') ? `${machine}/${version}` : machine],
     ['--tree', wanted.tree, manifest.tree.strategy],
-    ['--fanout', wanted.fanout, manifest.tree.fanout],
+    ['--fanout', wanted.fanout, chosenFanout(manifest)],
     ['--delta', wanted.deltaMs, manifest.deltaMs],
     [
       '--time-bound',

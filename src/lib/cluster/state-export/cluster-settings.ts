@@ -2,6 +2,7 @@
 
 import type { ExportHeader } from '../../contract/state-export.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { chosenFanout } from '../fanout.js'
 
 /** Lists the settings under their names in a manifest. `none` stands for an absent field. */
 export function settingsOf(manifest: Manifest): NonNullable<ExportHeader['settings']> {
@@ -12,7 +13,7 @@ export function settingsOf(manifest: Manifest): NonNullable<ExportHeader['settin
     tolerance: `${tolerance.a}/${tolerance.b}`,
     ...{ deltaMs, retentionSeconds, timeBoundMs, priority, window, test },
     tree: tree.strategy,
-    fanout: tree.fanout,
+    fanout: chosenFanout(manifest),
     ...timing,
   }).map(([name, value]) => ({ name, value: String(value ?? 'none') }))
 }

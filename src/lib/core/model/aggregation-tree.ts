@@ -16,7 +16,7 @@ import type { Manifest } from './manifest.js'
  * The manifest fields that determine a batch's tree and its coordinators. Only the regions of
  * `signers` matter, and `epoch` and `priority` matter only for the coordinators.
  */
-export type TreeParameters = Pick<Manifest, 'clusterId' | 'n' | 'tree' | 'priority'> & {
+export type TreeParameters = Pick<Manifest, 'clusterId' | 'n' | 'tree' | 'treeBytes' | 'priority'> & {
   epoch?: number
   signers: readonly { region: string }[]
 }
@@ -135,25 +135,44 @@ const names = new WeakMap<TreeParameters, string>()
 
 /**
  * Returns the tree of a batch, rooted at the signer that proposed it. The result is deterministic.
+ * `batchBytes` matters only if the manifest has `treeBytes`, and never for the permutation.
  */
-export function treeOf(batchId: Id, root: number, parameters: TreeParameters): Tree {
-  const name = `${getOrAdd(names, parameters, () => nameOf(parameters))}/${batchId}/${root}`
-  const tree = getOrAdd(recent, name, () => makeTree(batchId, root, parameters))
+export function treeOf(batchId: Id, root: number, parameters: TreeParameters, batchBytes = 1): Tree {
+  const fanout = fanoutOf(parameters, batchBytes)
+  const name = `${getOrAdd(names, parameters, () => nameOf(parameters))}/${batchId}/${root}/${fanout}`
+  const tree = getOrAdd(recent, name, () => makeTree(batchId, root, parameters, fanout))
   dropOldest(recent, MAX_RECENT)
   return tree
+}
+
+/**
+ * Returns the fanout of a batch's tree (TREE-4). Of the trees with the fewest levels that the
+ * manifest allows, it chooses the narrowest, because a wider one would only cost bandwidth.
+ */
+function fanoutOf({ n, tree, treeBytes }: TreeParameters, batchBytes: number): number {
+  if (treeBytes === undefined) return tree.fanout
+  const widest = Math.max(2, Math.min(tree.fanout, Math.floor(treeBytes / batchBytes)))
+  const depth = depthWith(widest, n)
+  let fanout = 2
+  while (depthWith(fanout, n) > depth) fanout++
+  return fanout
+}
+
+function depthWith(fanout: number, n: number): number {
+  return n > 1 ? 1 + depthWith(fanout, Math.ceil((n - 1) / fanout)) : 0
 }
 
 function nameOf({ clusterId, n, tree, signers }: TreeParameters): string {
   return sha256Id(utf8(JSON.stringify([clusterId, n, tree, signers.map(({ region }) => region)])))
 }
 
-function makeTree(batchId: Id, root: number, parameters: TreeParameters): Tree {
+function makeTree(batchId: Id, root: number, parameters: TreeParameters, fanout: number): Tree {
   const seed = digestOf(utf8('musig/v1/tree\0'), fromHex(parameters.clusterId), fromHex(batchId))
   const permutation = shuffledSigners(seed, parameters.n)
   permutation.splice(permutation.indexOf(root), 1)
   permutation.unshift(root)
   const arranged = parameters.tree.strategy === 'regional' ? byRegion(permutation, parameters) : permutation
-  return new Tree(arranged, parameters.tree.fanout)
+  return new Tree(arranged, fanout)
 }
 
 /** Permutes the indexes of n signers with a Fisher–Yates shuffle. */

@@ -22,6 +22,11 @@ export const THRESHOLDS = {
   maxMissingBatches: 64 * 1024,
   /** A signer records the end of its settled batches whenever it has moved this far. */
   settledBatches: 64,
+  /**
+   * The most signers that a small cluster has. Its trees have few levels, and a message to all of
+   * its signers costs little.
+   */
+  smallClusterSigners: 16,
   /** The size of the recovery window. It holds all undecided batches of an honest root signer. */
   recoveryWindow: 32,
   /**

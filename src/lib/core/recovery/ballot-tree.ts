@@ -28,7 +28,7 @@ export class BallotTree {
     private readonly ctx: SignerContext,
     batch: Batch,
   ) {
-    this.tree = ctx.treeOf({ id: batch.id, initiator: ctx.coordinatorOf(batch, TREE_BALLOT) })
+    this.tree = ctx.treeOf({ id: batch.id, bytes: batch.bytes, initiator: ctx.coordinatorOf(batch, TREE_BALLOT) })
   }
 
   /** The nearest ancestor that is not bypassed, or undefined for the coordinator. */

@@ -122,10 +122,11 @@ export function treeWithFaults(source: BatchSource, batch: BatchInEpoch, timelin
 /** Fetches the timeline of a batch from all signers. */
 export async function fetchTimeline(
   { manifestOf, client, everyone }: BatchSource,
-  { batchId, epoch, initiator }: Pick<BatchInEpoch, 'batchId' | 'epoch' | 'initiator'>,
+  { batchId, epoch, initiator, batchBytes }: Pick<BatchInEpoch, 'batchId' | 'epoch' | 'initiator' | 'batchBytes'>,
 ): Promise<TimelineData> {
   const manifest = manifestOf(epoch)
-  return buildTimeline(manifest, batchId, initiator, await everyone(manifest, (from) => client.timeline(batchId, from)))
+  const reports = await everyone(manifest, (from) => client.timeline(batchId, from))
+  return buildTimeline(manifest, batchId, initiator, reports, batchBytes)
 }
 
 /**

@@ -21,6 +21,7 @@ export function manifestLines(manifest: Manifest): string[] {
     `${n} ${n === 1 ? 'signer' : 'signers'}, ${quorum} are a quorum`,
     boundsText(manifest),
     `They run the state machine ${displayName(machine)}, in ${trees} with up to ${tree.fanout} children`,
+    ...(manifest.treeBytes ? ['The larger a batch is, the narrower and deeper is its tree'] : []),
     ...sandboxLines('Its code', machine),
     ...(genesisState
       ? [`They start from the exported state with digest ${genesisState.digest} and checksum ${genesisState.checksum}`]

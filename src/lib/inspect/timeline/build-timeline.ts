@@ -39,8 +39,9 @@ export function buildTimeline(
   batchId: Id,
   initiator: number,
   reports: readonly (TimelineReport | null | undefined)[],
+  batchBytes?: number,
 ): TimelineData {
-  const tree = treeOf(batchId, initiator, manifest)
+  const tree = treeOf(batchId, initiator, manifest, batchBytes)
   const recorded = new Map(
     tree.permutation.flatMap((signer) =>
       reports[signer]?.moments ? [[signer, reports[signer].moments] as const] : [],

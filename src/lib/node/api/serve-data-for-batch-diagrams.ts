@@ -55,6 +55,7 @@ export function timelineResponse({ journal, timeline }: NodeState, batchId: Id):
   const drift = Date.now() - (performance.timeOrigin + performance.now())
   const origin = performance.timeOrigin + (Math.abs(drift) > DRIFT_MS ? drift : 0)
   const times = timeline.of(batchId)?.map((event) => ({ ...event, at: Math.round((origin + event.at) * 1000) / 1000 }))
-  const { epoch, initiator } = known.batch
-  return { batchId, epoch, initiator, status: statusOf(journal, known), moments: times ?? null }
+  const { epoch, initiator, bytes } = known.batch
+  const size = journal.manifest.treeBytes !== undefined && { batchBytes: bytes.length }
+  return { batchId, epoch, initiator, ...size, status: statusOf(journal, known), moments: times ?? null }
 }
