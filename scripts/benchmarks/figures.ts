@@ -19,10 +19,14 @@ import { type Load, loadsOf, METHOD, TRIAL_METHOD } from './figures/loads.js'
 import { describeApplicationSetup, describeSetup, etcdVersion } from './figures/setup.js'
 import { type Part, tableOf, withFigures } from './figures/tables.js'
 import { measureInTurns, type Result } from './figures/turns.js'
+import { wideAreaTable } from './figures/wide-area.js'
+import { withSection } from './markdown.js'
 
 const PAGE = join(packageFolder, 'docs', 'performance.md')
 const TRIAL_PAGE = join(packageFolder, 'tmp', 'performance.md')
 const RESULTS = join(packageFolder, 'tmp', 'figures.jsonl')
+/** This load runs in virtual time, so it needs neither turns nor saved results. */
+const WIDE_AREA = { name: 'wide-area' }
 
 const { values } = parseArgs({
   options: { earlier: { type: 'string' }, only: { type: 'string' }, trial: { type: 'boolean' } },
@@ -44,9 +48,10 @@ const { only, trial: isTrial } = values
 const earlier = values.earlier === undefined ? undefined : resolve(values.earlier)
 const method = isTrial ? TRIAL_METHOD : METHOD
 const loads = loadsOf(method)
-const isSelected = ({ name }: Load) => name.includes(only ?? '')
-if (!loads.some(isSelected))
-  refuse(`--only ${only} matches none of these loads: ${loads.map(({ name }) => name).join(', ')}`)
+const isSelected = ({ name }: Pick<Load, 'name'>) => name.includes(only ?? '')
+const choices = [...loads, WIDE_AREA]
+if (!choices.some(isSelected))
+  refuse(`--only ${only} matches none of these loads: ${choices.map(({ name }) => name).join(', ')}`)
 for (const folder of [packageFolder, earlier])
   if (folder && !existsSync(join(folder, 'dist', 'index.js'))) refuse(`${folder} has no build; run npm run build there`)
 
@@ -68,12 +73,19 @@ function writePage(part: Part, results: Map<string, Result>): void {
   else console.log(`${PAGE} is unchanged, because its figures have another setup; run without --only to replace them`)
 }
 
+mkdirSync(dirname(RESULTS), { recursive: true })
+if (isTrial) copyFileSync(PAGE, TRIAL_PAGE)
+if (isSelected(WIDE_AREA)) {
+  console.log(`${WIDE_AREA.name}, in one-way delays`)
+  const [table, file] = [await wideAreaTable(isTrial), isTrial ? TRIAL_PAGE : PAGE]
+  console.log(table)
+  writeFileSync(file, withSection(readFileSync(file, 'utf8'), WIDE_AREA.name, table))
+}
+
 const interruption = new AbortController()
 const stop = () => interruption.abort()
 process.on('SIGINT', stop).on('SIGTERM', stop)
 
-mkdirSync(dirname(RESULTS), { recursive: true })
-if (isTrial) copyFileSync(PAGE, TRIAL_PAGE)
 for (const part of parts) {
   const { setup } = part
   const results = readResults(setup)

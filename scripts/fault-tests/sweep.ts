@@ -17,9 +17,9 @@ import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
 import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { FailedSeeds } from './failed-seeds.js'
-import { FIRST_RANDOM_SEED } from './general/focus.js'
 import { runSweep, type Sweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
 import { SWEEPS } from './sweeps.js'
+import { FIRST_SEED_WITH_VARIED_TREES } from './tree-variation.js'
 
 const RULES = Object.keys({ ...ALL_RULES, ...ALL_RESULT_RULES })
 /** How many runs pass between two progress lines. */
@@ -45,7 +45,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   const minutes = Number(values.minutes ?? Number.POSITIVE_INFINITY)
   if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes} must be a positive number`)
   const [first, seeds] = [
-    Number(values.first ?? chosenSeed(randomInt(FIRST_RANDOM_SEED, 2 * FIRST_RANDOM_SEED))),
+    Number(values.first ?? chosenSeed(randomInt(FIRST_SEED_WITH_VARIED_TREES, 2 * FIRST_SEED_WITH_VARIED_TREES))),
     Number(values.seeds ?? (values.minutes ? 2 ** 32 : 100)),
   ]
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || first < 0 || seeds < 1)
@@ -98,7 +98,7 @@ async function main(): Promise<number> {
   const summary = await runSweep(sweep, options, (partial, seed) => {
     const failure = partial.failures.at(-1)
     if (!json && failure?.seed === seed) {
-      const flags = `--first ${seed} --seeds 1${options.isOneThird ? ' --tolerance 1/3' : ''}`
+      const flags = `--first ${seed} --seeds 1 --priority ${options.priority}${options.isOneThird ? ' --tolerance 1/3' : ''}`
       const { verdict, violations, command = `npm run sweep -- ${name} ${flags}` } = failure
       console.log([`${SEED_VARIABLE}=${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
     }

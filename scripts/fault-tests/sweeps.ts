@@ -4,12 +4,12 @@ import type { History } from '../../src/lib/simulator/history-of-simulated-run.j
 import { isFence } from '../../src/lib/simulator/reference-ordering.js'
 import { replicaSweep } from '../../test/replica/simulation/run.js'
 import { timerSweep } from '../../test/replica/simulation/timer-sweep.js'
-import { coreSweep, type SweepPlan } from './core-sweep.js'
+import { coreSweep, type SweepPlan, sweepOfSizes } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral } from './general/core-cluster.js'
 import { drawsPacer, withFocus } from './general/focus.js'
 import { variationOf } from './general/variation.js'
-import { drawsOneThird } from './one-third.js'
+import { drawsOneThird, LARGE_SIZES, MEDIUM_SIZES } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
 import { reconfigurationRun } from './reconfiguration-scenarios.js'
 import { resultRun } from './result-scenarios.js'
@@ -24,10 +24,10 @@ function hasUntimelyBatch({ signers }: History): boolean {
   return signers.some(({ executed }) => executed.some(({ value }) => value.untimely))
 }
 
-function orderingSweep(bound: Parameters<typeof orderingScenario>[0], description: string): Sweep {
+function orderingSweep(bound: Parameters<typeof orderingScenario>[0], description: string): Sweep & SweepPlan {
   return coreSweep({
     description,
-    runOf: (seed, isOneThird) => ({ scenario: orderingScenario(bound, seed, isOneThird), rules: {} }),
+    runOf: (seed, isOneThird, size) => ({ scenario: orderingScenario(bound, seed, isOneThird, size), rules: {} }),
     goal: 'executed batches',
     evaluate: (_, history) => ({ count: executedBatches(history).size }),
   })
@@ -97,8 +97,8 @@ const results: SweepPlan = {
 
 const general: SweepPlan = {
   description: 'Varied features and thresholds, an adversarial scheduler, and only a quorum healed',
-  runOf: (seed, isOneThird = drawsOneThird(seed)) => ({
-    scenario: withFocus(variationOf(seed, isOneThird)).scenario,
+  runOf: (seed, isOneThird = drawsOneThird(seed), size) => ({
+    scenario: withFocus(variationOf(seed, isOneThird, size), size).scenario,
     rules: {},
   }),
   simulate: simulateGeneral,
@@ -113,16 +113,35 @@ const general: SweepPlan = {
   }),
 }
 
+const crashes = orderingSweep('none', 'Crashes, state loss and network faults')
+const byzantine = orderingSweep('async', 'f_a Byzantine signers in any network')
+
+/** The cheaper runs are drawn more often. */
+const PLANS_OF_ANY_SIZE = [
+  crashes,
+  crashes,
+  byzantine,
+  byzantine,
+  byzantine,
+  byzantine,
+  reconfiguration,
+  time,
+  results,
+  general,
+]
+
 /** All sweeps, by the name that `npm run sweep` takes. */
 export const SWEEPS: Readonly<Record<string, Sweep>> = {
-  crashes: orderingSweep('none', 'Crashes, state loss and network faults'),
-  byzantine: orderingSweep('async', 'f_a Byzantine signers in any network'),
+  crashes,
+  byzantine,
   guard: orderingSweep('sync', 'f_s faulty signers with the synchrony guard'),
   reconfiguration: coreSweep(reconfiguration),
   time: coreSweep(time),
   'fair-order': coreSweep(fairOrder),
   results: coreSweep(results),
   general: coreSweep(general),
+  medium: sweepOfSizes(MEDIUM_SIZES, [...PLANS_OF_ANY_SIZE, fairOrder]),
+  large: sweepOfSizes(LARGE_SIZES, PLANS_OF_ANY_SIZE),
   replicas: replicaSweep,
   timers: timerSweep,
 }

@@ -7,8 +7,8 @@ import { boundsOf, parseTolerance } from '../../src/lib/core/model/manifest.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { reconfigurationRun } from './reconfiguration-scenarios.js'
 
-export function timeRun(seed: number, isOneThird = false): ReturnType<typeof reconfigurationRun> {
-  const { scenario: base, rules } = reconfigurationRun(seed, isOneThird)
+export function timeRun(seed: number, isOneThird = false, size?: number): ReturnType<typeof reconfigurationRun> {
+  const { scenario: base, rules } = reconfigurationRun(seed, isOneThird, size)
   const random = new SeededRandom(`time sweep/${seed}`)
   const one = (share: number) => random.fraction() < share
   const { inclusion, crashBound } = boundsOf(base.n - base.evicts, parseTolerance(base.tolerance))

@@ -28,6 +28,7 @@ import { START_UNIX_SECONDS, type World } from '../../../src/lib/simulator/simul
 import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
 import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
 import { unlessRejected } from '../mutator/mutation.js'
+import { ONE_THIRD_SIZES } from '../one-third.js'
 import { type Cluster, honestHosts, type Observer, type Script, spawn } from './cluster.js'
 import { course } from './course.js'
 import { Dice } from './dice.js'
@@ -68,6 +69,8 @@ class CoreCluster implements Cluster {
       timing,
       // Liveness must not depend on early recovery, which an attacker can delay with full batches.
       ...(variation.focus?.isPaced && { rules: { ...options.rules, shortWaits: false } }),
+      // Signers that forward along a tree would spoil the attacker's timing.
+      ...(variation.focus?.isPaced && { treeBytes: undefined }),
       ...(variation.hasIndexes && { memory: compactMemory }),
       reconfigurations: [],
       delayMs: (from, to, message) => {
@@ -257,7 +260,12 @@ function reasonToWait(cluster: CoreCluster): string | undefined {
 
 export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?: Moves): SweptRun {
   const isOneThird = scenario.tolerance === '1/3'
-  const variation = { ...withFocus(variationOf(scenario.seed, isOneThird)), scenario, ...(moves && { moves }) }
+  const size = isOneThird && !ONE_THIRD_SIZES.includes(scenario.n) ? scenario.n : undefined
+  const variation = {
+    ...withFocus(variationOf(scenario.seed, isOneThird, size), size),
+    scenario,
+    ...(moves && { moves }),
+  }
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)
     if (variation.moves.hasMutations) addMutators(cluster, scenario.seed, variation.focus, options.trace)

@@ -7,7 +7,7 @@ import { DELTA_MS, type Focus, type Variation } from './variation.js'
 
 /** Lower seeds have no focus, so that their runs stay the same. */
 export const FIRST_FOCUSED_SEED = 2_000_000_000
-/** Random seeds begin here. Lower ones have no `Pacer`, and no operators who change their minds. */
+/** No random seed is lower. Lower ones have no `Pacer`, and no operators who change their minds. */
 export const FIRST_RANDOM_SEED = 4_000_000_000
 
 export function drawsPacer(seed: number): boolean {
@@ -24,7 +24,7 @@ const NO_FOCUS: Focus = {
   attackedTypes: [],
 }
 
-export function withFocus(broad: Variation): Variation {
+export function withFocus(broad: Variation, size?: number): Variation {
   const { seed, tolerance } = broad.scenario
   const dice = new Dice(`focus/${seed}`)
   if (seed < FIRST_FOCUSED_SEED || dice.chance(0.25)) return broad
@@ -32,7 +32,7 @@ export function withFocus(broad: Variation): Variation {
   const phase = dice.pick(
     isOneThird ? ['recovery', 'recovery', 'epochs'] : ['recovery', 'epochs', 'rollbacks', 'rollbacks'],
   )
-  const n = isOneThird ? dice.pick([4, 4, 5]) : phase === 'rollbacks' ? 5 : 6
+  const n = size ?? (isOneThird ? dice.pick([4, 4, 5]) : phase === 'rollbacks' ? 5 : 6)
   const hasGuard = phase === 'rollbacks' || (!isOneThird && dice.chance(0.6))
   const quiet: Variation = {
     ...broad,

@@ -1,12 +1,13 @@
 /** The sizes and tolerances that `manifest create` and the manual recommend. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
+import { LARGE_SIZES, MEDIUM_SIZES, ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
 import { evictionWarning, productionAdvice } from '../../../src/lib/cluster/deployment/sizing-advice.js'
+import { treeFields } from '../../../src/lib/cluster/fanout.js'
 import { boundsOf } from '../../../src/lib/core/model/manifest.js'
 import { pageText } from '../../docs/shell-examples.js'
 
-const RECOMMENDED = { deltaMs: 0, retentionSeconds: 86_400, machine: 'ledger/4' }
+const RECOMMENDED = { deltaMs: 0, retentionSeconds: 86_400, machine: 'ledger/4', ...treeFields('random', 'auto') }
 const adviceFor = (n: number, a = 1, b = 2, more: object = {}): string =>
   productionAdvice({ ...boundsOf(n, { a, b }), ...RECOMMENDED, ...more }).join('\n')
 
@@ -29,7 +30,13 @@ test('mentions the tolerance 3/5 only where it tolerates more faults', () => {
 })
 
 test('the tolerance 1/3 is experimental exactly at the sizes that no sweep covers', () => {
-  for (let n = 4; n <= 31; n++) assert.match(adviceFor(n, 1, 3), ONE_THIRD_SIZES.includes(n) ? /^$/ : /experimental/)
+  const swept = [...ONE_THIRD_SIZES, ...MEDIUM_SIZES, ...LARGE_SIZES]
+  for (let n = 4; n <= 40; n++) assert.match(adviceFor(n, 1, 3), swept.includes(n) ? /^$/ : /experimental/)
+})
+
+test('recommends --fanout auto above ten signers', () => {
+  assert.is(adviceFor(10, 1, 3, { treeBytes: undefined }), '')
+  assert.match(adviceFor(11, 1, 3, { treeBytes: undefined }), /use --fanout auto/)
 })
 
 test('only an eviction that leaves no tolerance gets a warning', () => {

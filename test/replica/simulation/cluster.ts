@@ -81,7 +81,8 @@ export class Cluster implements World {
     const { manifest, keys } = getSigners(FAKE, {
       ...{ n, deltaMs, fanout, retentionSeconds, timeBoundMs, order: isFair ? 'fair' : 'default' },
       ...{ spare: variation.spareSigners, tolerance: variation.tolerance, regions: [], priority: 'epoch' },
-      timing: { hopTimeoutMs, recoveryTimeoutMs: 5 * hopTimeoutMs },
+      timing: { hopTimeoutMs, recoveryTimeoutMs: 5 * hopTimeoutMs, ...variation.timing },
+      treeBytes: variation.treeBytes,
     })
     this.dice = new Dice(`cluster/${seed}`)
     this.keys = keys

@@ -10,6 +10,7 @@ import {
   type Sweep,
   type SweepOptions,
 } from '../../../scripts/fault-tests/sweep-runner.js'
+import { treeTraitsOf, treeVariationOf } from '../../../scripts/fault-tests/tree-variation.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { Client } from './client.js'
 import { Cluster } from './cluster.js'
@@ -34,6 +35,7 @@ import {
   withMutations,
   withOneThird,
   withSecondThoughts,
+  withTrees,
 } from './variation.js'
 
 const RUN_LIMIT_MS = 3_600_000
@@ -44,7 +46,7 @@ export const replicaSweep: Sweep = {
   run(seed, { trace, without, isOneThird = drawsOneThird(seed) }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
     const losesStore = drawsLostStore(seed)
-    let variation = withMutations(withMoves(variationOf(seed)))
+    let variation = withMutations(withMoves(withTrees(variationOf(seed))))
     if (!losesStore) variation = withFocus(variation)
     if (isOneThird) variation = withOneThird(variation)
     return simulateReplicas(withSecondThoughts(losesStore ? withLostStore(variation) : variation), { trace })
@@ -137,6 +139,7 @@ function summarize({
     totals: { transactions: history.results.size, epochs: manifest.epoch, restarts, ...totals },
     traits: {
       ...traits,
+      ...treeTraitsOf(treeVariationOf(variation.seed), variation.n),
       [`${variation.n} signers`]: true,
       [ONE_THIRD]: manifest.hasLockRound,
       'the synchrony guard': variation.deltaMs > 0,

@@ -2,9 +2,11 @@
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { FIRST_FOCUSED_SEED, FIRST_RANDOM_SEED } from '../../../scripts/fault-tests/general/focus.js'
 import { ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
+import { treeVariationOf } from '../../../scripts/fault-tests/tree-variation.js'
 import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import { FAIR_ORDER_ATTACKS, RANDOM_ATTACKS, type SoloAttackName } from '../../../src/lib/byzantine/attack-catalog.js'
 import { platform } from '../../../src/lib/client/platform/node.js'
+import type { Timing } from '../../../src/lib/core/model/manifest.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import { RECENT_CHANGES } from '../../../src/lib/replica/results/values-by-height.js'
@@ -40,7 +42,11 @@ export function variationOf(seed: number) {
     deltaMs: dice.chance(0.8) ? DELTA_MS : 0,
     timeBoundMs: dice.chance(0.8) || isFair ? 10_000 : 0,
     fanout: dice.pick([2, 8]),
+    /** `withTrees` chooses this. */
+    treeBytes: undefined as number | undefined,
     hopTimeoutMs: dice.pick([400, 400, 1000]),
+    /** Replaces timeouts of the manifest. */
+    timing: {} as Partial<Timing>,
     batchSize: dice.pick([2, 100]),
     hasSigningThread: dice.chance(0.5),
     /** How long the signing thread takes for the client signatures of an input; 0 if it leaves them. */
@@ -144,6 +150,13 @@ export function withFocus(variation: Variation): Variation {
 export function withOneThird(variation: Variation): Variation {
   const n = new Dice(`one third/${variation.seed}`).pick(ONE_THIRD_SIZES)
   return { ...variation, n, tolerance: '1/3', deltaMs: 0, isSynchronous: false }
+}
+
+/** Varies the trees, and may lower the size from which a cluster is large. */
+export function withTrees(variation: Variation): Variation {
+  const { isWide, treeBytes, thresholds } = treeVariationOf(variation.seed)
+  const fanout = isWide ? LIMITS.signers : variation.fanout
+  return { ...variation, fanout, treeBytes, overrides: [...variation.overrides, [THRESHOLDS, thresholds]] }
 }
 
 /** Lower seeds rarely lose a store, so that their runs stay the same. */

@@ -1,12 +1,12 @@
 /** Leads operators to the configuration that operating/sizing.md recommends for production. */
-import { listOf } from '../../base/normalize-user-input.js'
 import { type Bounds, boundsOf, type Manifest, type Thresholds } from '../../core/model/manifest.js'
 import { isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
+import { chosenFanout, MAX_SIGNERS_IN_FLAT_TREE } from '../fanout.js'
 
-/** The numbers of signers with which the simulator's sweeps run the tolerance 1/3. */
-const SWEPT_SIZES: readonly number[] = [4, 5, 6, 7, 10]
+/** The most signers with which the simulator's sweeps run the tolerance 1/3. */
+const MAX_SWEPT_SIGNERS = 31
 
-type Settings = Thresholds & Pick<Manifest, 'deltaMs' | 'retentionSeconds' | 'machine'>
+type Settings = Thresholds & Pick<Manifest, 'deltaMs' | 'retentionSeconds' | 'machine' | 'tree' | 'treeBytes'>
 
 /** Returns a warning for each way in which a new cluster differs from the recommended one. */
 export function productionAdvice(settings: Settings): string[] {
@@ -17,7 +17,10 @@ export function productionAdvice(settings: Settings): string[] {
     weakness && `${weakness}; four signers with --tolerance 1/3 tolerate a crash or a Byzantine signer`,
     !hasLockRound &&
       `${guard}for production, use --tolerance 1/3 without --delta, and 4, 7 or 10 signers; the tolerance cannot be changed later`,
-    !weakness && n > 1 && untestedSizeAdvice(settings),
+    !weakness && n > 1 && sizeAdvice(settings),
+    n > MAX_SIGNERS_IN_FLAT_TREE &&
+      chosenFanout(settings) !== 'auto' &&
+      `with ${n} signers, use --fanout auto, which saves network delays for small batches and bandwidth for large ones; it cannot be changed later, and needs nodes and clients newer than 0.5.0`,
     retentionSeconds === undefined && 'without retention, the stores grow for ever; for production, use --retention 1d',
     isMachineFile(machine) &&
       !sandboxOf(machine) &&
@@ -41,11 +44,11 @@ function weaknessOf({ n, crashBound, asyncByzantineBound }: Thresholds): string 
   return asyncByzantineBound === 0 ? `${n} signers tolerate no Byzantine signer in a slow network` : undefined
 }
 
-function untestedSizeAdvice(bounds: Thresholds): string | undefined {
+function sizeAdvice(bounds: Thresholds): string | undefined {
   const { n, crashBound, asyncByzantineBound } = bounds
-  if (SWEPT_SIZES.includes(n)) return undefined
+  if (bounds.hasLockRound && n <= MAX_SWEPT_SIGNERS) return undefined
   if (bounds.hasLockRound)
-    return `the tolerance 1/3 is experimental with ${n} signers, because the simulator’s sweeps cover only ${listOf(SWEPT_SIZES.map(String))}`
+    return `the tolerance 1/3 is experimental with ${n} signers, because the simulator’s sweeps cover only up to ${MAX_SWEPT_SIGNERS}`
   const balanced = boundsOf(n, { a: 3, b: 5 })
   // A larger quorum is a deliberate choice of safety over availability.
   if (bounds.quorum > balanced.quorum || faultsTolerated(balanced) <= faultsTolerated(bounds)) return undefined
