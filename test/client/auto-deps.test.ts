@@ -19,12 +19,14 @@ import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
 /** A registry in which the key of a new invoice follows from a stored number. */
 const REGISTRY = `import 'musig:sandbox'
-export function apply({ payload, client, nonce }, state, { txId, timeMs }) {
+export function apply({ payload, client, nonce }, state, { txId, timeMs, heights }) {
   const { op, book, sequence, reason, key } = JSON.parse(new TextDecoder().decode(payload))
   if (op === 'decline') return { ok: false, reason: state.get(book) ?? reason }
   if (op === 'write') state.set(key ?? 'nonce:' + nonce.toHex(), 1)
   if (op === 'dated') state.set(timeMs > 0 ? 'today' : '1970', 1)
   if (op === 'clock') return { ok: true, result: timeMs > 0 }
+  if (op === 'height') state.set('at:' + (state.get(book) ?? heights.get(book)), 1)
+  if (op === 'many') for (let i = 0; i < sequence; i++) state.get('many:' + i)
   if (op === 'endless') state.set(txId, 1)
   if (op !== 'add') return { ok: true, result: null }
   const sender = book + ':sender:' + client.toHex()
@@ -117,6 +119,22 @@ async function race(book: string): Promise<void> {
     'a client that lost has succeeded later',
   )
 }
+
+test('a search returns exactly the keys that are used, up to the limit', async () => {
+  let found: string[] = []
+  for (const proxy of cluster.proxies)
+    proxy.lies = lying(
+      withDeps((deps) => (found = deps)),
+      false,
+    )
+  const { client } = cluster.connect()
+  await client.submitJson({ op: 'height', book: 'new' }, auto)
+  assert.equal(found, ['at:1', 'new'])
+  await client.submitJson({ op: 'many', sequence: 64 }, auto)
+  assert.is(found.length, 64)
+  for (const proxy of cluster.proxies) proxy.lies = {}
+  assert.match((await errorOf(client.submitJson({ op: 'many', sequence: 65 }, auto))).message, 'such as “many:64”')
+})
 
 test('20 clients race for keys that depend on stored data', () => race('honest'))
 

@@ -22,6 +22,11 @@ export interface Task {
   position: Position
 }
 
+export interface DryRunTask extends Task {
+  /** Whether only its keys matter. The sandbox then goes on after an undeclared key. */
+  isSearch?: boolean
+}
+
 /** What a batch has done to the values of a keyed state machine. */
 export interface BatchValues {
   /** Until the commit, returns the last value that the finished tasks wrote to a key, if any. */
@@ -68,6 +73,10 @@ export interface DryRunResult {
   receipt: Receipt
   writes: [key: string, value: string | null | undefined][]
   undeclaredKey?: string | undefined
+  /** The keys that a search in the sandbox was allowed to use, in the order of their first use. */
+  usedKeys?: string[]
+  /** How long a worker took. */
+  durationMs?: number
   exception?: MachineException | undefined
   used?: BudgetAmounts | undefined
 }
@@ -123,7 +132,7 @@ export interface MachineRuntime {
    */
   check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]>
   /** Runs a task on these values without any effect. A whole-state machine cannot do that. */
-  dryRun?(task: Task, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> | undefined
+  dryRun?(task: DryRunTask, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> | undefined
   /**
    * Whether this runtime recently failed a transaction because it used an undeclared key. The
    * receipt cannot show that, because an application may return the same reason.

@@ -7,13 +7,17 @@ import { canonicalReceipt, isPackable, ReceiptText } from '../../base/receipt-te
 import type { Transaction } from '../../core/model/transaction.js'
 import type { StoredEntry, StoredValue } from '../../machines/keyed-state-machine.js'
 import { type Position, type Receipt, withTimeMs } from '../../machines/state-machine.js'
-import type { Task } from '../machine-runtime.js'
+import type { DryRunTask, Task } from '../machine-runtime.js'
 import { type PackedTransactions, packTransactions, unpackTransactions } from '../threads/packed-transactions.js'
+
+/** Stands for a value that the worker must fetch if it needs it (`value-loader.ts`). */
+export const NOT_SENT = false
+export type SentValue = StoredValue | typeof NOT_SENT
 
 /** One call of the state machine. */
 export type Call =
   | { type: 'apply'; transaction: Transaction; position: Position; maxLength: number }
-  | { type: 'dryRun'; transaction: Transaction; position: Position; entries: readonly StoredEntry[] }
+  | { type: 'dryRun'; transaction: Transaction; position: Position; isSearch: boolean; entries: readonly StoredEntry[] }
   | { type: 'check'; transaction: Transaction }
   | { type: 'keysOf' | 'isDefaultPath'; path: string }
   | { type: 'query'; path: string; entries: readonly StoredEntry[] }
@@ -64,20 +68,20 @@ export class CallGroupBuilder {
    * value is sent only with the first task on its key, because the worker has the later ones. If
    * the result has more than `maxLength` characters, the worker discards it and ends the group.
    */
-  addApply({ transaction, position }: Task, read: (key: string) => StoredValue, maxLength = ANY_LENGTH): void {
+  addApply({ transaction, position }: Task, read: (key: string) => SentValue, maxLength = ANY_LENGTH): void {
     this.#fields.push('apply', position.txId, position.batchId, position.index, position.timeMs, maxLength)
     for (const key of transaction.deps) {
       const value = this.#sentKeys.has(key) ? undefined : read(key)
       this.#sentKeys.add(key)
       this.#fields.push(position.heights.get(key) ?? 0, value)
-      this.size += value?.length ?? 0
+      if (value) this.size += value.length
     }
     this.#addTransaction(transaction)
   }
 
   /** A dry run has values of its own, so that no other call sees its writes. */
-  addDryRun({ transaction, position }: Task, entries: readonly StoredEntry[]): void {
-    this.#fields.push('dryRun', position)
+  addDryRun({ transaction, position, isSearch = false }: DryRunTask, entries: readonly StoredEntry[]): void {
+    this.#fields.push('dryRun', position, isSearch)
     this.#addEntries(entries)
     this.#addTransaction(transaction)
   }
@@ -119,9 +123,9 @@ export class CallGroupBuilder {
  * Returns the calls of a group, and the values of their keys as they are before the first call.
  * The transactions share memory, so the state machine must get copies.
  */
-export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<string, StoredValue> } {
+export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<string, SentValue> } {
   const transactions = unpackTransactions(group.transactions, 'subarray')
-  const [calls, values] = [[] as Call[], new Map<string, StoredValue>()]
+  const [calls, values] = [[] as Call[], new Map<string, SentValue>()]
   let [field, transactionIndex] = [0, 0]
   const next = <Field>() => group.fields[field++] as Field
   while (field < group.fields.length) {
@@ -131,14 +135,14 @@ export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<st
     else {
       const transaction = transactions[transactionIndex++] as Transaction
       if (type === 'check') calls.push({ type, transaction })
-      else if (type === 'dryRun') calls.push({ type, transaction, position: next(), entries: next() })
+      else if (type === 'dryRun') calls.push({ type, transaction, position: next(), isSearch: next(), entries: next() })
       else {
         const heights = new Map<string, number>()
         const position: Position = { txId: next(), batchId: next(), index: next(), heights }
         calls.push({ type, transaction, position: withTimeMs(position, next()), maxLength: next() })
         for (const key of transaction.deps) {
           heights.set(key, next())
-          const value = next<StoredValue>()
+          const value = next<SentValue>()
           if (value !== undefined) values.set(key, value)
         }
       }

@@ -16,6 +16,7 @@ import {
 } from './call-group.js'
 import { type DryRunnable, loadWithDryRuns } from './dry-run.js'
 import { GroupProgress } from './group-progress.js'
+import { GroupValues } from './group-values.js'
 import type { KeyedFunctions, OptionalFunction } from './keyed-functions.js'
 
 /** A migration returns its entries in parts of about this many characters. */
@@ -68,13 +69,13 @@ async function runGroup(
   group: CallGroup,
   progress: GroupProgress,
 ): Promise<string | undefined> {
-  const { calls, values } = readCallGroup(group)
-  const read = (key: string) => values.get(key)
+  const { calls, values: sent } = readCallGroup(group)
+  const values = new GroupValues(sent, host.fetchValue)
   for (const [index, call] of calls.entries()) {
     if (!progress.begin(index)) break
     host.begin(call.type === 'dryRun' ? 'apply' : call.type === 'isDefaultPath' ? 'keysOf' : call.type, index)
     const startedAt = performance.now()
-    const pending = startCall(functions, call, read)
+    const pending = startCall(functions, call, values.get)
     // A module's functions are synchronous, and need not pay for a promise.
     const result = pending instanceof Promise ? await pending : pending
     // Other results are wrapped in an object, in which undefined remains distinct from null.
@@ -119,7 +120,7 @@ async function runQuery(
 }
 
 /** Returns the JSON of an `ApplyResult`, and shows its writes to the later calls of the group. */
-function applied(result: KeyedResult, values: Map<string, StoredValue>, startedAt: number): string {
+function applied(result: KeyedResult, values: GroupValues, startedAt: number): string {
   const { receipt, writes, undeclaredKey } = result
   const written: ApplyResult[1] = []
   for (const [key, value] of writes) {

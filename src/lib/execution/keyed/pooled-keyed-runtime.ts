@@ -14,7 +14,7 @@ import { DEFAULT_MACHINE_WORKERS } from '../../machines/worker-counts.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
 import { sharesOf } from '../../system/process-limits.js'
 import type { MachineCode } from '../machine-code.js'
-import type { BatchTasks, DryRunResult, RepairableRuntime, Task } from '../machine-runtime.js'
+import type { BatchTasks, DryRunResult, DryRunTask, RepairableRuntime } from '../machine-runtime.js'
 import type { MachineLog, MachineMonitor } from '../state-machine-monitor.js'
 import { MachineEnded } from '../threads/machine-thread.js'
 import type { MachineLimits } from '../threads/thread-protocol.js'
@@ -45,10 +45,12 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
   static async start(options: PooledRuntimeOptions): Promise<PooledKeyedRuntime> {
     const { code, monitor, log, limits, spareCores, workers = defaultWorkers(code) } = options
     const onFailure = monitor.failed.bind(monitor)
-    return new PooledKeyedRuntime(
-      await WorkerPool.start(code, { maxWorkers: workers, log, limits, spareCores, onFailure }),
+    const readValue = (key: string) => runtime.state.get(key)
+    const runtime: PooledKeyedRuntime = new PooledKeyedRuntime(
+      await WorkerPool.start(code, { maxWorkers: workers, log, limits, spareCores, onFailure, readValue }),
       options,
     )
+    return runtime
   }
 
   private constructor(
@@ -94,7 +96,7 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     })
   }
 
-  dryRun(task: Task, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> {
+  dryRun(task: DryRunTask, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> {
     return this.#calls.read((group) => group.addDryRun(task, entries), signal)
   }
 

@@ -9,10 +9,11 @@ import { MusigError, present } from '../../base/errors.js'
 import type { BatchTasks, Task } from '../machine-runtime.js'
 import type { MachineMonitor } from '../state-machine-monitor.js'
 import { MachineEnded } from '../threads/machine-thread.js'
-import { type ApplyResult, type CallGroupBuilder, receiptIn } from './call-group.js'
+import { type ApplyResult, type CallGroupBuilder, receiptIn, type SentValue } from './call-group.js'
 import { Job, Line } from './job-queue.js'
 import type { BusyKeys, TaskListener } from './read-consistent-entries.js'
 import type { OpenBatch, UncommittedState } from './uncommitted-state.js'
+import { ValueLoader } from './value-loader.js'
 import type { WorkerPool } from './worker-pool.js'
 
 /**
@@ -34,6 +35,8 @@ class TaskJob extends Job {
   declare readonly followers: TaskJob[]
   /** The held transaction that this task is, or that it depends on. */
   heldBy: Id | undefined
+  /** The time that loading its values took, which is part of what the transaction costs. */
+  loadMs = 0
 
   constructor(
     private readonly scheduler: TaskScheduler,
@@ -51,7 +54,9 @@ class TaskJob extends Job {
   }
 
   addTo(group: CallGroupBuilder): void {
-    group.addApply(this.task, this.scheduler.state.get, this.scheduler.maxResultLength(this))
+    const startedAt = performance.now()
+    group.addApply(this.task, this.scheduler.loaderForTask(), this.scheduler.maxResultLength(this))
+    this.loadMs += performance.now() - startedAt
   }
 
   override onTooLong(): void {
@@ -81,6 +86,7 @@ export class TaskScheduler implements BusyKeys {
   /** The number of unfinished tasks that are not held and depend on none that is. */
   #active = 0
   readonly #idleWaiters: (() => void)[] = []
+  readonly #loader: ValueLoader
   #isClosed = false
 
   constructor(
@@ -88,6 +94,7 @@ export class TaskScheduler implements BusyKeys {
     private readonly pool: WorkerPool,
     private readonly monitor: MachineMonitor,
   ) {
+    this.#loader = new ValueLoader(state.get)
     state.onRoom = () => pool.retryPaused()
   }
 
@@ -111,6 +118,10 @@ export class TaskScheduler implements BusyKeys {
     }
   }
 
+  loaderForTask(): (key: string) => SentValue {
+    return this.pool.canFetchValues ? this.#loader.forTask() : this.state.get
+  }
+
   isPaused({ open, line }: TaskJob): boolean {
     return !this.#hasRoom(open) && (line.hasLongResults || this.state.isOldest(open))
   }
@@ -131,11 +142,14 @@ export class TaskScheduler implements BusyKeys {
     const receipt = receiptIn(sent)
     const { task, open } = job
     if (usedUndeclaredKey) dropOldest(this.undeclaredUses.add(task.position.txId), MAX_UNDECLARED_USES)
-    for (const [key, value, before] of writes) this.state.write(open, key, value ?? undefined, before)
+    for (const [key, value, before] of writes) {
+      this.state.write(open, key, value ?? undefined, before)
+      this.#loader.noteLength(key, value?.length ?? 0)
+    }
     this.state.addReceipt(open, job.index, receipt)
     for (const key of task.transaction.deps) if (this.#last.get(key) === job) this.#last.delete(key)
     this.#wakeReaders(job)
-    this.monitor.applied(task.position.txId, microseconds / 1000)
+    this.monitor.applied(task.position.txId, job.loadMs + microseconds / 1000)
     job.batch.onReceipt(task, receipt)
     this.#deactivate(1)
   }

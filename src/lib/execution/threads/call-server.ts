@@ -4,7 +4,7 @@
  */
 
 import type { Id } from '../../base/bytes.js'
-import { MusigError } from '../../base/errors.js'
+import { MusigError, present } from '../../base/errors.js'
 import type { MachineCall } from '../../contract/machine-status.js'
 import { messageOf } from '../../machines/untrusted-calls.js'
 import { createKeyedCalls } from '../keyed/keyed-calls.js'
@@ -50,6 +50,7 @@ export class CallServer {
     private readonly data: ServerData,
     memory: ArrayBufferLike,
     private readonly send: (report: Report) => void,
+    private readonly fetchValue?: MachineHost['fetchValue'],
   ) {
     const print = (error: unknown) => this.#output.write(`${error instanceof Error ? error.stack : messageOf(error)}\n`)
     // A rejected promise is only printed. It cannot affect a receipt, and if it ended the thread
@@ -111,6 +112,7 @@ export class CallServer {
         code: await this.#loadCode(),
         limits,
         callMemory: this.#progress.callMemory,
+        fetchValue: (key) => present(this.fetchValue, 'a way to fetch values')(key),
         begin: (call, index = 0, txId) => this.#begin(call, index, txId),
         failed: (call, error, txId) => this.#failed(call, error, txId),
         locate: (error) => this.#lines.framesOf(error),

@@ -14,6 +14,8 @@ export interface MachineHost {
   readonly limits: MachineLimits
   /** Memory that the thread's owner can read at any time, even after a crash. */
   readonly callMemory: Buffer
+  /** In the sandbox, blocks until the thread's owner has sent the latest value of a key. */
+  readonly fetchValue: (key: string) => string | undefined
   /** Returns the frames of an error's stack that are in the user's sources. */
   locate(error: unknown): string[]
   /**

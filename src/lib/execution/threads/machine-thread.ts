@@ -6,13 +6,14 @@
 import { closeSync, existsSync } from 'node:fs'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads'
 import { type Id, shorten } from '../../base/bytes.js'
-import { MusigError } from '../../base/errors.js'
+import { MusigError, present, reasonOf } from '../../base/errors.js'
 import type { MachineCall } from '../../contract/machine-status.js'
 import { canShareMemory, createMemory } from '../../system/process-memory.js'
 import { startThread } from '../../system/worker-threads.js'
 import type { MachineCode } from '../machine-code.js'
 import type { MachineLog } from '../state-machine-monitor.js'
 import {
+  type FetchedValue,
   MACHINE_LIMITS,
   type MachineLimits,
   MEMORY_BYTES,
@@ -31,6 +32,8 @@ export interface MachineThreadOptions {
   limits?: Partial<MachineLimits> | undefined
   /** Called when a function of the state machine threw or returned an invalid value. */
   onFailure?: (call: MachineCall, error: unknown, txId: Id | null) => void
+  /** Supplies the values that the thread fetches. */
+  readValue?: (key: string) => string | undefined
   /** Called once if the state machine ends the thread. It is not called for `close`. */
   onEnded?: (error: MachineEnded) => void
 }
@@ -210,12 +213,26 @@ export class MachineThread<Calls> {
         if (report.error instanceof Error && report.frames.length > 0)
           report.error.stack = [report.error, ...report.frames].join('\n    at ')
         return onFailure?.(report.call, report.error, report.txId)
+      case 'fetch':
+        return this.#sendValue(report.key)
       case 'warning':
         return log?.warn(report.fields, report.message)
       case 'output':
         this.#lastOutput = report.line
         if (log) log.info({ machine: report.line }, 'output from the state machine')
         else if (this.code.kind === 'module') process.stderr.write(`${report.line.replace(/\p{Cc}/gu, ' ')}\n`)
+    }
+  }
+
+  /** A failure of the store ends the thread, so that it can never become a receipt. */
+  #sendValue(key: string): void {
+    try {
+      const value = present(this.options.readValue, 'a source of values')(key)
+      this.#port.postMessage({ type: 'value', value } satisfies FetchedValue)
+      this.#reports.announce()
+    } catch (error) {
+      this.options.log?.error({ reason: reasonOf(error) }, 'cannot read a value for the state machine')
+      this.#end('needs a value that the store cannot read')
     }
   }
 

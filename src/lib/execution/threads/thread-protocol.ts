@@ -61,12 +61,16 @@ export type CallRequest = { type: 'call'; name: string; args: unknown[] }
 /** A message to a machine thread. Only a thread that has a child process is asked to close. */
 export type Request = CallRequest | { type: 'close' }
 
+/** The response to a `fetch`, for which the thread blocks. */
+export type FetchedValue = { type: 'value'; value: string | undefined }
+
 /** A message from a machine thread. Loading and each call end in a `result` or an `error`. */
 export type Report =
   | { type: 'result'; value: unknown }
   | { type: 'error'; code: ErrorCode; message: string }
   | { type: 'ended'; reason: string }
   | { type: 'failure'; call: MachineCall; error: unknown; txId: Id | null; frames: string[] }
+  | { type: 'fetch'; key: string }
   | { type: 'output'; line: string }
   | { type: 'warning'; fields: object; message: string }
 
@@ -116,7 +120,7 @@ export class Progress {
   }
 }
 
-/** Wakes an owner that blocks until a call has ended. */
+/** Wakes an owner that blocks until a call has ended, or a thread that waits for a value. */
 export class ReportSignal {
   readonly #cell: Int32Array
 

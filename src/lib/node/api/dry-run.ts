@@ -58,7 +58,12 @@ export async function readTrialTransaction({ node, request }: RequestContext): P
 }
 
 /** Runs a transaction once. `before` has the values of its keys, and `name` is the state machine. */
-export async function runUnordered(context: RequestContext, transaction: Transaction, deadline: number) {
+export async function runUnordered(
+  context: RequestContext,
+  transaction: Transaction,
+  deadline: number,
+  isSearch = false,
+) {
   const { executor, manifest } = context.node.state
   const held = new HeldValues(context.lease)
   try {
@@ -67,7 +72,7 @@ export async function runUnordered(context: RequestContext, transaction: Transac
     const { name = manifest.machine, pendingSteps } = executor.runtime
     if (pendingSteps) throw new MusigError('BUSY', 'this signer is changing its state machine; try again later')
     const before = new Map(values.flatMap(({ key, text }) => (text === null ? [] : [[key, text]])))
-    const task = { transaction, position: nextPosition(context, transaction) }
+    const task = { transaction, position: nextPosition(context, transaction), isSearch }
     const result = await executor.runtime.dryRun?.(task, [...before], context.caller().signal)
     invariant(result, 'a keyed runtime has dry runs')
     return { result, before, name }

@@ -1,0 +1,88 @@
+// runs in CI
+/** A worker of the sandbox fetches large values, and those of a search for keys, when it needs them. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { MusigError, present } from '../../../src/lib/base/errors.js'
+import type { PooledKeyedRuntime } from '../../../src/lib/execution/keyed/pooled-keyed-runtime.js'
+import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
+import { until } from '../../until.js'
+import { Bench, newFolder, startPooled, TestBatch } from './runtime-bench.js'
+
+const NOTES = `import 'musig:sandbox'
+export function apply({ payload }, state) {
+  const { read = [], write = [], length } = JSON.parse(new TextDecoder().decode(payload))
+  try {
+    const result = read.map((key) => state.get(key)?.length ?? 0)
+    for (const key of write) state.set(key, length ? 'x'.repeat(length) : null)
+    return { ok: true, result }
+  } catch {
+    return { ok: true, result: 'caught' }
+  }
+}`
+type Script = { read?: string[]; write?: string[]; length?: number }
+const deps = [...'abcdefghijklmnop']
+let bench: Bench<PooledKeyedRuntime, Script>
+let loaded: string[] = []
+let isBroken = false
+
+test.before(async () => {
+  const file = join(newFolder(), 'notes.mjs')
+  writeFileSync(file, NOTES)
+  bench = new Bench(await startPooled(await readMachineCode(await machineFileName(file), file), { workers: 2 }))
+  const { values } = bench.runtime
+  const getLatest = values.getLatest.bind(values)
+  values.getLatest = (key) => {
+    if (isBroken) throw new MusigError('STORE_FAILED', 'the disk has failed')
+    loaded.push(key)
+    return getLatest(key)
+  }
+})
+test.after(() => bench.runtime.close())
+
+async function resultsOf(...scripts: Script[]): Promise<unknown[]> {
+  loaded = []
+  const batch = bench.start(scripts.map((script) => ({ deps, script })))
+  await until('the batch is committed', () => bench.commitAll())
+  return batch.receipts.map((receipt) => (receipt?.ok ? receipt.result : receipt?.reason))
+}
+
+test('a large value is loaded only when it is read', async () => {
+  await resultsOf({ write: deps, length: 20_000 })
+  assert.equal(await resultsOf({}, { read: ['c'] }, {}), [[], [20_000], []])
+  assert.equal(loaded, ['c'])
+})
+
+test('few of many medium values are loaded in advance', async () => {
+  await resultsOf({ write: deps, length: 16_000 })
+  assert.equal(await resultsOf({ read: ['p'] }), [[16_000]])
+  assert.equal(loaded, [...'abcdep'])
+})
+
+test('a read sees the earlier writes and deletions of its group', async () => {
+  await resultsOf({ write: deps, length: 20_000 })
+  const changes = [30_000, 0, 5, 40_000, 0].map((length) => ({ read: ['a'], write: ['a'], length }))
+  assert.equal(await resultsOf(...changes), [[20_000], [30_000], [0], [5], [40_000]])
+})
+
+test('one run of a search finds all keys, and a plain dry run stops at the first', async () => {
+  await resultsOf({ write: deps, length: 7 })
+  const task = present(
+    new TestBatch(0, [{ deps: ['z'], script: { read: ['c', 'z', 'a'], write: ['b'] } }]).tasks[0],
+    'a task',
+  )
+  const { usedKeys, receipt } = await bench.runtime.dryRun({ ...task, isSearch: true }, [])
+  assert.equal([usedKeys, receipt], [[...'czab'], { ok: true, result: [7, 0, 7] }])
+  assert.is((await bench.runtime.dryRun(task, [])).undeclaredKey, 'c')
+})
+
+test('a value that the store cannot read never leads to a receipt', async () => {
+  await resultsOf({ write: deps, length: 20_000 })
+  isBroken = true
+  const batch = bench.start([{ deps, script: { read: ['a'] } }])
+  await until('the transaction ends', () => batch.fatal.size > 0 || batch.isComplete)
+  assert.equal(batch.finished, [])
+})
+
+test.run()
