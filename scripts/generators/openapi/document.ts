@@ -111,9 +111,14 @@ function responsesOf({ role, body, responses, errors }: DescribedRoute): object 
 }
 
 /** The empty requirement stands for a read over `http://`, which needs no token. */
-function securityOf({ role, method, acceptsTokenInUrl }: DescribedRoute): object[] {
+function securityOf({ role, method, acceptsTokenInUrl, forUsers }: DescribedRoute): object[] {
   if (role === null) return []
-  return [{ token: [role] }, ...(acceptsTokenInUrl ? [{ tokenInUrl: [role] }] : []), ...(method === 'GET' ? [{}] : [])]
+  return [
+    { token: [role] },
+    ...(forUsers ? [{ token: ['user'] }] : []),
+    ...(acceptsTokenInUrl ? [{ tokenInUrl: [role] }] : []),
+    ...(method === 'GET' ? [{}] : []),
+  ]
 }
 
 function operationObject(route: DescribedRoute): object {
@@ -155,7 +160,7 @@ export function openApiDocument(): object {
           type: 'http',
           scheme: 'bearer',
           description:
-            'Over `http://`, only writes need a token, which is the cluster’s. Over `https://`, and from a web page of another origin, every request except `GET /healthz` needs a token from `musig access add`. Send each signer only its own credential, from `musig access credentials`, because it could use the token itself at the others. The role `submit` includes `read`, and `operate` includes both.',
+            'Over `http://`, only writes need a token, which is the cluster’s. Over `https://`, and from a web page of another origin, every request except `GET /healthz` needs a token from `musig access add`. Send each signer only its own credential, from `musig access credentials`, because it could use the token itself at the others. The role `submit` includes `read`, and `operate` includes both. The role `user` allows only the routes that name it, for the user’s own data.',
         },
         tokenInUrl: {
           type: 'apiKey',

@@ -1,6 +1,6 @@
 /** The schema of an error response (reference/errors.md). */
 import { HTTP_STATUS } from '../../../src/lib/contract/api-constants.js'
-import { boolean, count, id, oneOf, optional, text, untypedComponent } from './schema.js'
+import { boolean, count, id, list, oneOf, optional, text, untypedComponent } from './schema.js'
 
 const error = untypedComponent('ApiError', 'What failed.', {
   code: [oneOf(...Object.keys(HTTP_STATUS)), 'The [error code](docs/reference/errors.md#error-codes).'],
@@ -11,6 +11,7 @@ const error = untypedComponent('ApiError', 'What failed.', {
   ],
   txId: optional(id, 'The submitted transaction that the error is about.'),
   afterMs: optional(count, 'With `BUSY`: how long to wait before the next attempt.'),
+  keys: optional(list(text), 'With the status 403: the keys or the path that the user may not read.'),
   reason: optional(oneOf('pruned', 'diverged'), 'With the status 410: why the subscription cannot resume.'),
 })
 

@@ -159,9 +159,12 @@ function schemaSection([name, schema]: [string, JsonSchema]): Section {
 /** Returns the text of the page. */
 export function referencePage(): string {
   const routes = describedRoutes()
-  const overview = routes.map(({ method, path, role }) => {
+  const overview = routes.map(({ method, path, role, forUsers }) => {
     const title = `${method} ${path}`
-    return [`[\`${title}\`](#${anchorOf(title)})`, role ? `\`${role}\`` : 'none']
+    return [
+      `[\`${title}\`](#${anchorOf(title)})`,
+      role ? `\`${role}\`${forUsers ? ' or [`user`](docs/reference/users.md#routes)' : ''}` : 'none',
+    ]
   })
   const blocks = [
     INTRODUCTION,

@@ -9,6 +9,7 @@ import type { Reply } from '../../replica/driver.js'
 import { refusalsOf } from './admit-transactions.js'
 import type { NodeState } from './response-builders.js'
 import type { JsonResponse } from './route-handlers.js'
+import type { User } from './users/user.js'
 
 /**
  * Responds with the indexes of the transactions that this signer does not hold. Throws `BAD_INPUT`
@@ -20,6 +21,7 @@ export async function acceptCopies(
   transactions: readonly Transaction[],
   submit: (transactions: readonly Transaction[]) => Promise<Reply[]>,
   signal: AbortSignal,
+  user?: User,
 ): Promise<JsonResponse> {
   const { clusterId, order } = state.manifest
   if (order !== 'fair')
@@ -27,7 +29,7 @@ export async function acceptCopies(
   if (transactions.some(({ deps }) => isReconfiguration(deps)))
     throw new MusigError('BAD_INPUT', 'a reconfiguration cannot be a copy; submit it to one signer')
   const txIds = transactions.map((transaction) => transactionId(clusterId, transaction))
-  const refusals = await refusalsOf(state, transactions, txIds, signal)
+  const refusals = await refusalsOf(state, transactions, txIds, signal, user)
   const admitted = refusals.size === 0 ? transactions : transactions.filter((_, index) => !refusals.has(index))
   const replies = (await submit(admitted)).values()
   const refused = [...txIds.keys()].filter(

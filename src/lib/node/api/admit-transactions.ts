@@ -10,6 +10,8 @@ import type { Transaction } from '../../core/model/transaction.js'
 import type { ExecutionQueue } from '../../execution/execution-queue.js'
 import { describeHalt } from '../../execution/halt.js'
 import type { NodeState } from './response-builders.js'
+import type { User } from './users/user.js'
+import { chargeTransactions } from './users/user-transactions.js'
 
 /** How long a client should wait before it retries at a signer that lags, in milliseconds. */
 const RETRY_AFTER_MS = 250
@@ -46,10 +48,13 @@ export async function refusalsOf(
   transactions: readonly Transaction[],
   txIds: readonly Id[],
   signal?: AbortSignal,
+  user?: User,
 ): Promise<Map<number, MusigError>> {
   const { queue, runtime, waiting } = executor
-  const refusals = new Map<number, MusigError>()
-  const indexes = [...transactions.keys()].filter((index) => !isReconfiguration(transactions[index]?.deps ?? []))
+  const refusals = user ? chargeTransactions(user, txIds) : new Map<number, MusigError>()
+  const indexes = [...transactions.keys()].filter(
+    (index) => !refusals.has(index) && !isReconfiguration(transactions[index]?.deps ?? []),
+  )
   const refuse = (index: number, error: MusigError) => {
     const txId = txIds[index] ?? ''
     // A transaction that is queued or in a batch may be executed, so its client needs the result.

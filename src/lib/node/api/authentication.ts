@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { CAPABILITIES_HEADER, VERSION_HEADER } from '../../contract/capabilities.js'
-import { isCredential, provedTokenKey } from '../../contract/credentials.js'
+import { isCredential, isUserCredential, provedTokenKey } from '../../contract/credentials.js'
 import { FAIR_ORDER_HEADER } from '../../contract/fair-order-header.js'
 import { nodeEd25519 } from '../../crypto/ed25519.js'
 import { type IdentifyCaller, LOCAL_CALLER } from './caller.js'
@@ -18,11 +18,17 @@ import { digestOfToken } from './token-digests.js'
 import type { KnownToken, Role, TokenRegistry } from './token-file.js'
 import { TokenRateLimiter } from './token-rate-limiter.js'
 import { urlOf } from './url-parameters.js'
+import {
+  missingKeyError,
+  type ProvedUser,
+  UserCredentialCheck,
+  type UserSettings,
+} from './users/user-credential-check.js'
 
 /** Decides which requests are allowed. The checks throw a `Refusal` with status 401, 403 or 429. */
 export interface Authenticator {
-  /** Authenticates a request. Called for every request. */
-  check(request: IncomingMessage): void
+  /** Authenticates every request. Returns a caller with the role `user`, whom `Users` must admit. */
+  check(request: IncomingMessage): ProvedUser | undefined
   /** Absent if the node cannot tell its callers apart. */
   identify?: IdentifyCaller
   /** Authorizes a write request to a resource: `transactions` or `faults`. */
@@ -104,21 +110,38 @@ function urlTokenOf(request: IncomingMessage): string | undefined {
 /**
  * Returns the checks for a loopback API: reads need no token, and writes need `token`. Web pages of
  * other origins are rejected, unless a token in `access` lists the origin. Such a page is then
- * checked like a remote client, so it needs that token for reads too.
+ * checked like a remote client, so it needs that token for reads too. So is a user, or a program
+ * that works against a local cluster could be refused only once it is deployed.
  */
-export function localAuthenticator(token: string, linkKey: Uint8Array, access?: TokenRegistry): Authenticator {
+export function localAuthenticator(
+  token: string,
+  linkKey: Uint8Array,
+  access?: TokenRegistry,
+  users?: UserSettings,
+): Authenticator {
   const clusterToken = new TokenCheck(token, linkKey)
-  const local: Authenticator = { check: checkOrigin, checkWrite: (request) => clusterToken.check(request) }
-  if (!access) return local
-  const pages = remoteAuthenticator(token, linkKey, access)
-  const checksFor = ({ headers: { origin } }: IncomingMessage) =>
-    origin !== undefined && access.allowsOrigin(origin) ? pages : local
-  const isPermanent = ({ headers }: IncomingMessage) => headers.origin === undefined
+  const local: Authenticator = {
+    check: (request) => void checkOrigin(request),
+    checkWrite: (request) => clusterToken.check(request),
+  }
+  const pages = remoteAuthenticator(token, linkKey, access, users)
+  const isUser = (request: IncomingMessage) => isUserCredential(tokenOf(request) ?? '')
+  const checksFor = (request: IncomingMessage) => {
+    const { origin } = request.headers
+    return (origin !== undefined && access?.allowsOrigin(origin)) || isUser(request) ? pages : local
+  }
+  const isPermanent = (request: IncomingMessage) => request.headers.origin === undefined && !isUser(request)
+  const hasUserToken = (request: IncomingMessage) => {
+    const given = tokenOf(request)
+    return given !== undefined && access?.find(clusterToken.digestOf(request, given))?.role === 'user'
+  }
   return {
     check(request) {
       const checks = checksFor(request)
       if (checks === pages) checkHost(request)
-      checks.check(request)
+      const user = checks.check(request)
+      if (checks === local && hasUserToken(request)) throw missingKeyError()
+      return user
     },
     checkWrite: (request, resource) => checksFor(request).checkWrite(request, resource),
     checkExport: (request) => checksFor(request).checkExport?.(request),
@@ -139,6 +162,7 @@ const WRITABLE_RESOURCES: Readonly<Record<Role, readonly string[]>> = {
   read: [],
   submit: ['transactions'],
   operate: ['transactions', 'faults'],
+  user: ['transactions'],
 }
 
 /** The rights of the cluster's token: every operation, with no rate limit. */
@@ -160,12 +184,22 @@ const CORS_HEADERS = {
  * Returns the checks for an API that other machines reach over TLS. `token` is the cluster's token,
  * which may do everything, and `access` holds all other tokens. `linkKey` is this signer's.
  */
-export function remoteAuthenticator(token: string, linkKey: Uint8Array, access?: TokenRegistry): Authenticator {
+export function remoteAuthenticator(
+  token: string,
+  linkKey: Uint8Array,
+  access?: TokenRegistry,
+  users?: UserSettings,
+): Authenticator {
   const clusterToken = new TokenCheck(token, linkKey)
   const rateLimiter = new TokenRateLimiter()
+  const userCheck = users && new UserCredentialCheck(linkKey, access, users)
+  const userOf = (given = '') => (isUserCredential(given) ? userCheck?.check(given) : undefined)
   const rightsOf = (request: IncomingMessage, given: string) => {
+    const user = userOf(given)
+    if (user) return user.token
     const digest = clusterToken.digestOf(request, given)
     const known = clusterToken.matches(digest) ? CLUSTER_TOKEN_RIGHTS : access?.find(digest)
+    if (known?.role === 'user') throw missingKeyError()
     if (known && !isCredential(given)) access?.reportExposed(known)
     return known
   }
@@ -219,7 +253,9 @@ export function remoteAuthenticator(token: string, linkKey: Uint8Array, access?:
   return {
     check(request) {
       const caller = admit(request)
+      if (caller?.role === 'user') return userOf(tokenOf(request))
       if (caller) rateLimiter.admitRequest(caller)
+      return undefined
     },
     identify: (request) => [callerOf(request).name],
     checkWrite: (request, resource) => authorize(request, () => checkRole(request, resource)),

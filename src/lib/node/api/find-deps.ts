@@ -11,6 +11,7 @@ import { isMachineFile } from '../../machines/state-machine-versions.js'
 import { readTrialTransaction, runUnordered } from './dry-run.js'
 import { awaitConsistency, type RequestContext } from './route-handlers.js'
 import { unescaped, wholeNumber } from './url-parameters.js'
+import { chargeRun, requireSender } from './users/user-transactions.js'
 
 /**
  * Runs a transaction again with each key that it lacked, until it lacks none. A worker has only the
@@ -19,6 +20,8 @@ import { unescaped, wholeNumber } from './url-parameters.js'
 export async function suggestDeps(context: RequestContext): Promise<SuggestedDepsResponse | undefined> {
   const transaction = await readTrialTransaction(context)
   if (!transaction) return undefined
+  const { user } = context
+  if (user) requireSender(user, [transaction])
   const { ageMs, deadline } = await awaitConsistency(context, null)
   const run = (deps: string[]) => runUnordered(context, { ...transaction, deps }, deadline)
   for (let { deps } = transaction; ; ) {
@@ -37,6 +40,7 @@ export async function suggestDeps(context: RequestContext): Promise<SuggestedDep
       )
     if (performance.now() > deadline)
       throw new MusigError('TIMED_OUT', `the time ran out after ${deps.length + 1} keys were found; raise the timeout`)
+    if (user) await chargeRun(user, deadline, context.caller().signal)
     deps = [...deps, key].sort(compareText)
   }
 }

@@ -15,6 +15,7 @@ import {
   checkHealth,
   type Handler,
   json,
+  pathIn,
   queryState,
   showGuidance,
   showMetrics,
@@ -26,7 +27,8 @@ import { descriptionResponse, groupResponse, timelineResponse } from './serve-da
 import { listExecutedBatches } from './serve-executed-batches.js'
 import { readOpenApiDescription } from './serve-openapi-description.js'
 import { listTransactions } from './serve-transaction-list.js'
-import { readValues } from './serve-values.js'
+import { keysIn, readValues } from './serve-values.js'
+import { checkedByHandler, ifGranted, ifOwnTransaction, isPublic, type UserGuard } from './users/route-guards.js'
 
 /** A route of the API. */
 export interface Route {
@@ -40,6 +42,8 @@ export interface Route {
    * `websocket` marks the route that is opened by an upgrade; `subscription-server.ts` serves it.
    */
   handler: Handler | 'websocket'
+  /** Opens the route to callers with the role `user`, under this check. */
+  forUsers?: UserGuard
   /** Whether the route is unavailable on a node that has stopped executing. */
   needsCurrentState?: true
   /** Whether the route is unavailable on a node that has diverged. */
@@ -53,6 +57,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/transactions',
     summary: 'Submit one or more transactions.',
     handler: (context) => context.node.writes.post('transactions', context),
+    forUsers: checkedByHandler,
     servesResults: true,
   },
   {
@@ -68,6 +73,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/transactions/{id}',
     summary: 'Get a transaction, optionally waiting for its execution.',
     handler: json(showTransaction),
+    forUsers: ifOwnTransaction,
     servesResults: true,
   },
   {
@@ -83,6 +89,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/deps',
     summary: 'Find the dependency keys that a transaction would use.',
     handler: json(suggestDeps),
+    forUsers: checkedByHandler,
     servesResults: true,
     needsCurrentState: true,
   },
@@ -91,6 +98,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/deps/{id}',
     summary: 'Check whether a transaction failed because it lacked a dependency key.',
     handler: json(checkDeps),
+    forUsers: ifOwnTransaction,
     servesResults: true,
     needsCurrentState: true,
   },
@@ -99,6 +107,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/query',
     summary: 'Read a value from the state machine.',
     handler: json(queryState),
+    forUsers: ifGranted((url) => [pathIn(url)]),
     servesResults: true,
     needsCurrentState: true,
   },
@@ -107,6 +116,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/values',
     summary: 'Read the stored values of keys.',
     handler: json(readValues),
+    forUsers: ifGranted(keysIn),
     servesResults: true,
     needsCurrentState: true,
   },
@@ -115,6 +125,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/watch',
     summary: 'Receive the proved values of keys whenever they change.',
     handler: ({ watchers }) => ({ send: (response) => watchers.sendEvents(response) }),
+    forUsers: checkedByHandler,
     servesResults: true,
     needsCurrentState: true,
   },
@@ -227,6 +238,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/manifest',
     summary: 'Get the manifest of the current epoch.',
     handler: json(({ node }) => manifestToJson(node.state.manifest)),
+    forUsers: isPublic,
     needsCurrentState: true,
   },
   {
@@ -234,6 +246,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/reconfigurations',
     summary: 'Get the chain of reconfigurations that leads from one epoch to a later one.',
     handler: json(({ node, url }) => reconfigurationsResponse(node.state.journal, url)),
+    forUsers: isPublic,
   },
   {
     method: 'POST',
@@ -252,6 +265,7 @@ export const ROUTES: readonly Route[] = [
     path: '/healthz',
     summary: 'Check whether this node is ready.',
     handler: checkHealth,
+    forUsers: isPublic,
   },
   {
     method: 'GET',

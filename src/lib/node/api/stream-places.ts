@@ -22,9 +22,18 @@ export class StreamPlaces {
 
   /**
    * Holds a place while `prepare` runs, after which the stream can `occupy` it. Throws an
-   * `HttpError` with status 503 if the caller gets no place, or loses it meanwhile.
+   * `HttpError` with status 503 if the caller gets no place, or loses it meanwhile, and with status
+   * 429 if it already has `maxOwn` places.
    */
-  async reserve<T>(caller: Caller, prepare: () => Promise<T>): Promise<T> {
+  async reserve<T>(caller: Caller, prepare: () => Promise<T>, maxOwn?: number): Promise<T> {
+    const isOwn = (place: Place) => caller.every((name, level) => name === place.caller[level])
+    if (maxOwn !== undefined && [...this.#places].filter(isOwn).length >= maxOwn)
+      throw new HttpError(
+        429,
+        `this caller has reached its limit of ${maxOwn} ${this.holders}; close some`,
+        {},
+        { code: 'BUSY' },
+      )
     this.#makeRoom(caller)
     return new Promise((resolve, reject) => {
       const prepared = prepare()

@@ -11,6 +11,7 @@ import type { ProvedValue } from '../../contract/watch.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import { MAX_SUBJECTS } from '../../core/model/result-messages.js'
 import type { StartedBatch } from '../../execution/started-batch.js'
+import { MAX_SALTED_SUBJECTS } from '../../protocols/results/salts.js'
 import { awaitTurn } from '../../system/shared-turns.js'
 import type { NodeStatusSource } from './node-status.js'
 
@@ -24,6 +25,9 @@ export interface Watcher {
   readonly keys: readonly string[]
   /** Whether earlier messages fill its buffer. */
   readonly isBusy: boolean
+  readonly isUser: boolean
+  /** Whether it may read these keys in the committed state. Ends the watch if one is revoked. */
+  checkGrants(keys: readonly string[]): boolean
   /** Returns false if there is no room for the message now. Otherwise calls `flushed` later. */
   offer(text: string, bytes: number, flushed: () => void): boolean
 }
@@ -137,7 +141,12 @@ export class ValueFeed {
       return
     }
     this.#deferred.clear()
-    const certificate = await this.state.results.certify(round.map(({ value }) => subjectOf(value)))
+    const audience = round.some(({ watchers }) => watchers.some(({ isUser }) => isUser)) ? 'users' : 'unrestricted'
+    const certificate = await this.state.results.certify(
+      round.map(({ value }) => subjectOf(value)),
+      'bls',
+      audience,
+    )
     if (typeof certificate === 'string') return this.#retry(round, certificate)
     this.failure = undefined
     let nextTurnAt = this.#debt + MESSAGES_PER_TURN
@@ -182,15 +191,18 @@ export class ValueFeed {
     const { executor, results } = this.state
     const round: Delivery[] = []
     let room: number = API_LIMITS.watchMessagesPerSecond
+    let maxKeys: number = MAX_SUBJECTS
     for (const [key, due] of [...this.#due]) {
-      if (round.length === MAX_SUBJECTS || room <= 0) break
       const ready = [...due].filter(({ isBusy }) => !isBusy)
+      if (ready.some(({ isUser }) => isUser)) maxKeys = MAX_SALTED_SUBJECTS
+      if (round.length >= maxKeys || room <= 0) break
       if (ready.length === 0) continue
       const [value] = results.values.read([key], executor.executedBatches) ?? []
       if (!value) return round.length > 0 ? round : undefined
       this.#due.delete(key)
       for (const watcher of due) if (watcher.isBusy) this.#queue(key, watcher)
-      round.push({ value, watchers: ready })
+      // The grants come from the same state as the value, which may have been written with a revocation.
+      round.push({ value, watchers: ready.filter((watcher) => watcher.checkGrants([key])) })
       room -= ready.length * weightOf(value.text ?? '')
     }
     return round

@@ -18,6 +18,7 @@ import { StreamPlaces } from './stream-places.js'
 import type { StartStream, SubscriberChannel } from './subscriber-channel.js'
 import type { Revocations } from './token-revocation.js'
 import { urlOf } from './url-parameters.js'
+import type { User } from './users/user.js'
 import { ValueFeed } from './value-feed.js'
 import { WatcherConnection } from './watcher-connection.js'
 
@@ -31,6 +32,7 @@ export interface WatchServerOptions {
   awaitCaughtUp: AwaitCaughtUp
   revocations: Revocations
   identify?: IdentifyCaller | undefined
+  userOf?: (request: IncomingMessage) => User | undefined
   /** Called with internal errors, which the client did not cause. */
   failed: (error: unknown) => void
   heartbeatMs?: number
@@ -94,17 +96,26 @@ export class WatchServer {
     const { state, awaitCaughtUp } = this.options
     const keys = urlOf(request).searchParams.getAll('key')
     checkWatchedKeys(keys)
-    const caller = this.options.identify?.(request) ?? LOCAL_CALLER
-    const isCurrent = await this.#places.reserve(caller, () => awaitCaughtUp(keys, API_LIMITS.watchLagMs))
+    const user = this.options.userOf?.(request)
+    const caller = user?.caller ?? this.options.identify?.(request) ?? LOCAL_CALLER
+    const catchUp = async () => {
+      const barriers = (user ? [keys, user.grants.keys] : [keys]).map((some) =>
+        awaitCaughtUp(some, API_LIMITS.watchLagMs),
+      )
+      return (await Promise.all(barriers)).every(Boolean)
+    }
+    const isCurrent = await this.#places.reserve(caller, catchUp, user?.maxWatchers)
     if (this.#isClosed || !isCurrent) throw new HttpError(503, this.#isClosed ? STOPPING : NOT_CURRENT)
     if (!state.executor.machine.values)
       throw new MusigError('UNSUPPORTED', 'only a keyed state machine has values to watch; use a subscription instead')
+    const verdict = user?.grants.check(keys) ?? 'granted'
+    if (verdict !== 'granted') throw verdict === 'unknown' ? new HttpError(503, NOT_CURRENT) : verdict
     return (channel) => this.#add(request, caller, channel, keys)
   }
 
   #add(request: IncomingMessage, caller: Caller, channel: SubscriberChannel, keys: readonly string[]): () => void {
     const lease = this.#unsent.lease()
-    const watcher = new WatcherConnection(keys, channel, lease)
+    const watcher = new WatcherConnection(keys, channel, lease, this.options.userOf?.(request)?.grants)
     this.#watchers.add(watcher)
     this.#feed.add(watcher)
     const unwatch = this.options.revocations.watch(request, ({ message }) => channel.close('revoked', message))
@@ -134,7 +145,7 @@ export class WatchServer {
       this.end(`this node cannot prove values: ${failure.reason}`)
     if (failure) return
     for (const some of inChunks([...this.#watchers], HEARTBEATS_PER_TURN)) {
-      for (const watcher of some) watcher.sendHeartbeat()
+      for (const watcher of some) if (watcher.checkGrants(watcher.keys)) watcher.sendHeartbeat()
       await awaitTurn()
     }
   }

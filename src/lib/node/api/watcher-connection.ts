@@ -3,6 +3,7 @@ import { MusigError } from '../../base/errors.js'
 import { HEARTBEAT } from '../../contract/watch.js'
 import type { Lease } from '../../system/byte-budget.js'
 import type { SubscriberChannel } from './subscriber-channel.js'
+import type { UserGrants } from './users/user-grants.js'
 import type { Watcher } from './value-feed.js'
 
 /** A watcher gets no further value while more bytes than this wait for it. */
@@ -17,6 +18,7 @@ export class WatcherConnection implements Watcher {
     readonly keys: readonly string[],
     readonly channel: SubscriberChannel,
     private readonly lease: Lease,
+    private readonly grants?: UserGrants,
   ) {
     // A client that sends pongs without reading could otherwise hold its buffer for ever.
     channel.onAlive(() => {
@@ -26,6 +28,16 @@ export class WatcherConnection implements Watcher {
 
   get isBusy(): boolean {
     return !this.channel.isOpen || this.channel.bufferedBytes > MAX_BUFFERED_BYTES
+  }
+
+  get isUser(): boolean {
+    return this.grants !== undefined
+  }
+
+  checkGrants(keys: readonly string[]): boolean {
+    const verdict = this.grants?.check(keys) ?? 'granted'
+    if (typeof verdict !== 'string') this.channel.close('revoked', verdict.message)
+    return verdict === 'granted'
   }
 
   offer(text: string, bytes: number, flushed: () => void): boolean {

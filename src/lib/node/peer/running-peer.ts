@@ -165,7 +165,7 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
       server: this.servers[0],
       sharedWithLinks: false,
       state,
-      authenticator: { check: checkOrigin },
+      authenticator: { check: (request) => void checkOrigin(request) },
       status: () => peerStatusResponse(state),
       health: () => {
         const status = peerHealthOf(state)

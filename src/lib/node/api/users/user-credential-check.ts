@@ -1,0 +1,74 @@
+/** Verifies the credentials of users, and that their tokens have the role `user`. */
+import type { Id } from '../../../base/bytes.js'
+import { dropOldest } from '../../../base/collections.js'
+import { readUserCredential } from '../../../contract/credentials.js'
+import { nodeEd25519 } from '../../../crypto/ed25519.js'
+import { HttpError } from '../request-validation.js'
+import { digestOfToken } from '../token-digests.js'
+import type { KnownToken, TokenRegistry } from '../token-file.js'
+
+const MAX_VERIFIED = 8192
+
+export interface UserSettings {
+  clusterId: Id
+  /** Whether anyone on the network may follow this signer as a peer, and so read everything. */
+  admitsAnyPeer: boolean
+}
+
+/** A client key in hex, and the token with which its holder has proved it. */
+export interface ProvedUser {
+  publicKey: string
+  token: KnownToken
+}
+
+export class UserCredentialCheck {
+  /** By credential and not by connection, because a proxy sends many users over one connection. */
+  readonly #verified = new Map<string, { publicKey: string; digest: Uint8Array }>()
+
+  constructor(
+    private readonly linkKey: Uint8Array,
+    private readonly access: TokenRegistry | undefined,
+    private readonly settings: UserSettings,
+  ) {}
+
+  /** Throws an `HttpError` with status 401, after which a client tries other signers. */
+  check(given: string): ProvedUser {
+    const verified = this.#verified.get(given) ?? this.#verify(given)
+    const token = this.access?.find(verified.digest)
+    if (!token)
+      throw unauthorized(
+        'this token is unknown or was revoked; this signer’s operator can create one with: musig access add NAME --role user',
+      )
+    // A page would otherwise seem restricted, while each visitor could take its token and read everything.
+    if (token.role !== 'user')
+      throw unauthorized(
+        `this token has the role “${token.role}”, which can read everything; give users a token from: musig access add NAME --role user`,
+      )
+    if (this.settings.admitsAnyPeer)
+      throw unauthorized(
+        'this signer serves no users, because anyone may follow it as a peer; its operator must start it with --listed-peers-only',
+      )
+    dropOldest(this.#verified.set(given, verified), MAX_VERIFIED)
+    return { publicKey: verified.publicKey, token }
+  }
+
+  #verify(given: string): { publicKey: string; digest: Uint8Array } {
+    const { linkKey, settings } = this
+    const proved = readUserCredential(given, { clusterId: settings.clusterId, linkKey }, nodeEd25519)
+    if (proved) return { publicKey: proved.publicKey, digest: digestOfToken(proved.credential, linkKey) }
+    throw unauthorized(
+      'this user’s credential is not for this signer; check the manifest and the order of the addresses',
+    )
+  }
+}
+
+/** The error for a token with the role `user` that comes without the proof of a key. */
+export function missingKeyError(): HttpError {
+  return unauthorized(
+    'this token has the role “user”, so its holder must prove a client key; give the Client the option “user”, or run: musig access credentials --as CLIENT',
+  )
+}
+
+function unauthorized(message: string): HttpError {
+  return new HttpError(401, message, { 'www-authenticate': 'Bearer' })
+}

@@ -1,0 +1,112 @@
+/** The credentials, rate limits and proofs of users, without a cluster. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { toHex, utf8 } from '../../../../src/lib/base/bytes.js'
+import { present } from '../../../../src/lib/base/errors.js'
+import { credentialFor, userCredentialFor } from '../../../../src/lib/contract/credentials.js'
+import { nodeEd25519 } from '../../../../src/lib/crypto/ed25519.js'
+import { DEFAULT_BUDGETS } from '../../../../src/lib/execution/sandbox/declaration.js'
+import { keyedName } from '../../../../src/lib/machines/state-machine-versions.js'
+import { firingOf } from '../../../../src/lib/machines/timers.js'
+import { localAuthenticator, remoteAuthenticator } from '../../../../src/lib/node/api/authentication.js'
+import type { NodeStatusSource } from '../../../../src/lib/node/api/node-status.js'
+import { addToken, TokenRegistry } from '../../../../src/lib/node/api/token-file.js'
+import { Users } from '../../../../src/lib/node/api/users/user.js'
+import { chargeRun, chargeTransactions, userCertifier } from '../../../../src/lib/node/api/users/user-transactions.js'
+
+const folder = mkdtempSync(join(tmpdir(), 'musig-users-'))
+test.after(() => rmSync(folder, { recursive: true }))
+const bytesOf = (byte: number) => new Uint8Array(32).fill(byte)
+
+test('a credential proves one key, with one token of the role, at one signer of one cluster', async () => {
+  const file = join(folder, 'access.json')
+  const page = await addToken(file, { name: 'page', role: 'user' })
+  const other = await addToken(file, { name: 'other', role: 'user' })
+  const submit = await addToken(file, { name: 'submit', role: 'submit' })
+  const scope = { clusterId: toHex(bytesOf(1)), linkKey: bytesOf(2) }
+  const ofToken = (token: string, linkKey = scope.linkKey) =>
+    present(credentialFor(token, linkKey, nodeEd25519), 'a credential')
+  const ofUser = (credential: string, changed = {}) =>
+    userCredentialFor(credential, bytesOf(3), { ...scope, ...changed }, nodeEd25519)
+  const [ann = '', bob = ''] = [3, 4].map((byte) => toHex(nodeEd25519.publicKey(bytesOf(byte))))
+  const valid = ofUser(ofToken(page))
+  for (const create of [localAuthenticator, remoteAuthenticator]) {
+    const keyProvedBy = (given: string, admitsAnyPeer = false) => {
+      const checks = create('f'.repeat(64), scope.linkKey, new TokenRegistry(file, () => {}), {
+        ...scope,
+        admitsAnyPeer,
+      })
+      const socket = { remoteAddress: '127.0.0.1', localPort: 1 }
+      const request = { socket, url: '/api/manifest', headers: { authorization: `Bearer ${given}` } }
+      return checks.check(request as IncomingMessage)?.publicKey
+    }
+    assert.is(keyProvedBy(valid), ann)
+    assert.throws(() => keyProvedBy(valid, true), /--listed-peers-only/)
+    for (const given of [page, ofToken(page)]) assert.throws(() => keyProvedBy(given), /must prove a client key/)
+    assert.throws(() => keyProvedBy(ofUser(ofToken(submit))), /can read everything/)
+    assert.throws(() => keyProvedBy(ofUser(ofToken(page, bytesOf(9)))), /token is unknown/)
+    for (const given of [
+      valid.replace(ann, bob),
+      valid.slice(0, -2),
+      ofUser(ofToken(other)).slice(0, -128) + valid.slice(-128),
+      ofUser(ofToken(page), { linkKey: bytesOf(9) }),
+      ofUser(ofToken(page), { clusterId: toHex(bytesOf(9)) }),
+    ])
+      assert.throws(() => keyProvedBy(given), /not for this signer/)
+  }
+})
+
+test('a user, and all guests together, get a tenth of the token’s rate, which is the ceiling', async () => {
+  const state = {
+    executor: { executedBatches: 0, runtime: { name: keyedName(`sha256:${toHex(bytesOf(1))}`, DEFAULT_BUDGETS) } },
+    results: { values: { read: ([key]: string[]) => [{ text: key?.includes('guest') ? null : '["a"]' }] } },
+  } as unknown as NodeStatusSource
+  const users = new Users(state, () => 0)
+  const token = { name: 'page', role: 'user', sha256: bytesOf(0), perSecond: 100 } as const
+  const admit = (publicKey: string) => {
+    const request = {} as IncomingMessage
+    users.admit(request, { publicKey, token })
+    return present(users.of(request), 'the user')
+  }
+  const countAdmitted = (nameOf: (i: number) => string) =>
+    Array.from({ length: 200 }, (_, i) => i).filter((i) => {
+      try {
+        return admit(nameOf(i))
+      } catch (error) {
+        assert.match(String(error), 'is limited to')
+        return false
+      }
+    }).length
+  assert.equal([countAdmitted(() => 'ann'), countAdmitted((i) => `guest ${i}`)], [11, 11])
+  const bob = admit('bob')
+  assert.is(chargeTransactions(bob, Array(1024).fill('id')).size, 1024 - 11)
+  assert.match(String(await chargeRun(bob, 0, new AbortController().signal).catch(String)), 'this user is limited')
+  assert.is(
+    countAdmitted((i) => `customer ${i}`),
+    101 - 3 * 11,
+  )
+})
+
+test('a user gets no proof from a batch in which the receipt of a firing says anything', async () => {
+  const firing = firingOf({ name: 'renewal', atMs: 0, deps: [], value: null }, utf8('1'), null)
+  const isProved = async (receipt: object) => {
+    const state = {
+      journal: { get: () => ({ batch: { transactions: [firing], txIds: ['id'] } }) },
+      executor: { outcome: () => ({ receipt }) },
+      results: { certify: async () => ({}) },
+    } as unknown as NodeStatusSource
+    return typeof (await userCertifier(state).certify([{ type: 'receipts', batchId: 'id' }])) !== 'string'
+  }
+  const receipts = [
+    { ok: true, result: null },
+    { ok: true, result: 0 },
+    { ok: false, reason: 'only 3 left' },
+  ]
+  assert.equal(await Promise.all(receipts.map(isProved)), [true, false, false])
+})
+
+test.run()
