@@ -143,4 +143,20 @@ test('one signer cannot attest to a certificate, even in an epoch that tolerates
   assert.ok(verified.count >= MISSED, `${verified.count} certificates were verified`)
 })
 
+test('a certificate is verified although invented ids have displaced the query for which it waits', () => {
+  const cluster = new SmallCluster({ n: 5, deltaMs: 0 })
+  cluster.run(3 * cluster.manifest.timing.syncIntervalMs)
+  cluster.delay = ({ to }) => (to === AWAY ? undefined : HOP_MS)
+  const { id } = cluster.propose(0, ['k'])
+  assert.ok(cluster.runUntil(() => cluster.orderAt(0).includes(id)))
+  const [known, victim] = [cluster.signers[0]?.journal.get(id), cluster.signers[AWAY]]
+  assert.ok(known?.committed && victim)
+  const invented = Array.from({ length: 4096 }, (_, i) => `${i}`.padStart(64, '0'))
+  victim.components.attestations.requestAttestations([id, ...invented.slice(0, 16)])
+  cluster.inject(0, AWAY, { type: 'have', batch: known.batch, certificate: known.committed.certificate })
+  assert.not(victim.journal.isDecided(id))
+  victim.components.attestations.requestAttestations(invented)
+  assert.ok(cluster.runUntil(() => victim.journal.isDecided(id)))
+})
+
 test.run()

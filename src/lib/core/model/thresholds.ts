@@ -5,6 +5,10 @@
 export const THRESHOLDS = {
   /** From this many missing batches on, other signers are asked to vouch for their certificates. */
   attestedBatches: 16,
+  /** The maximum number of batches about which such a query is open. */
+  attestationQueries: 4096,
+  /** How many invalid batches are remembered, so that they are not fetched or validated again. */
+  invalidBatches: 4096,
   /** The maximum number of batches that log synchronization has requested and not received. */
   batchesInFlight: 256,
   /** The same for their size, as estimated from earlier batches: a quarter of a send queue. */

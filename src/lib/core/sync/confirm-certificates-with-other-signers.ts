@@ -18,9 +18,6 @@ import type { Batch } from '../model/transaction.js'
 import { witnessesNeeded } from '../model/witnesses.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
-/** The maximum number of open attestation queries. */
-const MAX_ENTRIES = 4096
-
 /** Returns the digest of a batch's certificate, or null if it is unexecuted or pruned. */
 export function executedDigestOf(journal: Journal, batchId: Id): Id | null {
   const certificate = journal.isExecuted(batchId) && journal.batches.certificateOf(batchId)
@@ -71,7 +68,7 @@ export class CertificateAttestations {
       }
       for (const signer of connected) if (!this.#unresponsive.has(signer)) this.#request(signer, part)
     }
-    dropOldest(this.#queries, MAX_ENTRIES)
+    this.#dropOldestQueries()
     this.#restartTimeout()
   }
 
@@ -90,9 +87,20 @@ export class CertificateAttestations {
     this.#waiting.hold(from, batchId, certificate, check)
     if (open && !this.#isSettled(open)) return
     const query = { awaited: new Set(connected), holders: new Map(), isRepeated: true }
-    dropOldest(this.#queries.set(batchId, query), MAX_ENTRIES)
+    this.#queries.set(batchId, query)
+    this.#dropOldestQueries()
     for (const signer of connected) this.#request(signer, [batchId])
     if (!this.ctx.timers.has('vouchers')) this.#restartTimeout()
+  }
+
+  /**
+   * A log of invented ids can displace the query for which a real certificate waits. Neither a
+   * response nor the timeout would then release that certificate, so it is treated as deferred.
+   */
+  #dropOldestQueries(): void {
+    if (this.#queries.size <= THRESHOLDS.attestationQueries) return
+    dropOldest(this.#queries, THRESHOLDS.attestationQueries)
+    if (!this.ctx.timers.has('kept')) this.#scheduleDeferredCheck()
   }
 
   #request(signer: number, ids: Id[]): void {
