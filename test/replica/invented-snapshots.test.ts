@@ -30,11 +30,11 @@ async function endAtAdmission(s: Scenario): Promise<Transaction[]> {
 }
 
 /** Starts a peer whose first source is signer 0. */
-async function startPeer(s: Scenario): Promise<void> {
+async function startPeer(s: Scenario, confirm = 0): Promise<void> {
   const { identity } = s.cluster.addPeer()
   const { roleOf } = identity
   s.kill('peer 0')
-  identity.roleOf = (...all) => ({ ...roleOf(...all), confirm: 0, firstSource: 0 })
+  identity.roleOf = (...all) => ({ ...roleOf(...all), confirm, firstSource: 0 })
   await s.start('peer 0')
 }
 
@@ -66,6 +66,32 @@ test('the only signer that a peer follows cannot show an eviction to confirm its
     tellStories(s.cluster, [0], () => ({ changes, executed: 1000 }))
     // The simulated links still reach the others, so the peer can get the true state afterwards.
     await startPeer(s)
+    await s.expectCaughtUp('peer 0', 2)
+    assert.ok(s.cluster.traits['an invented snapshot'])
+  }))
+
+test('a peer that follows one signer does not take its word in an epoch that tolerated no fault', () =>
+  scenario({ n: 3, tolerance: '1/3' }, async (s) => {
+    await s.commit(0)
+    const changes = await hideAdmission(s)
+    const { network } = s.cluster
+    const plugIn = network.plugIn.bind(network)
+    network.plugIn = (...all) => ({ ...plugIn(...all), chosenSigners: () => [0] })
+    tellStories(s.cluster, [0], () => ({ changes, executed: 1000 }))
+    await startPeer(s)
+    await s.expectLog('peer 0', /follows only 1; restart it with at least 2 signers in --follow/)
+    await s.expectCaughtUp('peer 0', 2)
+    assert.ok(s.cluster.traits['an invented snapshot'])
+  }))
+
+test('--confirm gives a new peer the bound of a cluster that has grown from four signers to seven', () =>
+  scenario({ n: 4, tolerance: '1/3', spareSigners: 3 }, async (s) => {
+    await s.commit(0)
+    const changes = changesOf(s)
+    for (let n = 4; n < 7; n++) await s.reconfigure('admit')
+    await s.commit(0)
+    tellStories(s.cluster, [0, 1], () => ({ changes, executed: 1000 }))
+    await startPeer(s, 3)
     await s.expectCaughtUp('peer 0', 2)
     assert.ok(s.cluster.traits['an invented snapshot'])
   }))

@@ -55,7 +55,7 @@ export default class PeerStart extends MusigCommand {
     }),
     follow: signersFlag({
       description:
-        'The indexes of the signers to follow, as in 0,3,5 (default: all). If the peer needs a snapshot, it first asks the first signer in this list.',
+        'The indexes of the signers to follow, as in 0,3,5 (default: all). If the peer needs a snapshot, it first asks the first signer in this list. More of these signers than may be Byzantine, and at least two, must confirm it.',
       helpValue: 'I,J',
     }),
     'from-snapshot': Flags.boolean({

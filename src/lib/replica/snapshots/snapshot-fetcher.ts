@@ -202,11 +202,11 @@ export class SnapshotFetcher {
     const onConfirmed = ({ rootSigners, ...result }: TrialResult): void =>
       confirmed({ ...result, isUnderRetention, hasOwnBatch: rootSigners.has(self) })
     const first = this.#first++ % links.n
+    const followed = network.chosenSigners?.(links)?.length
     const protocol = new StateSync({
       ...{ manifest, links, crypto, isSigner, self, confirm, lacksMachine, newFile, cache: this.#cache },
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
       ownManifests: this.#options.ownManifests?.(),
-      chosenSigners: network.chosenSigners?.(links)?.length,
       first,
       continuesTurn: signerIndexOf(links, this.#reporter) === first,
       firstWaitMs: this.#reported && RELINK_MS,
@@ -234,7 +234,7 @@ export class SnapshotFetcher {
       clock,
       executed: () => {},
       failed,
-      observers: [{ recordStep: () => this.#onProgress(protocol.progress) }, ...this.observers],
+      observers: [{ recordStep: () => this.#onProgress(protocol.progress, followed) }, ...this.observers],
     })
     this.#attempt = { protocol, driver, transport }
     await driver.start()
@@ -248,7 +248,8 @@ export class SnapshotFetcher {
     return file
   }
 
-  #onProgress({ phase, ...progress }: StateSyncProgress): void {
+  /** `followed` is the number of signers that a peer follows, if its operator has chosen them. */
+  #onProgress({ phase, ...progress }: StateSyncProgress, followed = Number.POSITIVE_INFINITY): void {
     const { log, clock } = this.#options
     const step = `${phase} ${progress.signer}`
     if (phase === 'over') return
@@ -256,6 +257,10 @@ export class SnapshotFetcher {
     if (step !== this.#logged.step) log.info(progress, PHASE_MESSAGES[phase])
     else if (clock.now() - this.#logged.at < REMIND_MS) return
     else log.warn(progress, `no snapshot is confirmed yet: ${PHASE_MESSAGES[phase]}`)
+    if (followed < progress.needed)
+      log.warn(
+        `${progress.needed} signers must confirm a snapshot, but this peer follows only ${followed}; restart it with at least ${progress.needed} signers in --follow, or without that flag`,
+      )
     this.#logged = { step, at: clock.now() }
   }
 }
