@@ -382,4 +382,12 @@ export const BUGS: readonly Bug[] = [
     '0',
     'replicas',
   ],
+  ['0.5.0: invented ids displace a needed fetch', 'core/sync/batch-fetcher.ts', "reason === 'need'", 'false'],
+  ['0.5.0: invented ids displace a needed fetch', 'core/sync/awaited-batches.ts', 'journal.waiting.size === 0', 'true'],
+  [
+    '0.5.0: an early mention slows down a fetch',
+    'core/sync/batch-fetcher.ts',
+    'this.isUnneeded(batchId)',
+    'this.isUnneeded(batchId) || this.isFetching(batchId)',
+  ],
 ]

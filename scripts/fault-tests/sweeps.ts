@@ -7,7 +7,7 @@ import { timerSweep } from '../../test/replica/simulation/timer-sweep.js'
 import { coreSweep, type SweepPlan, sweepOfSizes } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral } from './general/core-cluster.js'
-import { drawsPacer, withFocus } from './general/focus.js'
+import { drawsPacer, drawsPreparer, nthPreparedSeed, withFocus } from './general/focus.js'
 import { variationOf } from './general/variation.js'
 import { drawsOneThird, LARGE_SIZES, MEDIUM_SIZES } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
@@ -107,6 +107,7 @@ const general: SweepPlan = {
     count: executedBatches(history).size,
     traits: {
       'an attacker that plays with time': scenario.liars > 0 && drawsPacer(scenario.seed),
+      'an attacker that prepares': drawsPreparer(scenario.seed),
       [MUTATING]:
         scenario.liars > 0 && withFocus(variationOf(scenario.seed, scenario.tolerance === '1/3')).moves.hasMutations,
     },
@@ -142,6 +143,12 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
   general: coreSweep(general),
   medium: sweepOfSizes(MEDIUM_SIZES, [...PLANS_OF_ANY_SIZE, fairOrder]),
   large: sweepOfSizes(LARGE_SIZES, PLANS_OF_ANY_SIZE),
+  prepared: {
+    description: 'Only the runs of the general sweep in which the attackers prepare, and then leave',
+    goal: general.goal,
+    run: (index, options) =>
+      coreSweep(general).run(nthPreparedSeed(index), { ...options, ...(index % 2 === 0 && { isOneThird: true }) }),
+  },
   replicas: replicaSweep,
   timers: timerSweep,
 }

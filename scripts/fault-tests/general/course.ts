@@ -2,14 +2,16 @@
  * The course of a run. Clients, operators, faults and attacks first act together. Then only a
  * quorum is healed, and must serve while the other signers stay dead or keep attacking.
  */
+import { present } from '../../../src/lib/base/errors.js'
 import { Adversary } from './adversary.js'
 import { type Cluster, honestHosts, type Script, spawn, until } from './cluster.js'
 import { Contest } from './contest.js'
 import { Dice } from './dice.js'
 import { Faults } from './faults.js'
-import { drawsPacer } from './focus.js'
+import { drawsPacer, drawsPreparer } from './focus.js'
 import { Monitor } from './monitor.js'
 import { Pacer } from './pacer.js'
+import { Preparer } from './preparer.js'
 import type { Scheduler } from './scheduler.js'
 import { Tangles } from './tangles.js'
 import type { Variation } from './variation.js'
@@ -26,6 +28,7 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   const faults = new Faults(cluster, variation, diceFor('crashes'))
   const adversary = new Adversary(cluster, diceFor('adversary'), scheduler)
   cluster.observers.add(new Monitor(cluster)).add(adversary)
+  if (drawsPreparer(scenario.seed)) return yield* preparedCourse(cluster, adversary, scheduler)
   if (drawsPacer(scenario.seed) && adversary.forger) {
     const pacer = new Pacer(cluster, adversary, diceFor('pacer'))
     cluster.observers.add(pacer)
@@ -71,6 +74,17 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   // The checkers skip a log that is being verified. If an epoch has just begun, that is every log.
   const isAnyVoting = () => honestHosts(cluster).some((host) => cluster.isVoting(host))
   if (variation.isSynchronous) yield* until(isAnyVoting, cluster.manifest.timing.recoveryTimeoutMs, 200)
+}
+
+/** The only faults are those that the `Preparer` causes, so its bound can be tight. */
+function* preparedCourse(cluster: Cluster, adversary: Adversary, scheduler: Scheduler): Script {
+  scheduler.heal()
+  cluster.submit(present(honestHosts(cluster)[0], 'an honest signer'), [HOT_KEY])
+  yield 2 * cluster.manifest.timing.recoveryTimeoutMs
+  scheduler.areAttackersSilent = true
+  const preparer = new Preparer(present(adversary.forger, 'a Byzantine signer'))
+  cluster.observers.add(preparer)
+  yield* preparer.run()
 }
 
 function* checkLiveness(

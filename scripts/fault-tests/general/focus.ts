@@ -2,6 +2,7 @@
  * Gives most random seeds a *focus*: a short run that spends its time in a phase which a broad run
  * seldom reaches, such as recovery, a new epoch or a rollback.
  */
+import { lowestBounds } from '../reconfiguration-scenarios.js'
 import { Dice } from './dice.js'
 import { DELTA_MS, type Focus, type Variation } from './variation.js'
 
@@ -10,8 +11,20 @@ export const FIRST_FOCUSED_SEED = 2_000_000_000
 /** No random seed is lower. Lower ones have no `Pacer`, and no operators who change their minds. */
 export const FIRST_RANDOM_SEED = 4_000_000_000
 
+/** From this seed on, every seventh has the `Preparer`. */
+const FIRST_PREPARED_SEED = 10_000_000_000
+const PREPARED_EVERY = 7
+
+export function drawsPreparer(seed: number): boolean {
+  return seed >= FIRST_PREPARED_SEED && (seed - FIRST_PREPARED_SEED) % PREPARED_EVERY === 0
+}
+
+export function nthPreparedSeed(index: number): number {
+  return FIRST_PREPARED_SEED + PREPARED_EVERY * index
+}
+
 export function drawsPacer(seed: number): boolean {
-  return seed >= FIRST_RANDOM_SEED && new Dice(`has pacer/${seed}`).chance(0.75)
+  return seed >= FIRST_RANDOM_SEED && !drawsPreparer(seed) && new Dice(`has pacer/${seed}`).chance(0.75)
 }
 
 const NO_FOCUS: Focus = {
@@ -27,6 +40,7 @@ const NO_FOCUS: Focus = {
 export function withFocus(broad: Variation, size?: number): Variation {
   const { seed, tolerance } = broad.scenario
   const dice = new Dice(`focus/${seed}`)
+  if (drawsPreparer(seed)) return withPreparer(broad, dice)
   if (seed < FIRST_FOCUSED_SEED || dice.chance(0.25)) return broad
   const isOneThird = tolerance === '1/3'
   const phase = dice.pick(
@@ -88,5 +102,25 @@ export function withFocus(broad: Variation, size?: number): Variation {
       attackersStop: dice.chance(0.5) && !isPaced,
       attackedTypes: ['promise', 'blockers', 'order', 'refuse', 'justifications'],
     },
+  }
+}
+
+/** As many signers as progress allows are Byzantine, so that every honest one is usually needed. */
+function withPreparer(broad: Variation, dice: Dice): Variation {
+  const { scenario, timing, limits, thresholds } = broad
+  const n = scenario.tolerance === '1/3' ? scenario.n : 6
+  const bounds = lowestBounds(n, n, scenario.tolerance)
+  return {
+    ...broad,
+    scenario: {
+      ...scenario,
+      ...{ n, liars: Math.min(bounds.async, bounds.crashes), lie: 'mislead-peers', order: 'default' },
+      ...{ deltaMs: dice.pick([0, scenario.deltaMs]), retentionSeconds: dice.pick([0, 86_400]), confirm: 0 },
+    },
+    timing: { ...timing, hopTimeoutMs: 1000, recoveryTimeoutMs: 5000, syncIntervalMs: 3000 },
+    limits: { ...limits, heldBytesPerSender: dice.pick([16, 1024]) * 1024 },
+    thresholds: { ...thresholds, mentionedBatches: dice.pick([2, 4]) * n, attestationQueries: 4, invalidBatches: 4 },
+    ...{ isSynchronous: false, isLive: true },
+    moves: { ...broad.moves, hasMutations: false },
   }
 }
