@@ -8,14 +8,15 @@ import { type DepsCheckResponse, PLACEHOLDER_KEY, type SuggestedDepsResponse } f
 import { EPOCH_KEY } from '../../core/model/dependency-keys.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
+import { isDependencyKey } from '../../machines/stored-values.js'
 import { readTrialTransaction, runUnordered } from './dry-run.js'
 import { awaitConsistency, type RequestContext } from './route-handlers.js'
 import { unescaped, wholeNumber } from './url-parameters.js'
 import { chargeRun, requireSender } from './users/user-transactions.js'
 
 /**
- * Runs a transaction again with each key that it lacked, until it lacks none. A worker has only the
- * values of the declared keys, so one run cannot find more. Returns undefined at a peer.
+ * Runs a transaction again with the keys that it lacked, until it lacks none. Outside the sandbox,
+ * a run finds only one key. Returns undefined at a peer.
  */
 export async function suggestDeps(context: RequestContext): Promise<SuggestedDepsResponse | undefined> {
   const transaction = await readTrialTransaction(context)
@@ -23,25 +24,34 @@ export async function suggestDeps(context: RequestContext): Promise<SuggestedDep
   const { user } = context
   if (user) requireSender(user, [transaction])
   const { ageMs, deadline } = await awaitConsistency(context, null)
-  const run = (deps: string[]) => runUnordered(context, { ...transaction, deps }, deadline)
+  const run = (deps: string[]) => runUnordered(context, { ...transaction, deps }, deadline, deps.length > 0)
+  const needed = new Set(transaction.deps)
   for (let { deps } = transaction; ; ) {
     const { result, name } = await run(deps.length > 0 ? deps : [PLACEHOLDER_KEY])
     if (!isMachineFile(name))
       throw new MusigError('BAD_INPUT', `the keys of the built-in state machine ${name} follow from the payload`)
+    const used = (result.usedKeys ?? []).filter((key) => deps.length > 0 || key !== PLACEHOLDER_KEY)
+    let key = used.find((one) => !deps.includes(one)) ?? result.undeclaredKey
     // An older client submits an empty list as it is. Its transaction would then run at the time 0,
     // and must not fail there for lack of a key.
-    const key = result.undeclaredKey ?? (deps.length > 0 ? undefined : (await run([])).result.undeclaredKey)
-    if (key === undefined) return { deps, ageMs }
+    if (deps.length === 0) key ??= (await run([])).result.undeclaredKey
+    // After an undeclared key, which has no height, a run may go astray. The keys that follow are
+    // therefore guesses, which are dropped unless the next run uses them too.
+    const guesses = key !== undefined && used.includes(key) ? used.splice(used.indexOf(key)) : []
+    for (const one of used) needed.add(one)
+    if (key === undefined && needed.size === deps.length) return { deps, ageMs }
     if (key === EPOCH_KEY) throw new MusigError('BAD_INPUT', `the transaction uses the reserved key “${key}”`)
-    if (deps.length === LIMITS.keysPerTransaction)
+    if (key !== undefined) needed.add(key)
+    if (needed.size > LIMITS.keysPerTransaction)
       throw new MusigError(
         'BAD_INPUT',
         `the transaction uses more than ${LIMITS.keysPerTransaction} keys, such as “${key}”; use fewer, and derive none from position.txId, which changes with the keys`,
       )
     if (performance.now() > deadline)
-      throw new MusigError('TIMED_OUT', `the time ran out after ${deps.length + 1} keys were found; raise the timeout`)
+      throw new MusigError('TIMED_OUT', `the time ran out after ${needed.size} keys were found; raise the timeout`)
     if (user) await chargeRun(user, deadline, context.caller().signal)
-    deps = [...deps, key].sort(compareText)
+    const next = new Set([...needed, ...guesses.filter((one) => one !== EPOCH_KEY && isDependencyKey(one))])
+    deps = [...next].slice(0, LIMITS.keysPerTransaction).sort(compareText)
   }
 }
 
