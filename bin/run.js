@@ -1,6 +1,8 @@
 #!/usr/bin/env node
 import { existsSync } from 'node:fs'
 import { userInfo } from 'node:os'
+import { dirname } from 'node:path'
+import { fileURLToPath } from 'node:url'
 
 // A closed pipe (`musig … | head`) is not an error, and does not change the exit code of a check.
 // Work in progress ends as if the terminal had been closed.
@@ -32,7 +34,14 @@ try {
 const argv = process.argv.slice(2)
 const isSubmit = argv[0] === 'tx' && argv[1] === 'submit' && !argv.includes('--help') && !argv.includes('-h')
 const oclif = new URL(isSubmit ? '../dist/tx-submit.js' : '../dist/oclif.js', import.meta.url)
+const root = dirname(dirname(fileURLToPath(import.meta.url)))
+const isClone = existsSync(`${root}/src`) && existsSync(`${root}/scripts/build/build-stamp.mjs`)
 if (existsSync(oclif)) {
+  // After a pull, the old build would otherwise run unnoticed under the new version number.
+  if (isClone && (await import('../scripts/build/build-stamp.mjs')).isBuildStale(root))
+    console.error(
+      `Warning: the sources have changed since the last build, so this is old code; run npm run build in ${root}`,
+    )
   /** @type {{ default: Pick<typeof import('@oclif/core'), 'handle' | 'run' | 'settings'> }} */
   const { default: core } = await import(oclif.href)
   // The compiled commands are used whatever NODE_ENV is.
@@ -45,9 +54,8 @@ if (existsSync(oclif)) {
     await core.handle(/** @type {Error} */ (error))
   }
 } else {
-  const isClone = existsSync(new URL('../scripts/build/build.mjs', import.meta.url))
   const way = isClone
-    ? 'run npm ci --ignore-scripts, then npm run build'
+    ? `run npm run build in ${root}`
     : 'install the package again without --ignore-scripts, or from the file of npm pack'
   console.error(`Error: the commands are not built: ${way}`)
   process.exitCode = 4

@@ -1,19 +1,16 @@
 /**
  * Prepares a clone for use: installs the packages and rebuilds if the build is missing or stale.
- * Needs only Node and npm. Other scripts call `ready()`; to run it by hand, use `node
- * scripts/build/ready.mjs`.
+ * Needs only Node and npm. Other scripts call `ready()`; `npm run build` runs this file with
+ * `--force`, which builds in any case.
  */
 import { spawnSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { inputsDigest, stampFileOf } from './build-stamp.mjs'
 
 /** The project's folder. */
 export const root = resolve(fileURLToPath(new URL('../..', import.meta.url)))
-
-/** Records the digest of the files from which a build was made. */
-export const stampFile = join(root, 'dist', '.inputs')
 
 const NEED = { major: 20, minor: 19 }
 const LOCK_WAIT_MS = 120_000
@@ -103,48 +100,24 @@ function install() {
   if (code !== 0) throw new Error('npm ci failed; see the output above')
 }
 
-/** @param {string} folder @returns {string[]} */
-function filesUnder(folder) {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name))
-    .sort()
-}
-
-/** A digest of all files from which the build is made. */
-export function inputsDigest() {
-  const hash = createHash('sha256')
-  const files = [
-    'package.json',
-    'package-lock.json',
-    'tsconfig.json',
-    'scripts/build/build.mjs',
-    'scripts/build/bundle.mjs',
-    'scripts/build/command-loader.mjs',
-    'scripts/build/tx-submit-entry.mjs',
-  ].map((file) => join(root, file))
-  for (const file of [...files, ...filesUnder(join(root, 'src'))])
-    hash.update(file.slice(root.length)).update('\0').update(readFileSync(file)).update('\0')
-  return hash.digest('hex')
-}
-
 function buildStale() {
+  const stamp = stampFileOf(root)
   return (
-    !existsSync(stampFile) ||
+    !existsSync(stamp) ||
     !existsSync(join(root, 'oclif.manifest.json')) ||
-    readFileSync(stampFile, 'utf8') !== inputsDigest()
+    readFileSync(stamp, 'utf8') !== inputsDigest(root)
   )
 }
 
 /** Installs and builds if necessary; throws with one line that says what failed. */
-export function ready() {
+export function ready(isForced = false) {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
   if (major < NEED.major || (major === NEED.major && minor < NEED.minor))
     throw new Error(`musig needs Node ${NEED.major}.${NEED.minor} or later, but this is Node ${process.versions.node}`)
   if (packagesStale()) alone(() => packagesStale() && install())
-  if (buildStale())
+  if (isForced || buildStale())
     alone(() => {
-      if (buildStale() && run(process.execPath, [join(root, 'scripts', 'build', 'build.mjs')]) !== 0)
+      if ((isForced || buildStale()) && run(process.execPath, [join(root, 'scripts', 'build', 'build.mjs')]) !== 0)
         throw new Error('the build failed; see the output above')
     })
 }
@@ -162,4 +135,4 @@ export async function main(work) {
   }
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await main(ready)
+if (process.argv[1] === fileURLToPath(import.meta.url)) await main(() => ready(process.argv.includes('--force')))
