@@ -58,6 +58,11 @@ export async function processesOf(folder: ClusterFolder): Promise<ClusterProcess
 export async function clusterProcesses({
   path,
 }: ClusterFolder): Promise<Record<'own' | 'others', (ClusterProcess & { folder: string })[]>> {
+  if (process.platform === 'win32')
+    throw new MusigError(
+      'UNSUPPORTED',
+      'a local cluster cannot run on Windows itself; install musig in WSL 2, and run it there',
+    )
   const lines = existsSync('/proc/self/cmdline') ? linesOfProc() : await linesOfPs()
   const paths = [path, await realpath(path).catch(() => path)]
   const found = lines.map(async ({ pid, line }) => {
