@@ -4,3 +4,6 @@
 export function skipped(count: number, reason: string): void {
   process.stdout.write(`SKIPPED ${count}: ${reason}\n`)
 }
+
+/** The reason for skipping a test of public vectors. */
+export const NO_VECTORS = 'the public BLS and key vectors are not in ../shared/vectors (see CONTRIBUTING.md)'

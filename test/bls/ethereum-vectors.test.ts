@@ -15,7 +15,7 @@ import type { Bls, SignedBy } from '../../src/lib/bls/backend.js'
 import { noble } from '../../src/lib/bls/noble-backend.js'
 import { blst } from '../../src/lib/crypto/blst-backend.js'
 import { isLongRun } from '../long-run.js'
-import { skipped } from '../skip.js'
+import { NO_VECTORS, skipped } from '../skip.js'
 
 const FOLDER = fileURLToPath(new URL('../../../shared/vectors/ethereum-bls12-381-tests', import.meta.url))
 const FILES = {
@@ -131,7 +131,7 @@ const RUN: Record<Kind, (bls: Bls, vector: Vector) => void> = {
 }
 
 if (!existsSync(FOLDER)) {
-  skipped(TOTAL, 'the folder with the vectors is missing')
+  skipped(TOTAL, NO_VECTORS)
 } else {
   const kinds = Object.keys(FILES) as Kind[]
   test('the folder holds the files that are expected', () => {

@@ -1,20 +1,16 @@
 // runs in CI
 // time limit: 300 s
 /** A cluster passes through several engines, and a replay gives each transaction its own rules again. */
-import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+import { rmSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { withReconfiguration } from '../../src/lib/cluster/reconfiguration/local-reconfiguration.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { installMachineFile } from '../../src/lib/execution/machine-files.js'
 import { engineIn } from '../../src/lib/machines/state-machine-versions.js'
-import { skipped } from '../skip.js'
+import { type StoredCluster, unpackStoredCluster } from '../stored-clusters.js'
 import { withCounters } from './reconfiguration/counter-cluster.js'
 import { bench } from './reconfiguration-fixture.js'
-
-const RELEASED = fileURLToPath(new URL('../../../shared/released', import.meta.url))
 
 const SOURCE = `export function apply({ deps: [key], payload }, state) {
   state.set(key, (state.get(key) ?? 0) + 1)
@@ -67,34 +63,29 @@ test('an application in quickjs1 is told to upgrade, and its history keeps its r
     assert.is((await status()).signers[0]?.machineDigest, before.signers[0]?.machineDigest)
   }))
 
-for (const [release, name, engine] of [
-  ['beed22a5', 'sandboxed', 'quickjs1'],
-  ['59a20257', 'sandboxed', 'quickjs2'],
-  ['59a20257', 'third', 'quickjs2'],
+for (const [format, name, engine] of [
+  [4, 'sandboxed', 'quickjs1'],
+  [5, 'sandboxed', 'quickjs2'],
+  [5, 'third', 'quickjs2'],
 ] as const) {
-  const folder = `${RELEASED}/${release}/${name}`
-  if (existsSync(folder))
-    test(`the stored cluster ${name} of ${release} replays to the same digests, and moves to quickjs4`, () =>
-      withCounters(name, async (cluster) => {
-        rmSync(`${bench.home}/clusters/${name}`, { recursive: true, force: true })
-        mkdirSync(`${bench.home}/clusters`, { recursive: true, mode: 0o700 })
-        execFileSync('tar', ['xzf', `${folder}/cluster.tgz`, '--no-same-owner', '-C', `${bench.home}/clusters`])
-        const stored = JSON.parse(readFileSync(`${folder}/status.json`, 'utf8')) as ClusterStatus
-        const signers = stored.signers.map(({ index }) => index)
-        const digestsOf = (status: ClusterStatus) =>
-          status.signers.map(({ executed, orderDigest, machineDigest }) => [executed, orderDigest, machineDigest])
-        // Without its values, a signer executes every transaction again.
-        for (const index of signers) rmSync(cluster.path(`signers/${index}/store/values`), { recursive: true })
-        await cluster.musig('cluster', 'up')
-        const replayed = await cluster.awaitOneState(signers)
-        assert.equal([engineIn(replayed.machine.name), digestsOf(replayed)], [engine, digestsOf(stored)])
+  test(`the stored cluster ${name} of format ${format} replays to the same digests, and moves to quickjs4`, () =>
+    withCounters(name, async (cluster) => {
+      rmSync(`${bench.home}/clusters/${name}`, { recursive: true, force: true })
+      const stored = unpackStoredCluster(format, name, `${bench.home}/clusters`)
+      const signers = stored.signers.map(({ index }) => index)
+      const digestsOf = (status: ClusterStatus | StoredCluster) =>
+        status.signers.map(({ executed, orderDigest, machineDigest }) => [executed, orderDigest, machineDigest])
+      // Without its values, a signer executes every transaction again.
+      for (const index of signers) rmSync(cluster.path(`signers/${index}/store/values`), { recursive: true })
+      await cluster.musig('cluster', 'up')
+      const replayed = await cluster.awaitOneState(signers)
+      assert.equal([engineIn(replayed.machine.name), digestsOf(replayed)], [engine, digestsOf(stored)])
 
-        await cluster.musig('machine', 'upgrade', cluster.path('machine/metered.mjs'))
-        assert.equal((await cluster.count('tally:new', '10')).receipt, { ok: true, result: 1 })
-        const peers = stored.peers.map(({ index }) => ({ peer: index }))
-        assert.is(engineIn((await cluster.awaitOneState([...signers, ...peers])).machine.name), 'quickjs4')
-      }))
-  else skipped(1, `the stored cluster ${name} of ${release} is not on this machine`)
+      await cluster.musig('machine', 'upgrade', cluster.path('machine/metered.mjs'))
+      assert.equal((await cluster.count('tally:new', '10')).receipt, { ok: true, result: 1 })
+      const peers = stored.peers.map(({ index }) => ({ peer: index }))
+      assert.is(engineIn((await cluster.awaitOneState([...signers, ...peers])).machine.name), 'quickjs4')
+    }))
 }
 
 test.run()

@@ -18,10 +18,11 @@ import { MAX_BYTES } from '../../src/lib/storage/checkpoint-format.js'
 import { DiskTimeoutError } from '../../src/lib/storage/disk-timeouts.js'
 import { openStore, type StoreIdentity } from '../../src/lib/storage/leveldb-record-store.js'
 import { type Database, genesisOf } from '../../src/lib/storage/record-chain.js'
-import { skipped } from '../skip.js'
+import { unpackStoredCluster } from '../stored-clusters.js'
 import { rejects } from './store-compliance.js'
 
-const RELEASED = fileURLToPath(new URL('../../../shared/released/5426816', import.meta.url))
+/** A cluster that is too large for the repository. Without it, a small one takes its place. */
+const LONG = fileURLToPath(new URL('../../../shared/released/5426816/long/cluster.tgz', import.meta.url))
 const STORE = new URL('../../dist/lib/storage/leveldb-record-store.js', import.meta.url).href
 const [PAST, ANCHOR, SNAPSHOT, GROUND, IDENTITY] = [0xf0, 0xf1, 0xf2, 0xf3, 0xff]
 const any = bytes({ max: MAX_BYTES })
@@ -31,7 +32,7 @@ test.after(() => rmSync(home, { recursive: true, force: true }))
 
 /** A copy of a store of a released cluster. */
 function released(cluster: string, store: string): string {
-  if (!existsSync(join(home, cluster))) execFileSync('tar', ['xzf', join(RELEASED, cluster, 'cluster.tgz'), '-C', home])
+  if (!existsSync(join(home, cluster))) unpackStoredCluster(1, cluster, home)
   return copyOf(join(home, cluster, store))
 }
 
@@ -111,11 +112,8 @@ function isKilledAt(step: number, folder: string, { clusterId, publicKey }: Stor
   return signal === 'SIGKILL'
 }
 
-const MISSING = 'the stores of version 0.1.0 are not beside the project'
-
 /** Declares the test that kills a process at every step of the migration, which is slow. */
 export function declareCrashTest(): void {
-  if (!existsSync(RELEASED)) return skipped(1, MISSING)
   test('a signer that is killed at any step of the migration keeps all its data', async () => {
     const whole = released('pruned', 'signers/0/store')
     const [identity, before] = [await identityOf(whole), await heldBefore(whole)]
@@ -145,7 +143,6 @@ export function declareCrashTest(): void {
 
 /** Declares the other tests of the migration. */
 export function declareMigrationTests(): void {
-  if (!existsSync(RELEASED)) return skipped(4, MISSING)
   test('signers that pruned and garbage-collected, and a peer that used state sync, keep all their data', async () => {
     for (const store of ['signers/0/store', 'signers/1/store', 'signers/2/store', 'peers/0']) {
       const folder = released('pruned', store)
@@ -212,8 +209,9 @@ export function declareMigrationTests(): void {
   })
 
   test('an unpruned store keeps all its records, also if its process died while writing its first base', async () => {
+    if (existsSync(LONG)) execFileSync('tar', ['xzf', LONG, '-C', home])
     for (const hasDied of [false, true]) {
-      const folder = released('long', 'signers/0/store')
+      const folder = released(existsSync(LONG) ? 'long' : 'changed', 'signers/0/store')
       const identity = await identityOf(folder)
       const records = await inDatabase(folder, async (database) => {
         const content = new Uint8Array(5 * 40 + 32)

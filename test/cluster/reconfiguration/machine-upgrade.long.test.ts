@@ -1,19 +1,13 @@
-// time limit: 1200 s
-/** Upgrades running clusters as operating/application-upgrades.md describes. */
-import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, rmSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MachineChange } from '../../../src/lib/cluster/reconfiguration/change-local-state-machine.js'
 import { jsonOf } from '../../commands/musig.js'
-import { skipped } from '../../skip.js'
+import { unpackStoredCluster } from '../../stored-clusters.js'
 import { until } from '../../until.js'
 import { bench } from '../reconfiguration-fixture.js'
 import { COUNTERS, type CounterCluster, withCounters } from './counter-cluster.js'
-
-const STORED = fileURLToPath(new URL('../../../../shared/released/2db75db7/own/cluster.tgz', import.meta.url))
 
 /** Each version keeps a count under another field, so a missed migration loses the count. */
 function keyed(version: number, migration = ''): string {
@@ -116,22 +110,19 @@ test('a keyed state machine goes from version 1 to 3 under load, and later signe
     await cluster.awaitOneState([0, 1, 2, 3, 5])
   }))
 
-if (existsSync(STORED))
-  test('so does a stored cluster of release 2db75db7, from whole state to keyed state', () =>
-    withCounters('own', async (cluster) => {
-      mkdirSync(join(bench.home, 'clusters'), { recursive: true, mode: 0o700 })
-      execFileSync('tar', ['xzf', STORED, '--no-same-owner', '-C', join(bench.home, 'clusters')])
-      // This cluster prunes every five batches, so it could leave a peer behind that restarts at an
-      // epoch change. Both of its peers are added after the upgrades.
-      await cluster.musig('cluster', 'up')
-      // Four signers cannot spare one.
-      await cluster.musig('cluster', 'admit')
-      cluster.reconnect()
-      const healthOfNewSigner = () => cluster.client.health({ from: 4 }).catch(() => undefined)
-      await until('the new signer votes', async () => (await healthOfNewSigner())?.status === 'ready', 120_000)
-      await upgradeTwice(cluster, [bench.file('whole-2.mjs', WHOLE_STATE_2), keyed(3, FROM_SNAPSHOT)], 4)
-    }))
-else skipped(1, 'the stored cluster of release 2db75db7 is not on this machine')
+test('so does a stored cluster of release 2db75db7, from whole state to keyed state', () =>
+  withCounters('own', async (cluster) => {
+    unpackStoredCluster(2, 'own', join(bench.home, 'clusters'))
+    // This cluster prunes every five batches, so it could leave a peer behind that restarts at an
+    // epoch change. Both of its peers are added after the upgrades.
+    await cluster.musig('cluster', 'up')
+    // Four signers cannot spare one.
+    await cluster.musig('cluster', 'admit')
+    cluster.reconnect()
+    const healthOfNewSigner = () => cluster.client.health({ from: 4 }).catch(() => undefined)
+    await until('the new signer votes', async () => (await healthOfNewSigner())?.status === 'ready', 120_000)
+    await upgradeTwice(cluster, [bench.file('whole-2.mjs', WHOLE_STATE_2), keyed(3, FROM_SNAPSHOT)], 4)
+  }))
 
 test('a failed rehearsal orders nothing, and a migration that fails unrehearsed is repaired', () =>
   withCounters('failing', async (cluster) => {

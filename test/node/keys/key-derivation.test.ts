@@ -22,7 +22,7 @@ import {
   signerPath,
 } from '../../../src/lib/node/keys/key-derivation.js'
 import { isLongRun } from '../../long-run.js'
-import { skipped } from '../../skip.js'
+import { NO_VECTORS, skipped } from '../../skip.js'
 
 const VECTORS = new URL('../../../../shared/vectors/eip-2333-key-derivation/', import.meta.url)
 const FILES = [
@@ -68,7 +68,7 @@ function checkKdf({ seed, master_SK, child_index, child_SK }: KdfVector): void {
 function vectors(file: string, count: number, check: (document: unknown) => Promise<number> | number): void {
   const url = new URL(file, VECTORS)
   if (!existsSync(url)) {
-    skipped(count, `no vectors ${file}`)
+    skipped(count, NO_VECTORS)
     return
   }
   test(`${file}: ${count} vectors`, async () => {

@@ -57,7 +57,7 @@ import {
 } from '../../../src/lib/node/keys/keystore.js'
 import { makePrivateFolder, readPrivateFile, writePrivateFile } from '../../../src/lib/system/private-files.js'
 import { longTest } from '../../long-run.js'
-import { skipped } from '../../skip.js'
+import { NO_VECTORS, skipped } from '../../skip.js'
 
 const crypto = loadCrypto()
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
@@ -110,7 +110,7 @@ if (existsSync(VECTORS)) {
 
 for (const name of FILES) {
   if (!existsSync(join(VECTORS, name))) {
-    skipped(1, `no vector ${name}`)
+    skipped(1, NO_VECTORS)
     continue
   }
   // Each scrypt vector takes more than a second.
