@@ -41,6 +41,9 @@ export async function suggestDeps(context: RequestContext): Promise<SuggestedDep
     for (const one of used) needed.add(one)
     if (key === undefined && needed.size === deps.length) return { deps, ageMs }
     if (key === EPOCH_KEY) throw new MusigError('BAD_INPUT', `the transaction uses the reserved key “${key}”`)
+    // A client could not decode the response, and would take this signer for a liar.
+    if (key !== undefined && !isDependencyKey(key))
+      throw new MusigError('BAD_INPUT', `the transaction uses the key “${key}”; remove its leading byte order mark`)
     if (key !== undefined) needed.add(key)
     if (needed.size > LIMITS.keysPerTransaction)
       throw new MusigError(
