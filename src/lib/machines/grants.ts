@@ -1,5 +1,5 @@
 /**
- * The format of grants. The grants of a *reader* are a stored list under a
+ * The format of grants (protocol/grants.md). The grants of a *reader* are a stored list under a
  * reserved key. Each grant is a path, or a prefix followed by a star.
  */
 import { compareText, shorten } from '../base/bytes.js'
