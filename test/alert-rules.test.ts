@@ -28,7 +28,7 @@ function firing(time: string, ...names: string[]): object {
   return { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
 }
 
-if (withoutPromtool) skipped(isLongRun ? 13 : 6, withoutPromtool)
+if (withoutPromtool) skipped(isLongRun ? 14 : 7, withoutPromtool)
 else {
   test('the rules are valid', () => promtool('check', RULES))
 
@@ -112,6 +112,18 @@ else {
         ...['d', 'e'].flatMap((instance) => signer(instance, '0x4 1x4 0x4')),
       ],
       promql_expr_test: [firing('4m'), firing('8m', 'MusigStalled'), firing('12m')],
+    })
+  })
+
+  test('a failed timer is reported for an hour, even before the first scrape, and so is an overdue one', () => {
+    testRules({
+      input_series: series({}, { musig_timer_failures_total: '1x69 2x70', musig_timer_overdue_seconds: '0x124 90x15' }),
+      promql_expr_test: [
+        firing('1m', 'MusigTimerFailed'),
+        firing('65m'),
+        firing('71m', 'MusigTimerFailed'),
+        firing('135m', 'MusigTimerOverdue'),
+      ],
     })
   })
 

@@ -49,6 +49,26 @@ const OTHER_ALERTS = [
     },
   },
   {
+    alert: 'MusigTimerFailed',
+    // A timer can fail before the first scrape, so that the counter is never seen to rise.
+    expr: 'increase(musig_timer_failures_total[1h]) > 0 or (musig_timer_failures_total > 0 unless last_over_time(musig_timer_failures_total[1d] offset 1h))',
+    labels: { severity: 'critical' },
+    annotations: {
+      summary: `${NODE}: a timer has failed, and will not fire again`,
+      description: 'the log names each failed timer; correct the application, and set these timers again',
+    },
+  },
+  {
+    alert: 'MusigTimerOverdue',
+    expr: 'musig_timer_overdue_seconds > 60',
+    for: '5m',
+    labels: { severity: 'warning' },
+    annotations: {
+      summary: `${NODE}: a timer is overdue by {{ $value | humanizeDuration }}`,
+      description: 'musig cluster status names the timer, and says whether the application can fire it',
+    },
+  },
+  {
     alert: 'MusigDiverged',
     expr: 'musig_diverged == 1',
     for: '1m',

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert'
 import type { Client } from '../../src/lib/client/client.js'
 import { longTest } from '../long-run.js'
 import { until } from '../until.js'
-import { withCounters } from './reconfiguration/counter-cluster.js'
+import { type CounterCluster, withCounters } from './reconfiguration/counter-cluster.js'
 import { bench } from './reconfiguration-fixture.js'
 
 /** Each call of the handler appends its lateness to the list `fired:NAME`. */
@@ -31,6 +31,9 @@ async function list(client: Client, prefix: string) {
 const keysOf = async (client: Client, prefix: string) => (await list(client, prefix)).map(({ key }) => key)
 const untilFired = (client: Client, count: number) =>
   until(`${count} timers fire`, async () => (await list(client, 'fired:')).length >= count, LIMIT_MS, 300)
+const warningsOf = async (cluster: CounterCluster) =>
+  (await cluster.musig<{ health: { warnings: string[] } }>('cluster', 'status')).health.warnings.join('\n')
+const metricsOf = async (cluster: CounterCluster) => (await fetch(`${cluster.apiOf(0)[1]}/metrics`)).text()
 
 test.after(() => bench.remove())
 
@@ -56,15 +59,34 @@ export const migrate = () => [['musig:timer:added', { atMs: 0, deps: ['fired:add
     )
     assert.equal((await client.list({ key: 'fired:soon' }))[0]?.json, { 'musig:timer': 'soon' })
     await until('the sink has the firing', () => readFileSync(sink, 'utf8').includes('handled soon'), LIMIT_MS)
-    await cluster.musig('machine', 'upgrade', withoutHandler)
+    const isReported = async () => /failed at signer 0 and peer 0.*“broken”.*a bug/.test(await warningsOf(cluster))
+    await until('the status names the failed timer', isReported, LIMIT_MS, 300)
+    assert.match(await metricsOf(cluster), /^musig_timer_failures_total\S* 1$/m)
+    assert.match(readFileSync(cluster.path('logs/0.log'), 'utf8'), '"timer":"broken"')
+    const greedy = bench.file('greedy.mjs', SOURCE.replace('state.get(key)', 'state.get("total")'))
+    assert.match((await cluster.musig('machine', 'upgrade', greedy, '--dry-run')).stderr, '1 pending timer would fail')
+    assert.match((await cluster.musig('machine', 'upgrade', withoutHandler)).stderr, '2 pending timers will not fire')
     await cluster.musig('state', 'export', exported)
   })
   await withCounters('second', async (cluster) => {
-    await cluster.musig('cluster', 'up', '-n', '1', '--machine', withoutHandler, '--genesis', exported)
+    const { stderr } = await cluster.musig(
+      'cluster',
+      'up',
+      '-n',
+      '1',
+      '--machine',
+      withoutHandler,
+      '--genesis',
+      exported,
+    )
+    assert.match(stderr, '2 pending timers will not fire')
+    await until('the timer is overdue', async () => /“added” is overdue/.test(await warningsOf(cluster)), LIMIT_MS, 300)
+    assert.match(await metricsOf(cluster), /^musig_timer_overdue_seconds\S* [1-9]/m)
     assert.equal(await keysOf(cluster.client, ''), ['musig:timer:added', 'musig:timer:distant'])
     await cluster.musig('machine', 'upgrade', bench.file('third.mjs', `${SOURCE}\n${migration}`))
     await untilFired(cluster.client, 1)
     assert.equal(await keysOf(cluster.client, ''), ['fired:added', 'musig:timer:distant'])
+    await until('no timer is overdue', async () => !/timer/.test(await warningsOf(cluster)), LIMIT_MS, 300)
   })
 })
 

@@ -89,5 +89,8 @@ function upgradeQuestion(rehearsal: MachineChange['rehearsal']): string {
   if (!rehearsal) return 'The upgrade was not rehearsed. Order it?'
   const removed = rehearsal.migration?.changes?.removed
   const loss = removed ? `The migration removes ${removed} of ${rehearsal.before.entries} values. ` : ''
-  return `${loss}Order the upgrade?`
+  const { timers } = rehearsal
+  const ended = timers && (timers.hasHandler ? timers.failed.count : timers.pending)
+  const timerLoss = ended ? `${ended} of ${timers.pending} pending timers would not work. ` : ''
+  return `${loss}${timerLoss}Order the upgrade?`
 }

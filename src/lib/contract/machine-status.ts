@@ -47,6 +47,26 @@ export interface MachineReport {
     /** Its duration. @schema number */
     ms: number
   } | null
+  /** The timers whose handler has failed since the node's start or the last upgrade, if any. */
+  failedTimers?: {
+    /** Their number. */
+    count: number
+    /** The name of the latest one. */
+    name: string
+    /** Its firing. */
+    txId: Id
+    /** Why it failed. */
+    error: string
+  }
+  /** The timer that has been due for longest, if any. Only signers report it. */
+  overdueTimer?: {
+    /** Its name. */
+    name: string
+    /** For how long it has been due. */
+    overdueMs: number
+    /** False if the application has no `onTimer`, or the cluster has no time bound. */
+    canFire: boolean
+  }
 }
 
 /** A transaction on which the state machine exited, timed out or broke its protocol. */

@@ -78,6 +78,7 @@ export interface DryRunResult {
   /** How long a worker took. */
   durationMs?: number
   exception?: MachineException | undefined
+  timerFailure?: string | undefined
   used?: BudgetAmounts | undefined
 }
 

@@ -118,4 +118,6 @@ export interface KeyedResult {
    * What is wrong with an invalid key that made the transaction fail, unless the receipt says it.
    */
   keyProblem?: string
+  /** Why a timer's handler failed, unless it returned the failed receipt itself. */
+  timerFailure?: string
 }

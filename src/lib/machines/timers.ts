@@ -4,6 +4,7 @@
  */
 import { compareText, equalBytes, shorten, utf8 } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
+import { present } from '../base/errors.js'
 import { parseExactly } from '../base/json-depth.js'
 import { EPOCH_KEY } from '../core/model/dependency-keys.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
@@ -89,6 +90,11 @@ export function firingOf({ name, deps }: Timer, nonce: Uint8Array, expiry: numbe
 /** Returns the key of the timer that a firing names, if it declares that key. */
 export function firedKeyOf({ deps, payload }: Transaction): string | undefined {
   return deps.find((key) => isTimerKey(key) && equalBytes(payload, firingPayloadOf(key.slice(TIMER_PREFIX.length))))
+}
+
+/** Returns the name of the timer that a valid firing names. */
+export function firedNameOf(firing: Transaction): string {
+  return present(firedKeyOf(firing), 'the key of a fired timer').slice(TIMER_PREFIX.length)
 }
 
 function firingPayloadOf(name: string): Uint8Array {

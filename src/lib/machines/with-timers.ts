@@ -2,9 +2,12 @@
  * Adds timers to a keyed state machine (protocol/timers.md): the state's methods for them, and the
  * execution of firings. The reasons in this file are in receipts, so they must never change.
  */
+
+import { shorten } from '../base/bytes.js'
 import { parseExactly } from '../base/json-depth.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
+import { FAILED_REASON } from './guard-keyed-machine.js'
 import { withKeyProblemAsReason } from './isolated-keyed-state.js'
 import { failedResult, type Guard, type KeyedApplication } from './keyed-application.js'
 import type {
@@ -17,14 +20,22 @@ import type {
   Timer,
   TimerSettings,
 } from './keyed-state-machine.js'
-import type { Position } from './state-machine.js'
+import { MAX_REASON } from './receipt-validation.js'
+import type { Position, Receipt } from './state-machine.js'
 import { toStoredText } from './stored-values.js'
 import { firedKeyOf, firingOf, isFiring, isTimerKey, requireTimerIn, timerIn, timerKey, toTimer } from './timers.js'
+import { messageOf } from './untrusted-calls.js'
 
 /** The reason of a firing that has changed nothing and has not called the application. */
 export const NO_TIMER_DUE = 'no such timer is due'
 
 type Read = (key: string) => StoredValue
+
+/** How a call of `onTimer` ended. The receipt is not validated. */
+interface HandlerCall {
+  returned?: Receipt
+  thrown?: string
+}
 
 /**
  * A client that could submit a firing would choose the `position.txId` of its handler (TIMER-4).
@@ -46,10 +57,24 @@ export function withTimers(machine: KeyedStateMachine, guard: Guard): KeyedAppli
     const timer = dueTimerOf(firing, position, read)
     if (!timer || !onTimer) return failedResult(NO_TIMER_DUE)
     const key = timerKey(timer.name)
-    const handler = guard({ apply: (_, state, place) => onTimer(timer, timers.addTo(state, place), place) })
-    const result = timers.verify(handler.apply(firing, position, (other) => (other === key ? undefined : read(other))))
+    const call: HandlerCall = {}
+    const handler = guard({
+      apply(_, state, place) {
+        try {
+          call.returned = onTimer(timer, timers.addTo(state, place), place)
+          return call.returned
+        } catch (error) {
+          call.thrown = messageOf(error)
+          throw error
+        }
+      },
+    })
+    const result = withKeyProblemAsReason(
+      timers.verify(handler.apply(firing, position, (other) => (other === key ? undefined : read(other)))),
+    )
+    const timerFailure = failureOf(result, call)
     // A handler that has failed would fail again, so its timer is removed as well (TIMER-6).
-    return { ...result, writes: new Map([[key, undefined], ...result.writes]) }
+    return { ...result, writes: new Map([[key, undefined], ...result.writes]), ...(timerFailure && { timerFailure }) }
   }
 
   function migrateEntry(key: string, text: string): StoredEntry[] {
@@ -62,11 +87,9 @@ export function withTimers(machine: KeyedStateMachine, guard: Guard): KeyedAppli
     ...application,
     check: (transaction) => refusalOfFiring(transaction) ?? application.check(transaction),
     apply: (transaction, position, read) =>
-      withKeyProblemAsReason(
-        isFiring(transaction)
-          ? fire(transaction, position, read)
-          : timers.verify(applying.apply(transaction, position, read)),
-      ),
+      isFiring(transaction)
+        ? fire(transaction, position, read)
+        : withKeyProblemAsReason(timers.verify(applying.apply(transaction, position, read))),
     keysOf: (path) => (isTimerKey(path) ? defaultKeysOf(path) : application.keysOf(path)),
     startQuery: (path) => (isTimerKey(path) ? startDefaultQuery(path) : application.startQuery(path)),
     ...((migrate || machine.migrateTimer) && { migrate: migrateEntry }),
@@ -85,6 +108,17 @@ function dueTimerOf(firing: Transaction, { timeMs }: Position, read: Read): Time
   if (!timer || client !== null || timeMs === undefined || timeMs < timer.atMs) return undefined
   const expected = firingOf(timer, nonce, null).deps
   return expected.length === deps.length && expected.every((one, i) => one === deps[i]) ? timer : undefined
+}
+
+/** Returns undefined if a firing has succeeded, or has the failed receipt that its handler chose. */
+function failureOf({ receipt, undeclaredKey }: KeyedResult, { returned, thrown }: HandlerCall): string | undefined {
+  if (receipt.ok) return undefined
+  const chosen: unknown = returned?.ok === false && returned.reason
+  // A handler may catch the error about a missing key, and return its message.
+  if (undeclaredKey === undefined && typeof chosen === 'string' && shorten(chosen, MAX_REASON) === receipt.reason)
+    return undefined
+  if (receipt.reason !== FAILED_REASON) return receipt.reason
+  return thrown === undefined ? 'onTimer returned no valid receipt' : `onTimer threw: ${shorten(thrown, MAX_REASON)}`
 }
 
 /** Only null cancels a timer, so that a forgotten `return` does not. */

@@ -4,7 +4,9 @@ import { join } from 'node:path'
 import { type Id, toHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { type MachineCode, readMachineCode } from '../execution/machine-code.js'
-import { migratedEntries, type OldState } from '../execution/versions/migrate-entries.js'
+import { migratedEntries, type OldState, oldStateIn } from '../execution/versions/migrate-entries.js'
+import { introducesGrants, withoutGrantsKeys } from '../execution/versions/migrate-grants.js'
+import { rehearseTimers, type TimerRehearsal } from '../execution/versions/rehearse-timers.js'
 import { compareStates, type StateChanges } from '../execution/versions/state-changes.js'
 import { WholeStateRuntime } from '../execution/whole-state/whole-state-runtime.js'
 import type { StoredEntry } from '../machines/keyed-state-machine.js'
@@ -20,23 +22,38 @@ export interface MigrationResult {
   digest: Id
   entries?: number
   changes?: StateChanges
+  /** Absent or null if the state has no timers. */
+  timers?: TimerRehearsal | null
   /** The duration of one run. */
   ms: number
 }
 
+interface Upgrade {
+  name: string
+  file: string
+  /** The name of the version to which the state belongs; by default `name`. */
+  running?: string
+  /** Set if the upgrade of a keyed state calls no migration. */
+  keepsValues?: boolean
+}
+
+/** Receives how many entries a run has made, or how many timers have been tried. */
+export type RehearsalProgress = (count: number, unit?: 'timers') => void
+
 /**
- * Migrates a state twice to the version with this name and file. Keyed states are written to
- * `folder`, which the caller deletes. `onProgress` gets the number of entries that a run has made.
+ * Migrates a state twice to the version with this name and file, and tries its timers. Keyed states
+ * are written to `folder`, which the caller deletes.
  * Throws `MACHINE_FAILED` or `BAD_INPUT` if the upgrade would be fatal, or if the runs differ.
  */
 export async function rehearseMigration(
-  { name, file }: { name: string; file: string },
+  upgrade: Upgrade,
   state: OldState,
   folder: string,
-  onProgress: (entries: number) => void = () => {},
+  onProgress: RehearsalProgress = () => {},
 ): Promise<MigrationResult> {
+  const { name, file } = upgrade
   const code = await readMachineCode(name, file)
-  if (isKeyedMachine(name)) return rehearseKeyed(code, state, folder, onProgress)
+  if (isKeyedMachine(name)) return rehearseKeyed(upgrade, code, state, folder, onProgress)
   if (state.type === 'entries') throw new MusigError('BAD_INPUT', 'the state needs a keyed machine')
   const first = await migrateWholeState(code, state.snapshot)
   const second = await migrateWholeState({ ...code, clockShiftMs: CLOCK_SHIFT_MS }, state.snapshot)
@@ -54,10 +71,11 @@ async function migrateWholeState(code: MachineCode, snapshot: Uint8Array): Promi
 
 /** Each state goes into a value store, which sorts its keys and finds duplicates on disk. */
 async function rehearseKeyed(
+  { name, running = name, keepsValues }: Upgrade,
   code: MachineCode,
   state: OldState,
   folder: string,
-  onProgress: (entries: number) => void,
+  onProgress: RehearsalProgress,
 ): Promise<MigrationResult> {
   const stores: LevelValueStore[] = []
 
@@ -81,15 +99,24 @@ async function rehearseKeyed(
 
   function migrate(old: LevelValueStore, clockShiftMs: number) {
     const view = old.view()
-    const source = state.type === 'snapshot' ? state : { ...state, entries: view.entries(), bytes: old.snapshotBytes }
+    const source = state.type === 'snapshot' ? state : oldStateIn(view, running, old.snapshotBytes)
     return store(migratedEntries({ ...code, clockShiftMs }, source)).finally(() => view.close())
   }
 
+  const tryTimers = (values: LevelValueStore) => rehearseTimers(code, values, (tried) => onProgress(tried, 'timers'))
+
   try {
+    if (keepsValues && state.type === 'entries') {
+      const { values, ...kept } = await store(
+        introducesGrants(running, name) ? withoutGrantsKeys(state.entries) : state.entries,
+      )
+      return { ...kept, timers: await tryTimers(values) }
+    }
     const { values: old } = await store(state.type === 'entries' ? state.entries : [])
     const { values, ...first } = await migrate(old, 0)
     const second = await migrate(old, CLOCK_SHIFT_MS)
-    if (first.digest === second.digest) return { ...first, changes: await compareStates(old, values) }
+    if (first.digest === second.digest)
+      return { ...first, changes: await compareStates(old, values), timers: await tryTimers(values) }
     const [example] = (await compareStates(values, second.values)).examples
     throw notDeterministic(`the key “${example?.key}” the values ${example?.before} and ${example?.after}`)
   } finally {

@@ -101,6 +101,29 @@ test('a handler that fails leaves a receipt, and changes nothing but the removal
   }
 })
 
+test('a firing reports each failure that its handler has not chosen, in both engines', async () => {
+  const source = `${APPLY}\nexport const onTimer = (timer, state) => eval(timer.value)`
+  for (const engine of [await load(source), await load(source, QUICKJS3_RULES)])
+    for (const [value, failure] of [
+      ['({ ok: true })', /^none$/],
+      ['({ ok: false, reason: "x".repeat(2000) })', /^none$/],
+      ['throw new Error("a bug")', /threw: a bug/],
+      ['for (;;);', /budget/],
+      ['state.get("other")', /“other”/],
+      ['try { state.get("other") } catch ({ message }) { ({ ok: false, reason: message }) }', /“other”/],
+      ['state.get("")', /empty key/],
+      ['state.set("count", "x".repeat(2 ** 20))', /more than|budget/],
+      [`state.set('${KEY}', 1); ({ ok: true })`, /reserved/],
+      ['undefined', /no valid receipt/],
+      ['({ ok: false })', /no valid receipt/],
+    ] as const) {
+      values.set(KEY, JSON.stringify({ atMs: 100, deps: ['count'], value }))
+      const fireAt = async (timeMs: number) => engine.apply(FIRING, positionAt(timeMs), (key) => values.get(key))
+      assert.match((await fireAt(100)).timerFailure ?? 'none', failure)
+      assert.is((await fireAt(99)).timerFailure, undefined, 'an early firing raises no alarm')
+    }
+})
+
 test('a firing with other keys, another payload or a sender leaves the timer pending', async () => {
   await set()
   for (const forged of [

@@ -40,7 +40,7 @@ test('data versions decide whether migrate runs, and doubtful upgrades get a war
     ['1', '2m', 5, true, /^$/],
     ['2m', '2m', 5, false, /^$/],
     ['2m', '2m', 4, true, /^error: migrate would run/],
-    ['1', '1m', 5, false, /^the new function migrate will not run/],
+    ['1', '1m', 5, false, /^the new function migrate or migrateTimer will not run/],
     ['1', '2', 5, false, /without a function migrate/],
     ['1', '3m', 5, true, /gets values of version 1$/],
     ['2m', '1', 5, false, /^error: the data has version 2/],

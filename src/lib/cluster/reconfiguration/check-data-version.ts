@@ -35,7 +35,7 @@ export function checkDataVersion({ running, next }: DataFormats, name: string, f
     if (to > from)
       return `${file} raises dataVersion from ${from} to ${to} without a function migrate, so all values stay as they are`
     if (next.hasMigration && !running.hasMigration)
-      return `the new function migrate will not run, because dataVersion stays ${to}; raise it to ${to + 1}`
+      return `the new function migrate or migrateTimer will not run, because dataVersion stays ${to}; raise it to ${to + 1}`
     return undefined
   }
   if (next.version === from)

@@ -1,18 +1,22 @@
 /** Describes a prepared upgrade or repair to the operator. */
 import { shorten } from '../../base/bytes.js'
 import { reasonOnOneLine } from '../../base/sanitize-output.js'
+import type { TimerExamples, TimerRehearsal } from '../../execution/versions/rehearse-timers.js'
 import type { PreparedStep } from './prepare-machine-step.js'
 import type { Rehearsal, StateSummary } from './rehearse-machine-step.js'
+
+const SHOWN_TIMERS = 10
 
 /** Describes the fatal transactions of a step and its rehearsal, one line per item. */
 export function preparationLines({ fatal, rehearsal }: PreparedStep): string[] {
   const lines = fatal.map(({ txId, reason }) => `Transaction ${txId} is fatal: ${reasonOnOneLine(reason)}`)
   if (!rehearsal) return lines
-  const { before, after, migration, receipts, ms } = rehearsal
+  const { before, after, migration, timers, receipts, ms } = rehearsal
   return [
     ...lines,
-    `The rehearsal succeeded in ${ms} ms`,
+    `The rehearsal ${timers?.failed.count ? 'ended' : 'succeeded'} in ${ms} ms`,
     ...(after ? [`  before: ${stateText(before)}`, `  after:  ${stateText(after)}`, ...migrationLines(migration)] : []),
+    ...(timers ? timerLines(timers) : []),
     ...receipts.map(({ txId, receipt }) => `  ${txId.slice(0, 12)} gives ${shorten(JSON.stringify(receipt), 200)}`),
   ]
 }
@@ -26,6 +30,23 @@ function migrationLines(migration: Rehearsal['migration']): string[] {
     runs,
     `  values: ${changes.changed} changed, ${changes.added} added, ${changes.removed} removed`,
     ...changes.examples.map(({ key, before, after }) => `    ${key}: ${before ?? 'nothing'} → ${after ?? 'nothing'}`),
+  ]
+}
+
+function timerLines({ pending, tried, failed, refused }: TimerRehearsal): string[] {
+  const listed = ({ count, examples }: TimerExamples, verb: string) => [
+    ...examples
+      .slice(0, SHOWN_TIMERS)
+      .map(({ name, reason }) => `    ${reasonOnOneLine(`“${name}” ${verb}: ${reason}`)}`),
+    ...(count > SHOWN_TIMERS
+      ? [`    and ${count - SHOWN_TIMERS} more; --json lists the first ${examples.length}`]
+      : []),
+  ]
+  const refusals = refused.count > 0 ? `, ${refused.count} would be refused by onTimer` : ''
+  return [
+    `  timers: ${tried} of ${pending} tried${tried > 0 ? `, ${failed.count} would fail${refusals}` : ''}`,
+    ...listed(failed, 'fails'),
+    ...listed(refused, 'is refused'),
   ]
 }
 

@@ -3,9 +3,13 @@ import { existsSync } from 'node:fs'
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { handlesTimers } from '../../execution/keyed/keyed-migration.js'
+import { readMachineCode } from '../../execution/machine-code.js'
 import { isBuiltInVersion, isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
+import { timerIn } from '../../machines/timers.js'
 import { copyPrivateFile } from '../../system/private-files.js'
 import { type ClusterFolder, clusterFlagSuffix, clustersOf } from '../cluster-folder.js'
+import { countOfTimers, describeMissingHandler } from '../reconfiguration/upgrade-warnings.js'
 import { CLIENT_KEY_FILE } from '../submission/client-key.js'
 import { settingDifferences } from './cluster-settings.js'
 import { unconfirmedWarnings } from './describe-export.js'
@@ -20,6 +24,8 @@ interface ChosenMachine {
 /** A verified export from which a new cluster starts. */
 export interface Genesis extends ExportSummary {
   file: string
+  /** Absent unless the state of a custom state machine has timers. */
+  timers?: { count: number; hasHandler: boolean }
 }
 
 /**
@@ -27,8 +33,19 @@ export interface Genesis extends ExportSummary {
  * is not, and the errors of `verifyExportFile`.
  */
 export async function prepareGenesis(file: string, chosen: ChosenMachine): Promise<Genesis> {
-  const summary = await verifyExportFile(file, chosen.machineFile, ({ machine }) => checkChoice(chosen, machine, file))
-  return { ...summary, file }
+  const { machineFile } = chosen
+  let count = 0
+  const summary = await verifyExportFile(
+    file,
+    machineFile,
+    ({ machine }) => checkChoice(chosen, machine, file),
+    (group) => {
+      count += group.filter((entry) => timerIn(...entry)).length
+    },
+  )
+  if (count === 0 || machineFile === undefined) return { ...summary, file }
+  const hasHandler = await handlesTimers(await readMachineCode(summary.machine, machineFile))
+  return { ...summary, file, timers: { count, hasHandler } }
 }
 
 function checkChoice({ machine, machineFile }: ChosenMachine, exported: string, file: string): void {
@@ -52,7 +69,18 @@ export function genesisFields({ machine, digest, checksum }: Genesis): Pick<Mani
 
 /** Returns what an operator must know about a cluster that starts from an export. */
 export function genesisWarnings(genesis: Genesis, manifest: Manifest): string[] {
-  return [...unconfirmedWarnings(genesis), ...settingDifferences(genesis, manifest)]
+  return [
+    ...unconfirmedWarnings(genesis),
+    ...settingDifferences(genesis, manifest),
+    ...timerWarnings(genesis, manifest),
+  ]
+}
+
+function timerWarnings({ timers }: Genesis, { timeBoundMs }: Manifest): string[] {
+  if (!timers) return []
+  const pending = countOfTimers(timers.count)
+  if (!timers.hasHandler) return [describeMissingHandler('the state machine', pending)]
+  return timeBoundMs === undefined ? [`${pending} will not fire, because the cluster has no time bound`] : []
 }
 
 /** Throws `BAD_INPUT` unless an existing cluster was created from this export. */

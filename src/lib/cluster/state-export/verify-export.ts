@@ -5,6 +5,7 @@ import type { ExportedState, ExportHeader, ExportTrailer } from '../../contract/
 import { restoreExportedSnapshot } from '../../execution/genesis-state.js'
 import { openExportFile } from '../../execution/state-export-file.js'
 import { loadMachine, machineFileName } from '../../execution/state-machine-loader.js'
+import type { StoredEntry } from '../../machines/keyed-state-machine.js'
 import { displayName, isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
 
 /** What a complete export contains. */
@@ -38,6 +39,7 @@ export async function verifyExportFile(
   file: string,
   machineFile: string | undefined,
   onHeader?: (header: ExportHeader) => void,
+  onEntries?: (group: readonly StoredEntry[]) => void,
 ): Promise<ExportSummary> {
   const code = machineFile === undefined ? undefined : await machineFileName(machineFile)
   let trailer: ExportTrailer | undefined
@@ -55,7 +57,7 @@ export async function verifyExportFile(
     },
   })
   try {
-    if (state.type === 'entries') for await (const _ of state.entries);
+    if (state.type === 'entries') for await (const group of state.entries) onEntries?.(group)
   } finally {
     await state.close()
   }

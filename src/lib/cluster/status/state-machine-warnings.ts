@@ -1,5 +1,5 @@
 /**
- * Formats warnings about a cluster's state machine: halts, divergence, failures and slow
+ * Formats warnings about a cluster's state machine: halts, divergence, failures, timers and slow
  * transactions. The data comes from `state-machine-divergence.ts` and from the nodes' reports.
  */
 
@@ -18,6 +18,8 @@ import type { Agreement, ComparedNode, FirstDifference } from './state-machine-d
 const SHOWN_ID_DIGITS = 16
 /** The number of fatal transactions to show. The JSON output has all of them. */
 const SHOWN_FATAL = 5
+/** A shorter wait is normal while a burst of timers drains. */
+const OVERDUE_TIMER_MS = 60_000
 
 interface NodeReport {
   node: ComparedNode
@@ -33,6 +35,8 @@ export function machineWarnings(status: NodeStates & Pick<ClusterStatus, 'machin
     ...haltWarnings(status),
     ...divergenceLines(status.machine),
     ...divergedWarnings(status),
+    ...failedTimerLines(reports),
+    ...overdueTimerLines(reports),
     ...failureLines(reports),
     ...slowLines(reports),
   ]
@@ -112,6 +116,35 @@ function failureLines(reports: readonly NodeReport[]): string[] {
     const where = txId === null ? call : `${call} of transaction ${txId.slice(0, SHOWN_ID_DIGITS)}`
     return `The state machine failed at ${describeNodes(nodes)}, ${total} times in all; the last time in ${where}: ${error}`
   })
+}
+
+/** Nodes that started at different times have different counts, so only the highest is shown. */
+function failedTimerLines(reports: readonly NodeReport[]): string[] {
+  const failed = reports.flatMap(({ node, report }) => (report.failedTimers ? [{ ...report.failedTimers, node }] : []))
+  const [most] = failed.toSorted((a, b) => b.count - a.count)
+  if (!most) return []
+  const { count, name, txId, error } = most
+  const nodes = describeNodes(failed.map(({ node }) => node))
+  const which = count === 1 ? 'A timer has' : `${count} timers have`
+  return [
+    `${which} failed at ${nodes}, and will not fire again; the last was “${reasonOnOneLine(name)}”, in transaction ${txId.slice(0, SHOWN_ID_DIGITS)}: ${reasonOnOneLine(error)}`,
+    'The log names each failed timer. Correct the application, and set these timers again (docs/timers.md).',
+  ]
+}
+
+function overdueTimerLines(reports: readonly NodeReport[]): string[] {
+  const [longest] = reports
+    .flatMap(({ node, report }) => (report.overdueTimer ? [{ ...report.overdueTimer, node }] : []))
+    .filter(({ canFire, overdueMs }) => !canFire || overdueMs >= OVERDUE_TIMER_MS)
+    .sort((a, b) => b.overdueMs - a.overdueMs)
+  if (!longest) return []
+  const { name, overdueMs, canFire, node } = longest
+  const advice = canFire
+    ? 'watch whether musig_timer_overdue_seconds falls'
+    : 'no timer fires unless the application is sandboxed and exports onTimer, and the cluster has a time bound'
+  return [
+    `The timer “${reasonOnOneLine(name)}” is overdue by ${Math.ceil(overdueMs / 1000)} s at ${describeNodes([node])}; ${advice}`,
+  ]
 }
 
 function slowLines(reports: readonly NodeReport[]): string[] {

@@ -27,7 +27,8 @@ export type ApplyResult = [
   receipt: SentReceipt,
   writes: [key: string, value: string | null, lengthBefore: number][],
   microseconds: number,
-  usedUndeclaredKey?: true,
+  usedUndeclaredKey?: boolean,
+  timerFailure?: string | null,
 ]
 
 /** A long receipt travels as its text, followed by its canonical text if that differs. */

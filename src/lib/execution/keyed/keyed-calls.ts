@@ -121,14 +121,15 @@ async function runQuery(
 
 /** Returns the JSON of an `ApplyResult`, and shows its writes to the later calls of the group. */
 function applied(result: KeyedResult, values: GroupValues, startedAt: number): string {
-  const { receipt, writes, undeclaredKey } = result
+  const { receipt, writes, undeclaredKey, timerFailure = null } = result
   const written: ApplyResult[1] = []
   for (const [key, value] of writes) {
     written.push([key, value ?? null, values.get(key)?.length ?? 0])
     values.set(key, value)
   }
   const microseconds = Math.round(1000 * (performance.now() - startedAt))
-  return `[${encodeReceipt(receipt)},${JSON.stringify(written)},${microseconds}${undeclaredKey === undefined ? '' : ',true'}]`
+  const failure = receipt.ok ? '' : `,${undeclaredKey !== undefined},${JSON.stringify(timerFailure)}`
+  return `[${encodeReceipt(receipt)},${JSON.stringify(written)},${microseconds}${failure}]`
 }
 
 async function* migrate(

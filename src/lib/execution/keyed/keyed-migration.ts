@@ -18,6 +18,13 @@ export function readDataFormat(code: MachineCode): Promise<DataFormat> {
   return thread.call('dataFormat').finally(() => thread.close())
 }
 
+/** Whether the code exports `onTimer`, and runs in an engine that calls it. */
+export async function handlesTimers(code: MachineCode): Promise<boolean> {
+  if (!code.sandbox) return false
+  const thread = new MachineThread<KeyedCalls>(code, 'keyed')
+  return (await thread.call('describe').finally(() => thread.close())).includes('onTimer')
+}
+
 /**
  * Passes each entry through `migrate`, or yields it unchanged if the code has no such function.
  * Throws `MACHINE_FAILED` if the code fails, and `BAD_INPUT` if it does not load.

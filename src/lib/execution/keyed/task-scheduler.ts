@@ -6,6 +6,7 @@
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { MusigError, present } from '../../base/errors.js'
+import { firedNameOf } from '../../machines/timers.js'
 import type { BatchTasks, Task } from '../machine-runtime.js'
 import type { MachineMonitor } from '../state-machine-monitor.js'
 import { MachineEnded } from '../threads/machine-thread.js'
@@ -137,7 +138,7 @@ export class TaskScheduler implements BusyKeys {
     return this.state.hasRoomFor(open) || (this.#idleWaiters.length > 0 && this.#held.size > 0)
   }
 
-  onResult(job: TaskJob, [sent, writes, microseconds, usedUndeclaredKey]: ApplyResult): void {
+  onResult(job: TaskJob, [sent, writes, microseconds, usedUndeclaredKey, timerFailure]: ApplyResult): void {
     if (this.#isClosed) return
     const receipt = receiptIn(sent)
     const { task, open } = job
@@ -150,6 +151,7 @@ export class TaskScheduler implements BusyKeys {
     for (const key of task.transaction.deps) if (this.#last.get(key) === job) this.#last.delete(key)
     this.#wakeReaders(job)
     this.monitor.applied(task.position.txId, job.loadMs + microseconds / 1000)
+    if (timerFailure) this.monitor.onTimerFailed(firedNameOf(task.transaction), task.position.txId, timerFailure)
     job.batch.onReceipt(task, receipt)
     this.#deactivate(1)
   }

@@ -30,8 +30,8 @@ export interface Firing {
 }
 
 export class DueTimers {
-  /** For how long the first due timer had been due at the latest call of `firings`. */
-  overdueMs = 0
+  /** The first due timer at the latest call of `firings`, and for how long it had been due. */
+  overdue: { name: string; overdueMs: number } | undefined
   readonly #index = new TimerIndex()
   readonly #firings = new Map<string, Firing>()
   readonly #txIds = new Set<Id>()
@@ -102,7 +102,11 @@ export class DueTimers {
   firings(manifest: Manifest, timeMs: number): Firing[] {
     const window = Math.min(WINDOW.max, Math.ceil(WINDOW.workMs / this.#handlerMs))
     const due = this.#index.firstDue(window, timeMs)
-    this.overdueMs = Math.max(0, timeMs - (due[0]?.[1] ?? timeMs))
+    const [first] = due
+    this.overdue = first && {
+      name: first[0].slice(TIMER_PREFIX.length),
+      overdueMs: Math.max(0, Math.round(timeMs - first[1])),
+    }
     // The next timers may have other handlers.
     if (due.length === 0) this.#handlerMs = WINDOW.workMs / WINDOW.first
     return due.flatMap(([key]) => this.#firingFor(key, manifest, timeMs) ?? [])

@@ -13,6 +13,8 @@ import type { Replica } from '../replica.js'
 import { DueTimers, type Firing } from './due-timers.js'
 
 const TICK_MS = 100
+/** Without a handler, a tick only finds out whether a timer is overdue. */
+const IDLE_TICK_MS = 1000
 const TURN_MS = 1000
 /** A signer submits nothing at the end of its turn, so that the next one knows its batches. */
 const HANDOVER_MS = 250
@@ -41,7 +43,7 @@ export class TimerService {
 
   /** For how long the next timer to fire has been due. */
   get overdueMs(): number {
-    return this.#timers?.overdueMs ?? 0
+    return this.#timers?.overdue?.overdueMs ?? 0
   }
 
   start(): void {
@@ -69,16 +71,19 @@ export class TimerService {
   #forgetTimers(): void {
     this.#timers?.close()
     this.#timers = undefined
+    this.replica.executor.machine.watch.overdueTimer = undefined
   }
 
   #schedule(): void {
-    if (!this.replica.executor.runtime.hasTimers) return
+    const { hasTimers, data } = this.replica.executor.runtime
+    // Any keyed file, which has a data format, may have inherited timers from an earlier version.
+    if (!hasTimers && !data) return
     const tick = () => {
       this.#cancelTick = undefined
       this.#schedule()
       this.#tick().catch(this.#onError)
     }
-    this.#cancelTick ??= this.replica.options.clock.setTimer(TICK_MS, tick, true)
+    this.#cancelTick ??= this.replica.options.clock.setTimer(hasTimers ? TICK_MS : IDLE_TICK_MS, tick, true)
   }
 
   /** A store or a protocol that fails has reported that itself, and the next tick tries again. */
@@ -93,8 +98,7 @@ export class TimerService {
     const { runtime, machine } = executor
     const now = options.clock.now()
     const timeMs = this.#readTime(now)
-    if (state !== 'running' || runtime.pendingSteps || !runtime.hasTimers || !machine.values) return
-    if (journal.manifest.timeBoundMs === undefined) return
+    if (state !== 'running' || runtime.pendingSteps || !machine.values) return
     this.#timers ??= new DueTimers(executor, machine.values, this.secret)
     const timers = this.#timers
     machine.watch.onTransactionTimed = (txId, durationMs) => this.#timers?.onApplied(txId, durationMs)
@@ -104,6 +108,9 @@ export class TimerService {
     })
     // A signer also builds the firings out of turn, to learn how long their handlers take.
     const firings = timers.firings(journal.manifest, timeMs)
+    const canFire = runtime.hasTimers === true && journal.manifest.timeBoundMs !== undefined
+    machine.watch.overdueTimer = timers.overdue && { ...timers.overdue, canFire }
+    if (!canFire) return
     // If all clocks jumped a year ahead by mistake, a year's timers would fire before anybody noticed.
     if (firings.length === 0 || this.#jumps.isOnProbation(now)) return
     if (this.role.lag.isLevel && this.#hasTurn(timeMs)) await this.#submit(timers, firings, now)

@@ -1,0 +1,35 @@
+/** Warns an operator of the timers and grants that an upgrade would end. */
+
+import { introducesGrants } from '../../execution/versions/migrate-grants.js'
+import type { TimerRehearsal } from '../../execution/versions/rehearse-timers.js'
+import { GRANTS_PREFIX } from '../../machines/grants.js'
+import { hasGrants } from '../../machines/state-machine-versions.js'
+import type { Rehearsal } from './rehearse-machine-step.js'
+
+export function timerWarnings({ pending, tried, hasHandler, failed }: TimerRehearsal, file: string): string[] {
+  if (!hasHandler) return [describeMissingHandler(file, countOfTimers(pending))]
+  const failing = `${countOfTimers(failed.count)} would fail and be lost; correct onTimer, or export migrateTimer and raise dataVersion (docs/timers.md)`
+  const untried = `the rehearsal ran out of time, and left ${countOfTimers(pending - tried)} untried`
+  return [...(failed.count > 0 ? [failing] : []), ...(tried < pending ? [untried] : [])]
+}
+
+export function describeMissingHandler(file: string, timers: string): string {
+  return `${timers} will not fire, because ${file} is not a sandboxed module that exports onTimer`
+}
+
+export function countOfTimers(count: number): string {
+  return `${count} pending ${count === 1 ? 'timer' : 'timers'}`
+}
+
+/** Without a rehearsal, it is unknown whether the state has such values. */
+export function grantWarnings(running: string, next: string, rehearsal: Rehearsal | null): string[] {
+  if (rehearsal?.grantsKeys === 0) return []
+  const values = `${rehearsal ? `the values (${rehearsal.grantsKeys})` : 'any values'} under ${GRANTS_PREFIX}*`
+  if (introducesGrants(running, next))
+    return [
+      `the upgrade removes ${values}, which would otherwise become grants although clients may have written them; if you need them, move them to other keys first`,
+    ]
+  if (hasGrants(running) && !hasGrants(next))
+    return [`${values} will no longer be grants, because the new version is not sandboxed, so users will read nothing`]
+  return []
+}
