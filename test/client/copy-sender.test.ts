@@ -222,7 +222,7 @@ test('a signer that refuses a copy has received it, and may hold one that was se
     const options = { to: undefined, timeoutMs: 60_000, wait: 'executed', again: false } as const
     const pending = new PendingTransaction(transaction, options, () => {})
     await copies.send([pending], 0, bytes)?.answered
-    assert.equal([pending.wasReceived, pending.again], [true, isRepeated])
+    assert.equal([pending.wasReceived, pending.mayBeAdmitted], [true, isRepeated])
   }
 })
 

@@ -11,7 +11,6 @@
 import type { OrderRules } from '../../contract/fair-order-header.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { CopyRequest } from '../connections/node-connections.js'
-import { isResponse, mayHaveTakenEffect } from '../connections/retry-policy.js'
 import {
   encodeRequest,
   MAX_TRANSACTIONS_PER_REQUEST,
@@ -118,20 +117,17 @@ export class CopySender {
   async #post(signer: number, transactions: readonly PendingTransaction[], request: CopyRequest): Promise<void> {
     const outbox = this.#outboxOf(signer)
     outbox.inFlight++
-    for (const pending of transactions) pending.copies++
+    for (const pending of transactions) pending.recordCopySent()
     const onRepeat = () => {
-      for (const pending of transactions) pending.again = true
+      for (const pending of transactions) pending.recordRepeat()
     }
     try {
       const { refused } = (await this.options.post(signer, { ...request, onRepeat })) as { refused?: unknown }
-      for (const pending of transactions) pending.wasReceived = true
-      if (Array.isArray(refused) && refused.length > 0) {
-        const indexes = new Set(refused)
-        for (const [index, pending] of transactions.entries()) if (indexes.has(index)) pending.copies--
-      }
+      const indexes = new Set(Array.isArray(refused) ? refused : [])
+      for (const [index, pending] of transactions.entries())
+        pending.recordCopyReply(indexes.has(index) ? 'refused' : 'accepted')
     } catch (error) {
-      if (isResponse(error as Error)) for (const pending of transactions) pending.wasReceived = true
-      if (!mayHaveTakenEffect(error as Error)) for (const pending of transactions) pending.copies--
+      for (const pending of transactions) pending.recordCopyReply(error as Error)
     }
     outbox.inFlight--
     if (outbox.backlog.length === 0) return

@@ -3,8 +3,9 @@
  * request. `transaction-sender.ts` sends the requests.
  */
 import { fromCbor, toCbor } from '../../base/codec.js'
-import { MusigError } from '../../base/errors.js'
+import { invariant, MusigError } from '../../base/errors.js'
 import { sizeOf, type Transaction, transactionsCodec } from '../../core/model/transaction.js'
+import { isResponse, mayHaveTakenEffect } from '../connections/retry-policy.js'
 import type { ClientResult } from '../verifying/verify-results.js'
 
 /** The result of a submitted transaction. `via` is the index of the signer that reported it. */
@@ -50,24 +51,23 @@ export interface SentCopies {
 }
 
 /**
- * A transaction in flight. The object is kept small, because a client may create tens of thousands
- * each second.
+ * A transaction in flight. The senders record here what became of each request, and this class
+ * alone concludes whether a signer may hold the transaction. The object is kept small, because a
+ * client may create tens of thousands each second.
  */
 export class PendingTransaction {
   readonly transaction: Transaction
   readonly to: SendOptions['to']
   readonly wait: SendOptions['wait']
   readonly deadline: number
-  readonly onSettled: OnSettled
-  #again: boolean
-  /** The number of copies that signers may hold, in a cluster with fair order. */
-  copies = 0
+  readonly #onSettled: OnSettled
+  #hasUnknownOutcome: boolean
+  #wasReceived = false
+  #copies = 0
   lastCopies: SentCopies | undefined = undefined
   isPinned: boolean
   /** The signer for which the transaction was last queued. */
   signer = 0
-  /** Whether a signer has responded to a request with this transaction. */
-  wasReceived = false
   tried = NO_SIGNERS
   /** The signers that have sent a false response about the transaction. */
   culprits = NO_SIGNERS
@@ -87,18 +87,59 @@ export class PendingTransaction {
     this.to = to
     this.wait = wait
     this.deadline = performance.now() + timeoutMs
-    this.#again = again
+    this.#hasUnknownOutcome = again
     this.isPinned = isPinned
-    this.onSettled = onSettled
+    this.#onSettled = onSettled
   }
 
-  /** Whether a signer may already have admitted the transaction, or a copy of it. */
-  get again(): boolean {
-    return this.#again || this.copies > 0
+  /** Whether a signer may have admitted the transaction, even if every refusal was true. */
+  get mayBeAdmitted(): boolean {
+    return this.#hasUnknownOutcome || this.#copies > 0
   }
 
-  set again(again: boolean) {
-    this.#again = again
+  /** Whether a signer may hold the transaction. A Byzantine one keeps what it refuses (CLIENT-9). */
+  get mayBeHeld(): boolean {
+    return this.mayBeAdmitted || this.#wasReceived
+  }
+
+  /** Whether a signer has responded to a request with this transaction. */
+  get wasReceived(): boolean {
+    return this.#wasReceived
+  }
+
+  /** The number of copies that were sent and not refused, in a cluster with fair order. */
+  get copies(): number {
+    return this.#copies
+  }
+
+  /** Records that a request was sent twice. No response will tell what became of the first. */
+  recordRepeat(): void {
+    this.#hasUnknownOutcome = true
+  }
+
+  recordFailure(error: Error): void {
+    this.#wasReceived ||= isResponse(error)
+    this.#hasUnknownOutcome ||= mayHaveTakenEffect(error)
+  }
+
+  recordCopySent(): void {
+    this.#copies++
+  }
+
+  recordCopyReply(reply: 'accepted' | 'refused' | Error): void {
+    invariant(this.#copies > 0, 'only a copy that was sent has a reply')
+    const isError = reply instanceof Error
+    this.#wasReceived ||= !isError || isResponse(reply)
+    if (isError ? !mayHaveTakenEffect(reply) : reply === 'refused') this.#copies--
+  }
+
+  /** Reports the outcome. That of a pinned transaction speaks for only one signer. */
+  settle(outcome: Outcome, hasResponse: boolean, signer: number | undefined): void {
+    invariant(this.isDone, 'a transaction with an outcome is not sent again')
+    if (!(outcome instanceof Error)) this.#wasReceived = true
+    else if (mayHaveTakenEffect(outcome)) this.#hasUnknownOutcome = true
+    else invariant(this.isPinned || !this.mayBeAdmitted, 'a transaction that may be admitted has no definite error')
+    this.#onSettled(outcome, hasResponse, signer)
   }
 }
 

@@ -19,7 +19,6 @@ import {
   differentReasons,
   errorForCaller,
   errorPriority,
-  isResponse,
   mayHaveLapsed,
   mayHaveTakenEffect,
   shouldTryAnotherNode,
@@ -208,14 +207,14 @@ export class TransactionSender {
   close(): void {
     this.#isClosed = true
     for (const pending of this.#pending)
-      this.#settle(pending, clientClosedError(pending.again || pending.request !== undefined))
+      this.#settle(pending, clientClosedError(pending.mayBeAdmitted || pending.request !== undefined))
     for (const queue of this.#queues) clearTimeout(queue?.timer)
   }
 
   /** Queues a transaction for the next signer to try, or gives up on it. */
   #tryNextSigner(pending: PendingTransaction): void {
     if (pending.isDone) return
-    const { to, tried, again, deadline } = pending
+    const { to, tried, mayBeAdmitted, deadline } = pending
     if (pending.isPinned && pending.bestError && tried.size > 0) return this.#settle(pending, pending.bestError)
     const isOver = this.#isClosed || (tried.size > 0 && performance.now() >= deadline)
     const at = isOver ? undefined : this.#options.selector.next({ to, tried })
@@ -227,15 +226,15 @@ export class TransactionSender {
     const isTimeLeft = deadline - performance.now() > RETRY_PAUSE_MS
     // If a signer may have admitted the transaction, resubmit it until its outcome is known or its
     // deadline passes. If no signer admitted it, give up and let the caller decide.
-    if (this.#isClosed || !again || !isTimeLeft) return this.#settle(pending, this.#finalError(pending))
+    if (this.#isClosed || !mayBeAdmitted || !isTimeLeft) return this.#settle(pending, this.#finalError(pending))
     pending.tried = NO_SIGNERS
     setTimeout(() => this.#tryNextSigner(pending), RETRY_PAUSE_MS)
   }
 
-  #finalError({ bestError: last, again, failures }: PendingTransaction): Error {
-    if (last instanceof MusigError && !again) return last
+  #finalError({ bestError: last, mayBeAdmitted, failures }: PendingTransaction): Error {
+    if (last instanceof MusigError && !mayBeAdmitted) return last
     const reasons = [...(failures ?? [])].map(([signer, reason]) => ({ name: `signer ${signer}`, reason }))
-    return unreachableError(this.#options.describeSigners(), last, again, differentReasons(reasons))
+    return unreachableError(this.#options.describeSigners(), last, mayBeAdmitted, differentReasons(reasons))
   }
 
   #enqueue(pending: PendingTransaction, at: number): void {
@@ -244,7 +243,7 @@ export class TransactionSender {
     const { busy } = queue
     pending.signer = at
     if (busy && busy.until > performance.now() && busy.freeAt > pending.deadline && !this.#awaitsCopies(pending))
-      return this.#settle(pending, errorForCaller(busy.error, pending.again, true), false, at)
+      return this.#settle(pending, errorForCaller(busy.error, pending.mayBeAdmitted, true), false, at)
     queue.transactions.push(pending)
     if (queue.isDue) return
     queue.isDue = true
@@ -357,7 +356,7 @@ export class TransactionSender {
         prove: this.verifies && transactions.some(({ transaction }) => transaction.deps.length > 0),
         onPart,
         onRepeat: () => {
-          for (const pending of transactions) pending.again = true
+          for (const pending of transactions) pending.recordRepeat()
         },
       })
       if (response) receive(response)
@@ -404,7 +403,6 @@ export class TransactionSender {
         continue
       }
       if (pending.to !== at) isChosen = true
-      pending.wasReceived = true
       this.#settle(pending, outcome, true, at)
     }
     if (isChosen) this.#options.onExecuted(at)
@@ -427,6 +425,7 @@ export class TransactionSender {
    * the signer responded about these particular transactions.
    */
   #retryOrSettle(at: number, unsettled: readonly PendingTransaction[], error: Error, hasResponse = false): void {
+    for (const pending of unsettled) pending.recordFailure(error)
     // The error stays definite only if the copies are refused too, which is known moments later.
     const answers = new Set(unsettled.flatMap(({ copies, lastCopies }) => (copies > 0 && lastCopies?.answered) || []))
     if (answers.size === 0 || mayHaveTakenEffect(error)) return this.#handleError(at, unsettled, error, hasResponse)
@@ -443,7 +442,6 @@ export class TransactionSender {
   }
 
   #handleError(at: number, unsettled: readonly PendingTransaction[], error: Error, hasResponse: boolean): void {
-    if (isResponse(error)) for (const pending of unsettled) pending.wasReceived = true
     // One undecodable transaction makes the whole request fail, so split the request to isolate it.
     const isSplit =
       error instanceof MusigError &&
@@ -452,7 +450,6 @@ export class TransactionSender {
       // Otherwise a Byzantine signer could turn one request into two thousand.
       (!this.verifies || unsettled.some(({ transaction }) => encodingError(transaction)))
     if (isSplit) {
-      if (!error.definite) for (const pending of unsettled) pending.again = true
       const half = Math.ceil(unsettled.length / 2)
       for (const part of [unsettled.slice(0, half), unsettled.slice(half)]) void this.#send(at, part)
       return
@@ -464,13 +461,12 @@ export class TransactionSender {
       if (!shouldTryAnotherNode(error) && !(isLate && isTimeLeft)) {
         this.#settle(
           pending,
-          errorForCaller(error, pending.again, mayHaveLapsed(pending.transaction, error)),
+          errorForCaller(error, pending.mayBeAdmitted, mayHaveLapsed(pending.transaction, error)),
           hasResponse,
           at,
         )
         continue
       }
-      if (mayHaveTakenEffect(error)) pending.again = true
       if (error instanceof FalseResponse) pending.culprits = new Set([...pending.culprits, at])
       if (errorPriority(error) >= errorPriority(pending.bestError)) pending.bestError = error
       pending.failures = (pending.failures ?? new Map<number, string>()).set(at, error.message)
@@ -499,6 +495,6 @@ export class TransactionSender {
   #settle(pending: PendingTransaction, outcome: Outcome, hasResponse = false, signer?: number): void {
     if (pending.isDone) return
     this.cancel(pending)
-    pending.onSettled(outcome, hasResponse, signer)
+    pending.settle(outcome, hasResponse, signer)
   }
 }

@@ -52,7 +52,7 @@ export function errorWithoutResult(
   const all = [...(outcome instanceof Error ? [outcome] : []), ...errors.map(([, error]) => error)]
   const sent = [first, ...attempts]
   const mayBeAdmitted =
-    sent.some(({ again }) => again) || poll.isWaiting || poll.claimants.length > 0 || all.some(mayHaveTakenEffect)
+    sent.some((one) => one.mayBeAdmitted) || poll.isWaiting || poll.claimants.length > 0 || all.some(mayHaveTakenEffect)
   const wasReceived = sent.some((one) => one.wasReceived) || errors.some(([, error]) => error instanceof MusigError)
   const rejections = errors.filter(([, error]) => hasCode(error, 'REJECTED'))
   const rejection = commonest(rejections, ({ message }) => message)

@@ -5,7 +5,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { renewIfEmpty } from '../../base/collections.js'
-import { MusigError } from '../../base/errors.js'
+import { invariant, MusigError } from '../../base/errors.js'
 import { type PagedResults, type StreamedResults, unpackResults } from '../../contract/packed-results.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { type Transaction, transactionId, transactionIdsIn } from '../../core/model/transaction.js'
@@ -188,10 +188,7 @@ export class VerifyingSender extends TransactionSender {
       if (performance.now() >= deadline) return SKIPPED
       return new Promise((resolve) => {
         const options = { to: nodes.indexOf(signer), timeoutMs: deadline - performance.now(), wait, again: false }
-        const attempt = new PendingTransaction(transaction, { ...options, isPinned: true }, (outcome) => {
-          if (outcome instanceof Error && mayHaveTakenEffect(outcome)) attempt.again = true
-          resolve(outcome)
-        })
+        const attempt = new PendingTransaction(transaction, { ...options, isPinned: true }, resolve)
         attempts.push(attempt)
         if (!isOver) this.dispatch(attempt)
       })
@@ -214,6 +211,11 @@ export class VerifyingSender extends TransactionSender {
     isOver = true
     for (const attempt of attempts) this.cancel(attempt)
     this.#endFirst(first, result !== undefined)
+    if (outcome instanceof Error && !mayHaveTakenEffect(outcome))
+      invariant(
+        ![first, ...attempts].some((one) => one.mayBeHeld),
+        'a transaction that may be held has no definite error',
+      )
     if (result && write.outcome instanceof Error && !hasCode(write.outcome, 'BUSY'))
       nodes.culprits.avoid(nodes.endpointOf(first.signer))
     if (result && isExecuted(result)) this.#reportRejections(poll, transaction)
