@@ -202,6 +202,20 @@ export class NodeConnections {
       for (const one of [agent, copyAgent]) one.destroy()
   }
 
+  /** Resolves after a delay, or when the client is closed. */
+  pause(delayMs: number): Promise<void> {
+    const { signal } = this.#closing
+    return new Promise((resolve) => {
+      const end = () => {
+        clearTimeout(timer)
+        signal.removeEventListener('abort', end)
+        resolve()
+      }
+      const timer = setTimeout(end, signal.aborted ? 0 : delayMs)
+      signal.addEventListener('abort', end)
+    })
+  }
+
   /** Sends a request to one node after another, until a node responds or the timeout expires. */
   async request(request: NodeRequest): Promise<unknown> {
     const { method, timeoutMs, order, tryOthersIfNotFound = false, needs, inSession, accept, signal } = request
@@ -304,6 +318,8 @@ export class NodeConnections {
       body,
       token: endpoint.writeToken,
       onRepeat,
+      // Otherwise `close` would look like a stale connection, and the request would be sent again.
+      signal: this.#closing.signal,
       onHeaders: (headers) => this.#onHeaders(endpoint, headers),
       onPart: (part) => {
         if ('reached' in part) this.session.recordClaim(endpoint, part.reached)

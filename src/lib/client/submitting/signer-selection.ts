@@ -27,6 +27,7 @@ export class SignerSelector {
   readonly #canCommit: (signer: number, timeoutMs: number) => Promise<boolean>
   /** The signers that cannot commit, each with the timer of its next probe. */
   readonly #unhealthy = new Map<number, NodeJS.Timeout>()
+  #isClosed = false
 
   constructor(
     signers: () => readonly number[],
@@ -54,11 +55,12 @@ export class SignerSelector {
 
   /** Records that a signer cannot commit or is unreachable, and probes it until it recovers. */
   markUnhealthy(signer: number): void {
-    if (!this.#unhealthy.has(signer)) this.#scheduleProbe(signer)
+    if (!this.#isClosed && !this.#unhealthy.has(signer)) this.#scheduleProbe(signer)
   }
 
-  /** Stops all probes. */
+  /** Stops all probes. The requests that then fail must not start new ones. */
   close(): void {
+    this.#isClosed = true
     for (const timer of this.#unhealthy.values()) clearTimeout(timer)
     this.#unhealthy.clear()
   }
