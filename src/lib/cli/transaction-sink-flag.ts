@@ -3,8 +3,8 @@ import { isAbsolute, sep } from 'node:path'
 import { Flags } from '@oclif/core'
 import { pathOf } from './path-flags.js'
 
-/** Matches the text before a path in a sink: `jsonl:`, `KIND:@` or a `-file` option. */
-const BEFORE_PATH = /(^jsonl:|^\w+:@|,[a-z]+-file=)(?=([^,]+))/g
+/** Matches the text before a path in a sink: `jsonl:`, `history:`, `KIND:@` or a `-file` option. */
+const BEFORE_PATH = /(^jsonl:|^history:|^\w+:@|,[a-z]+-file=)(?=([^,]+))/g
 
 /** Resolves the relative paths in a sink specification against `folder`. */
 export function sinkRelativeTo(folder: string, sink: string): string {
@@ -15,11 +15,14 @@ export function sinkRelativeTo(folder: string, sink: string): string {
 
 export const sinkFlag = {
   sink: Flags.string({
-    // Expands `~/` in file paths, which follow `jsonl:`, `@` or a `-file` option.
+    // Expands `~/` in file paths, which follow `jsonl:`, `history:`, `@` or a `-file` option.
     parse: async (typed) =>
-      typed.replace(/(^jsonl:|^\w+:@|,[a-z]+-file=)(~\/)/g, (_, before: string, home: string) => before + pathOf(home)),
+      typed.replace(
+        /(^jsonl:|^history:|^\w+:@|,[a-z]+-file=)(~\/)/g,
+        (_, before: string, home: string) => before + pathOf(home),
+      ),
     description:
-      'Also deliver executed transactions, in order, to jsonl:FILE, postgres:URL or webhook:URL. May be repeated. Put a URL with a password or token into a file of mode 0600, and give postgres:@FILE. Options follow after commas, as in postgres://db.example/app,prefix=audit,password-file=FILE. See docs/sinks.md.',
+      'Also deliver executed transactions, in order, to jsonl:FILE, postgres:URL or webhook:URL, or keep a history for “verify history” in history:DIR. May be repeated. Put a URL with a password or token into a file of mode 0600, and give postgres:@FILE. Options follow after commas, as in postgres://db.example/app,prefix=audit,password-file=FILE. See docs/sinks.md.',
     multiple: true,
     multipleNonGreedy: true,
     helpValue: 'KIND:TARGET',

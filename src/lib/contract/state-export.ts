@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto'
 import type { Id } from '../base/bytes.js'
-import { bool, id, list, object, objectWith, oneOf, text, toJson, uint } from '../base/codec.js'
+import { bool, id, list, nullable, object, objectWith, oneOf, text, toJson, uint } from '../base/codec.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { StoredEntry } from '../machines/keyed-state-machine.js'
 
@@ -43,6 +43,11 @@ export interface ExportHeader {
    * one is honest. The record is not signed.
    */
   confirmation?: { signers: number[]; needed: number } | undefined
+  /**
+   * Present if `musig verify history` has computed the state. `head` is the trusted head that the
+   * history has reached, or null if none was given. The record is not signed.
+   */
+  history?: { head: string | null } | undefined
 }
 
 /**
@@ -87,6 +92,7 @@ const headerFields = {
 const fileFields = {
   settings: list(object({ name: text(64, 1), value: text(64, 1) }), 64),
   confirmation: object({ signers: list(uint(), LIMITS.signers), needed: uint(LIMITS.signers) }),
+  history: object({ head: nullable(text(160, 1)) }),
 }
 
 /** Returns the codec of a header without the fields of `EXPORT_FORMAT`. */

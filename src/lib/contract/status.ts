@@ -123,6 +123,11 @@ export interface NodeStatus {
   executedDigest: Id | null
   /** A digest of the state. */
   machineDigest: Id
+  /**
+   * The [head](docs/operating/history.md#the-head) of the last closed epoch; null if the node did not
+   * execute the end of one. Earlier releases omit it.
+   */
+  head?: string | null
   /** A report on the node's state machine. */
   machine: MachineStatus
   /** The digests of the state machine files in the node's store. Earlier releases omit them. */

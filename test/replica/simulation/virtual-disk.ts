@@ -95,8 +95,17 @@ export class VirtualDisk implements Disk {
         rm: (path: string, options?: object) => this.#step('remove', () => blocking.rmSync(path, options)),
         open: async (path: string, flags: string) => {
           const descriptor = this.#openPath(path, flags)
-          return { sync: () => sync(descriptor), close: () => close(descriptor) }
+          const append = (bytes: Uint8Array) => this.#file(descriptor).write(bytes, this.#file(descriptor).size)
+          return {
+            sync: () => sync(descriptor),
+            close: () => close(descriptor),
+            read: (into: Uint8Array) => this.#later(() => ({ bytesRead: blocking.readSync(descriptor, into) })),
+            writeFile: (bytes: Uint8Array) => this.#step('write', () => append(bytes)),
+          }
         },
+        mkdir: async (path: string) => this.#makeFolder(path),
+        stat: async (path: string) => statusOf(this.#find(path)) ?? fail('ENOENT', path),
+        statfs: async () => ({ bsize: 4096, bavail: 2 ** 30 }),
       },
     }
   }

@@ -18,6 +18,8 @@ export function exportRows(summary: ExportSummary) {
 /** Returns the warning about an export that is not confirmed, or none. */
 export function unconfirmedWarnings(summary: ExportSummary): string[] {
   if (!lacksConfirmation(summary)) return []
+  if (summary.history?.head === null)
+    return ['the export is UNCONFIRMED, because its history was verified without a head; export it again with --head']
   return [
     `the export is UNCONFIRMED, so the node that sent it may have forged it (${confirmationText(summary)}); use it only if you trust that node, or compare its checksum with exports from other nodes`,
   ]
@@ -28,10 +30,12 @@ function lacksConfirmation({ isConfirmed, confirmation }: ExportSummary): boolea
   return !isConfirmed && confirmation?.needed !== 0
 }
 
-function confirmationText({ confirmation, isDigestVerified }: ExportSummary): string {
+function confirmationText({ confirmation, history, isDigestVerified }: ExportSummary): string {
+  const unchecked = isDigestVerified ? '' : ', and the content was not compared with the digest'
+  if (history?.head) return `computed from a history with a trusted head${unchecked}`
+  if (history) return 'computed from a history without a head'
   if (!confirmation) return 'the file records no confirmation'
   const { signers, needed } = confirmation
   if (needed === 0) return 'none is needed, because the file says that it holds initial values'
-  const unchecked = isDigestVerified ? '' : ', and the content was not compared with the digest'
   return `${signers.length} ${signers.length === 1 ? 'signer' : 'signers'} had this digest, with ${needed} needed${unchecked}`
 }

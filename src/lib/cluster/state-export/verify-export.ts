@@ -15,7 +15,7 @@ export interface ExportSummary extends ExportHeader {
   entries: number | null
   /** False for the snapshot of a custom state machine whose file was not available. */
   isDigestVerified: boolean
-  /** Whether the content has the digest, and the header records enough confirmations. */
+  /** Whether the content has the digest, and the header records enough confirmations or a head. */
   isConfirmed: boolean
 }
 
@@ -26,7 +26,8 @@ export function summarizeExport(
   isDigestVerified: boolean,
 ): ExportSummary {
   const { signers = [], needed = 1 } = header.confirmation ?? {}
-  const isConfirmed = isDigestVerified && new Set(signers).size >= Math.max(1, needed)
+  const isConfirmed =
+    isDigestVerified && (Boolean(header.history?.head) || new Set(signers).size >= Math.max(1, needed))
   return { ...header, checksum, entries: type === 'entries' ? lines : null, isDigestVerified, isConfirmed }
 }
 

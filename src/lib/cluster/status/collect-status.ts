@@ -23,6 +23,7 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { StateRecoveryProgress } from '../../core/state-loss/state-recovery.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
+import { parseHead } from '../../replica/history/history-head.js'
 import type { ClusterFolder, ClusterRecord, PeerRecord, SignerRecord } from '../cluster-folder.js'
 import { attackOf, processName } from '../local/configure-byzantine-signers.js'
 import { type NetworkState, networkOf } from '../local/inject-network-faults.js'
@@ -36,6 +37,7 @@ import { medianSkewMs, type SignerClock } from './clock-skew.js'
 import { NO_DIGESTS, type NodeDigests, withDigests } from './collect-digests.js'
 import { type ConnectionProblems, readLinkProblems, reasonOfFailure } from './connection-problems.js'
 import { pollCluster } from './find-current-manifest.js'
+import { findMajorityHead } from './majority-head.js'
 import { type Software, softwareOf } from './node-versions.js'
 import { findDivergentOrders } from './order-divergence.js'
 import { expiresNewTransactions, findOverdue, type Overdue } from './stall.js'
@@ -78,6 +80,10 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
   /** The attack strategy; null for an honest signer. */
   lie: string | null
   executed: number | null
+  /** The head of the signer's last closed epoch; null if it reports none. */
+  head: string | null
+  /** The state of the signer's sinks; empty if it does not respond. */
+  sinks: SinkStatus[]
   /** The failures, slow transactions and fatal transactions of the signer's state machine. */
   machine: MachineStatus | null
   /** How much of each limit the node has used; null if it does not report limits. */
@@ -115,6 +121,8 @@ export interface ClusterStatus {
   cluster: string
   id: string
   epoch: number
+  /** The head of the last closed epoch, if a majority of the signers report the same one. */
+  head: string | null
   /** The retention period in seconds; null if the cluster has none. */
   retentionSeconds: number | null
   /** The time bound in milliseconds; null if the cluster has none. */
@@ -227,6 +235,8 @@ async function collectStatus(
         lie: attackOf(signer.index, record)?.strategy ?? null,
         knowsClusterTime: status?.clock?.confirmed ?? null,
         executed: status?.executed ?? null,
+        head: parseHead(status?.head) ? String(status?.head) : null,
+        sinks: status?.sinks ?? [],
         ...NO_DIGESTS,
         machine: status?.machine ?? null,
         limits: readLimits(status?.limits),
@@ -273,6 +283,7 @@ async function collectStatus(
     cluster: record.name,
     id: record.id,
     epoch: manifest.epoch,
+    head: findMajorityHead(manifest, signers),
     retentionSeconds: manifest.retentionSeconds ?? null,
     timeBoundMs: manifest.timeBoundMs ?? null,
     order: orderModeOf(manifest),

@@ -85,6 +85,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
       results,
       lifeCycle: () => this.replica.state,
       sinks: () => sinks.status,
+      head: () => this.replica.heads.latest,
       storeBytes: this.#storeBytes,
       machineFiles: () => listMachineFiles(config.store).map(({ digest }) => digest),
       limits: () => limits.usage(),

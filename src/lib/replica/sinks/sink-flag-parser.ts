@@ -21,6 +21,7 @@ export type SinkSpec = {
   target: string
 } & (
   | { type: 'jsonl'; path: string }
+  | { type: 'history'; path: string }
   /** `prefix` is the prefix of the sink's table names. */
   | { type: 'postgres'; url: UrlSource; passwordFile: string | undefined; prefix: string }
   /** `plain` allows an `http://` URL of a remote host. */
@@ -29,6 +30,7 @@ export type SinkSpec = {
 
 const OPTIONS = {
   jsonl: ['name'],
+  history: ['name'],
   postgres: ['name', 'prefix', 'password-file'],
   webhook: ['name', 'secret-file', 'plain'],
 } as const
@@ -36,7 +38,8 @@ const OPTIONS = {
 /** The list of a node's sinks in a JSON file, each written as on the command line. */
 export const sinksCodec = list(text(4096, 1), 16)
 
-const FORMS = 'jsonl:FILE, postgres:URL or webhook:URL, with @FILE instead of a URL that contains a password or token'
+const FORMS =
+  'history:DIR, jsonl:FILE, postgres:URL or webhook:URL, with @FILE instead of a URL that contains a password or token'
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,59}$/
 const PREFIX = /^[a-z_][a-z0-9_]{0,39}$/
 
@@ -86,7 +89,7 @@ export async function checkSinks(texts: readonly string[]): Promise<void> {
   for (const { type, name, target } of await readSinks(texts)) {
     const blocked = type === 'webhook' ? blockedPort(new URL(target)) : undefined
     if (blocked !== undefined) throwBadInput(`the sink “${name}” can never be reached: ${blocked}`)
-    if (type !== 'jsonl') continue
+    if (type !== 'jsonl' && type !== 'history') continue
     const file = await fileIdentity(target)
     const earlier = nameByFile.get(file)
     if (earlier !== undefined) throwSameTarget(earlier, name, target)
@@ -105,7 +108,11 @@ export async function resolveSinkPaths(texts: readonly string[]): Promise<string
     const { kind, rest } = kindOf(text)
     const { target, options } = split(rest, kind)
     const resolved =
-      kind === 'jsonl' ? resolve(target) : target.startsWith('@') ? `@${resolve(target.slice(1))}` : target
+      kind === 'jsonl' || kind === 'history'
+        ? resolve(target)
+        : target.startsWith('@')
+          ? `@${resolve(target.slice(1))}`
+          : target
     const resolvedOptions = [...options].map(
       ([name, value]) => `,${name}=${name.endsWith('-file') ? resolve(value) : value}`,
     )
@@ -133,6 +140,7 @@ async function readSink(text: string, nameIfOmitted: string): Promise<SinkSpec> 
   if (target === '' && kind !== 'postgres') throwBadInput(`the sink “${kind}:” has no target; use ${FORMS}`)
   switch (kind) {
     case 'jsonl':
+    case 'history':
       return { type: kind, name, target: resolve(target), path: resolve(target) }
     case 'postgres': {
       const prefix = options.get('prefix') ?? 'musig'

@@ -1,28 +1,22 @@
 /**
  * Creates all sinks of a node from its configuration, and starts and stops them together. Also
  * reports which sinks still need the batches that are about to be pruned.
- * `sink-delivery.ts` delivers to each sink.
+ * `sink-delivery.ts` delivers transactions to a sink, and `history-sink.ts` writes whole epochs.
  */
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { invariant, unreachable } from '../../base/errors.js'
 import type { SinkStatus } from '../../contract/status.js'
 import type { ExecutedLog } from '../../execution/executed-transaction-log.js'
-import type { Executor } from '../../execution/executor.js'
+import type { HistorySource } from '../history/closed-epochs.js'
+import type { ReplicaConfig, ReplicaOptions } from '../options.js'
+import { HistorySink } from './history-sink.js'
 import { JsonlSink } from './jsonl-sink.js'
 import { PostgresSink } from './postgres-sink.js'
 import { SinkFeeder } from './sink-delivery.js'
 import type { SinkSpec } from './sink-flag-parser.js'
 import type { Sink } from './sink-interface.js'
 import { WebhookSink } from './webhook-sink.js'
-
-/** The part of a node's configuration that its sinks need. */
-export interface SinksConfig {
-  sinks: readonly SinkSpec[]
-  manifest: { clusterId: string; name: string }
-  /** The store folder, which holds the positions of sinks that cannot report their own. */
-  store: string
-}
 
 /**
  * How long the sinks may take to finish when the node stops, in milliseconds. A write that
@@ -31,13 +25,16 @@ export interface SinksConfig {
 const STOP_MS = 2_000
 
 export class Sinks {
-  readonly #feeds: readonly SinkFeeder[]
+  readonly #feeds: readonly (SinkFeeder | HistorySink)[]
   readonly #log: ExecutedLog | undefined
 
   /** The executor must keep its log if there are sinks. */
-  constructor(config: SinksConfig, { log }: Pick<Executor, 'log'>, logger: Logger) {
+  constructor(source: HistorySource, { config, clock, log: logger }: ReplicaOptions, publicKey: Uint8Array) {
+    const { log } = source.executor
+    const changed = (status: SinkStatus): void => logStatus(logger, status)
     this.#log = log
     this.#feeds = config.sinks.map((spec) => {
+      if (spec.type === 'history') return new HistorySink({ spec, source, config, clock, publicKey, changed })
       invariant(log, 'an executor that feeds sinks keeps its log')
       const { name, type, target } = spec
       const { clusterId } = config.manifest
@@ -46,7 +43,7 @@ export class Sinks {
         log,
         clusterId,
         label: { name, type, target },
-        changed: (status) => logStatus(logger, status),
+        changed,
       })
     })
   }
@@ -77,12 +74,19 @@ export class Sinks {
   waitingFor(batches: number): string[] {
     const transactions = this.#log?.countOf(batches) ?? 0
     return this.#feeds
-      .filter(({ deliveredCount, hasGap }) => deliveredCount < transactions && !(hasGap && this.#log?.hasRetention))
+      .filter((feed) =>
+        feed instanceof HistorySink
+          ? feed.needs(batches)
+          : feed.deliveredCount < transactions && !(feed.hasGap && this.#log?.hasRetention),
+      )
       .map(({ status }) => status.name)
   }
 }
 
-function createSink(spec: SinkSpec, { manifest: { clusterId, name: cluster }, store }: SinksConfig): Sink {
+function createSink(
+  spec: Exclude<SinkSpec, { type: 'history' }>,
+  { manifest: { clusterId, name: cluster }, store }: ReplicaConfig,
+): Sink {
   switch (spec.type) {
     case 'jsonl':
       return new JsonlSink(spec.path, { clusterId, cluster })
@@ -99,5 +103,6 @@ function logStatus(logger: Logger, { name, type, target, state, position, behind
   const fields = { sink: name, type, target, state, position, behind }
   if (state === 'ready') logger.info(fields, 'the sink is receiving executed transactions')
   else if (state === 'stopped') logger.error(fields, `the sink has stopped until this node is restarted: ${lastError}`)
+  else if (type === 'history') logger.warn(fields, `the history is incomplete: ${lastError}`)
   else logger.warn(fields, `the sink is not receiving executed transactions: ${lastError}`)
 }

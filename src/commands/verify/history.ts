@@ -1,0 +1,108 @@
+/** `musig verify history`: verifies the files of a history sink, and executes them again. */
+import { Flags } from '@oclif/core'
+import { fetchHead } from '../../lib/audit/cluster-head.js'
+import { verdictLines } from '../../lib/audit/format-verdict.js'
+import { auditHistory } from '../../lib/audit/history-audit.js'
+import type { HistoryProgress, HistoryVerdict } from '../../lib/audit/history-verdict.js'
+import { present } from '../../lib/base/errors.js'
+import { MusigCommand } from '../../lib/cli/base-command.js'
+import { fileArg, fileFlag, folderFlag, pathOf } from '../../lib/cli/path-flags.js'
+import { readJsonInput } from '../../lib/cli/read-input.js'
+import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+
+/** Without a terminal, the progress gets a line this often. */
+const PROGRESS_LINE_MS = 5_000
+
+export default class VerifyHistory extends MusigCommand {
+  static override summary = 'Verify a cluster’s whole history offline, and execute every transaction again.'
+  static override description =
+    'Takes the folders that nodes have written with --sink history:DIR. Verifies the chain of epochs, their completeness, all certificates, approvals and clients’ signatures, and runs the application on them. Only a trusted head shows that no epoch was dropped from the end, or rewritten with retired keys. With --manifest and without --cluster, no node is contacted. See docs/operating/history.md. Exit code 1: the history is invalid, or lacks the transaction of --tx.'
+  static override examples = [
+    '<%= config.bin %> verify history history --manifest manifest.json --head "$(cat head.txt)"',
+    '<%= config.bin %> verify history from-ann from-ben --cluster bank --work audit',
+    '<%= config.bin %> verify history history --key lot:vase --json',
+    '<%= config.bin %> verify history history --export state.jsonl --export-epoch 12',
+  ]
+  static override strict = false
+  static override args = {
+    dir: fileArg({
+      description: 'One or more folders. Each epoch is read from the first that has it.',
+      required: true,
+    }),
+  }
+  static override flags = {
+    manifest: fileFlag({ description: 'The genesis manifest (default: that of the cluster).' }),
+    head: Flags.string({
+      description: 'A trusted head, as “cluster status” shows it. The history must reach it, and is read up to it.',
+      helpValue: 'EPOCH:ORDER:STATE',
+    }),
+    cluster: Flags.string({
+      description:
+        'Take the head from a majority of this cluster’s signers, unless --head is given. Without --manifest, the default is MUSIG_CLUSTER, or else “default”.',
+      helpValue: 'NAME',
+    }),
+    work: folderFlag({
+      description:
+        'Keep the verifier’s store in this folder, and continue from an earlier run in it. Never use one from someone else.',
+    }),
+    key: Flags.string({
+      description: 'List every version of this key, with its time, sender and receipt.',
+      helpValue: 'KEY',
+    }),
+    tx: Flags.string({ description: 'Show the transaction with this id, or prefix of an id.', helpValue: 'ID' }),
+    export: fileFlag({ description: 'Write the state to this new file, from which --genesis starts a cluster.' }),
+    'export-epoch': Flags.integer({
+      description: 'Export the state at the end of this epoch (default: the last one).',
+      min: 0,
+      dependsOn: ['export'],
+      helpValue: 'EPOCH',
+    }),
+    'allow-unsandboxed': Flags.boolean({
+      description: 'Run an application that does not use the sandbox. Its code gets all your rights.',
+    }),
+  }
+
+  async run(): Promise<object> {
+    const { argv, flags } = await this.parse(VerifyHistory)
+    const folders = argv.map((folder) => pathOf(String(folder)))
+    const crypto = loadCrypto()
+    const location = { home: this.home(flags), cluster: flags.cluster ?? (process.env['MUSIG_CLUSTER'] || 'default') }
+    const given = flags.manifest === undefined ? undefined : await readJsonInput(flags.manifest)
+    const genesis = verifiedManifest(given, location, crypto.bls, 0)
+    const isOffline = given !== undefined && flags.cluster === undefined
+    const options = {
+      crypto,
+      head: flags.head ?? (isOffline ? undefined : await fetchHead(location, genesis, folders)),
+      workFolder: flags.work,
+      key: flags.key,
+      txId: flags.tx,
+      exportFile: flags.export,
+      exportEpoch: flags['export-epoch'],
+      allowUnsandboxed: flags['allow-unsandboxed'],
+    }
+    const verdict = await this.interruptible((signal) =>
+      this.showProgress((onProgress) => auditHistory(genesis, folders, { ...options, signal, onProgress })),
+    )
+    if (!verdict.valid || verdict.transaction === null) this.markCheckFailed()
+    if (!this.jsonEnabled()) for (const line of verdictLines(verdict, options)) this.log(line)
+    return verdict
+  }
+
+  private async showProgress(
+    verify: (onProgress: (progress: HistoryProgress) => void) => Promise<HistoryVerdict>,
+  ): Promise<HistoryVerdict> {
+    let verdict: HistoryVerdict | undefined
+    let lineAt = performance.now()
+    const run = async (report: (detail: string, isSlow: boolean) => void): Promise<void> => {
+      verdict = await verify(({ stage, epoch, lastEpoch, transactions }) => {
+        const isDue = performance.now() >= lineAt + PROGRESS_LINE_MS
+        if (isDue) lineAt = performance.now()
+        const work = stage === 'chain' ? 'checking its approvals' : `${transactions} transactions executed`
+        report(`epoch ${epoch} of ${lastEpoch}: ${work}`, isDue)
+      })
+    }
+    await this.steps([{ title: 'Reading the history', run }])
+    return present(verdict, 'the verdict')
+  }
+}

@@ -1,0 +1,104 @@
+/** Watches the execution of a history for the versions of a key, and for a transaction. */
+import type { Json } from '../base/canonical-json.js'
+import { MusigError, present } from '../base/errors.js'
+import { contentOf } from '../contract/transaction-content.js'
+import type { Executor } from '../execution/executor.js'
+import type { StartedBatch } from '../execution/started-batch.js'
+import type { StoredValue } from '../machines/keyed-state-machine.js'
+import { isFiring } from '../machines/timers.js'
+import type { HistoryOptions, HistoryTransaction, KeyVersion, ValidHistory } from './history-verdict.js'
+
+/** The versions wait in memory, because none may be shown before the whole history is verified. */
+const MAX_VERSIONS_MIB = 128
+
+export class Answers {
+  readonly #versions: KeyVersion[] = []
+  #versionBytes = 0
+  #value: StoredValue
+  /** The key's value after each task of a batch. A commit shows only the last one. */
+  readonly #written = new WeakMap<StartedBatch, Map<number, StoredValue>>()
+  #transaction: HistoryTransaction | null = null
+  #problem: string | undefined
+
+  /** The executor must be at the genesis state. */
+  constructor(
+    private readonly executor: Executor,
+    private readonly questions: Pick<HistoryOptions, 'key' | 'txId'>,
+  ) {
+    const { key, txId } = questions
+    if (txId !== undefined) executor.queue.onCommit((_, __, ___, batch) => this.#findTransaction(txId, batch))
+    if (key === undefined) return
+    this.#addVersion('genesis', executor.machine.values?.get(key), () => null)
+    executor.queue.onStart = (batch) => this.#watchTasks(key, batch)
+    executor.queue.onCommit((_, __, ___, batch) => this.#findVersions(key, batch))
+  }
+
+  /** Throws `BAD_INPUT` if a question has no complete answer. */
+  result(): Pick<ValidHistory, 'versions' | 'transaction'> {
+    const { key, txId } = this.questions
+    if (key !== undefined && !this.executor.machine.values)
+      throw new MusigError('BAD_INPUT', 'a whole-state machine has no versions of a key; export its state instead')
+    if (this.#problem !== undefined) throw new MusigError('BAD_INPUT', this.#problem)
+    return {
+      ...(key !== undefined && { versions: this.#versions }),
+      ...(txId !== undefined && { transaction: this.#transaction }),
+    }
+  }
+
+  #findTransaction(prefix: string, batch: StartedBatch): void {
+    for (const [index, txId] of batch.executed.batch.txIds.entries()) {
+      if (!txId.startsWith(prefix) || !batch.outcomes[index]) continue
+      this.#transaction ??= describeTransaction(batch, index)
+      if (this.#transaction.txId !== txId)
+        this.#problem ??= `both ${this.#transaction.txId} and ${txId} begin with ${prefix}; give more digits`
+    }
+  }
+
+  #watchTasks(key: string, batch: StartedBatch): void {
+    if (!batch.executed.heights.has(key)) return
+    const values = new Map<number, StoredValue>()
+    this.#written.set(batch, values)
+    batch.onTaskFinished = ({ transaction, position }) => {
+      const written = transaction.deps.includes(key) && batch.values?.written(key)
+      if (written) values.set(position.index, written.value)
+    }
+  }
+
+  #findVersions(key: string, batch: StartedBatch): void {
+    for (const [index, value] of this.#written.get(batch) ?? []) {
+      const isTimer = isFiring(present(batch.executed.batch.transactions[index], 'a task’s transaction'))
+      const cause = isTimer && this.executor.runtime.hasTimers ? 'timer' : 'transaction'
+      this.#addVersion(cause, value, () => describeTransaction(batch, index))
+    }
+    if (!batch.reconfiguration) return
+    // A reconfiguration changes values without declaring their keys.
+    const cause = batch.collectsGarbageBefore === undefined ? 'migration' : 'cleanup'
+    this.#addVersion(cause, this.executor.machine.values?.get(key), () => describeTransaction(batch, 0))
+  }
+
+  #addVersion(cause: KeyVersion['cause'], value: StoredValue, describe: () => HistoryTransaction | null): void {
+    if (value === this.#value || this.#problem !== undefined) return
+    this.#value = value
+    const transaction = describe()
+    const epoch = transaction?.epoch ?? 0
+    const version = { cause, epoch, ...(value !== undefined && { value: JSON.parse(value) as Json }), transaction }
+    this.#versions.push(version)
+    this.#versionBytes += JSON.stringify(version).length
+    if (this.#versionBytes > MAX_VERSIONS_MIB * 1024 * 1024)
+      this.#problem = `the versions of the key exceed ${MAX_VERSIONS_MIB} MiB in epoch ${epoch}; verify up to an earlier head, or export the state of single epochs`
+  }
+}
+
+function describeTransaction({ executed, outcomes }: StartedBatch, index: number): HistoryTransaction {
+  const { batch, timesMs, timeMs } = executed
+  // A reconfiguration with an expiry can take effect without a receipt (EPOCH-59).
+  const receipt = outcomes[index]?.receipt ?? { ok: true }
+  return {
+    txId: present(batch.txIds[index], 'the id of a transaction'),
+    epoch: batch.epoch,
+    batchId: batch.id,
+    timeMs: timesMs?.[index] ?? timeMs ?? 1000 * batch.time,
+    ...contentOf(present(batch.transactions[index], 'a transaction')),
+    receipt: JSON.parse(JSON.stringify(receipt)),
+  }
+}

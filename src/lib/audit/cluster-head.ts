@@ -1,0 +1,40 @@
+/** Asks the signers of a running cluster for the head of its history. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MusigError } from '../base/errors.js'
+import { ClusterFolder, clusterFlagSuffix } from '../cluster/cluster-folder.js'
+import type { ClusterLocation } from '../cluster/open-cluster-client.js'
+import { clusterStatus } from '../cluster/status/collect-status.js'
+import type { Manifest } from '../core/model/manifest.js'
+import { requireHead } from '../replica/history/history-head.js'
+import { HistoryFiles } from './history-files.js'
+
+/** An epoch may just be ending, so the signers and the writer each get this long to finish it. */
+const PATIENCE_MS = 5_000
+const POLL_MS = 250
+
+/** Returns the head that a majority reports. Throws `BAD_INPUT`, `NOT_FOUND` or `NO_QUORUM`. */
+export async function fetchHead(
+  { home, cluster }: ClusterLocation,
+  { clusterId }: Manifest,
+  folders: readonly string[],
+): Promise<string> {
+  const folder = new ClusterFolder(home, cluster)
+  if (folder.read().id !== clusterId)
+    throw new MusigError('BAD_INPUT', `the manifest does not belong to the cluster “${cluster}”; name its own cluster`)
+  const head = await retry(async () => (await clusterStatus(folder, { digests: 'none' })).head)
+  if (head === null)
+    throw new MusigError(
+      'NO_QUORUM',
+      `no majority of the signers of “${cluster}” reports the same head. If they run, close an epoch with: musig cluster renew${clusterFlagSuffix(cluster)}. Otherwise verify offline, with --manifest and --head`,
+      { isMaybe: false },
+    )
+  await retry(async () => (await HistoryFiles.list(folders)).lastEpoch >= requireHead(head).epoch)
+  return head
+}
+
+async function retry<T>(attempt: () => Promise<T>): Promise<T> {
+  for (const end = performance.now() + PATIENCE_MS; ; await sleep(POLL_MS)) {
+    const result = await attempt()
+    if (result || performance.now() >= end) return result
+  }
+}

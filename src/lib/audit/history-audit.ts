@@ -1,0 +1,221 @@
+/** One run of the verifier over a history (reference/history-files.md, *What is verified*). */
+import { MusigError } from '../base/errors.js'
+import { idPrefix } from '../base/normalize-user-input.js'
+import type { Crypto } from '../bls/backend.js'
+import type { Manifest } from '../core/model/manifest.js'
+import { GENESIS_FILE } from '../execution/genesis-state.js'
+import { findMachineFile } from '../execution/machine-files.js'
+import { displayName, isMachineFile, sandboxOf } from '../machines/state-machine-versions.js'
+import type { ApplicationConfig } from '../replica/application.js'
+import { lacksGenesisState } from '../replica/genesis-loader.js'
+import { formatHead, type HistoryHead, requireHead } from '../replica/history/history-head.js'
+import { Answers } from './answers.js'
+import { listCaveats } from './caveats.js'
+import { EpochFeeder } from './epoch-feeder.js'
+import { HistoryFiles } from './history-files.js'
+import type { HistoryOptions, HistoryProgress, HistoryVerdict, ValidHistory } from './history-verdict.js'
+import { OfflinePeer } from './offline-peer.js'
+import { PendingExport } from './pending-export.js'
+import { Refusal } from './refusal.js'
+import { ReplayPlan } from './replay-plan.js'
+import { withStore } from './work-folder.js'
+
+export interface AuditOptions extends HistoryOptions, Pick<ApplicationConfig, 'openVersion'> {
+  crypto: Crypto
+}
+
+/** Implements `verifyHistory`, for a manifest whose proofs of possession are verified. */
+export async function auditHistory(
+  genesis: Manifest,
+  folders: readonly string[],
+  options: AuditOptions,
+): Promise<HistoryVerdict> {
+  // A later manifest states its cluster's id instead of hashing to it, so anyone can make one.
+  if (genesis.epoch !== 0 || genesis.succeeds)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the manifest of epoch ${genesis.epoch} is not a genesis manifest; give the one with which the cluster was created`,
+    )
+  const head = options.head === undefined ? undefined : requireHead(options.head)
+  const questions = {
+    key: options.key?.normalize('NFC'),
+    txId: options.txId === undefined ? undefined : idPrefix(options.txId, 'transaction'),
+  }
+  const files = await HistoryFiles.list(folders)
+  if (files.lastEpoch < 0 && !head)
+    throw new MusigError(
+      'NOT_FOUND',
+      `there is no file of an epoch in ${folders.join(', ')}; a node writes one after the epoch has closed (docs/operating/history.md)`,
+    )
+  return withStore(options.workFolder, genesis, (store) =>
+    new HistoryAudit(genesis, files, head, store, { ...options, ...questions }).run(),
+  )
+}
+
+class HistoryAudit {
+  #peer: OfflinePeer | undefined
+  #export: PendingExport | undefined
+  /** Whether the store has batches from an earlier run. */
+  #isResumed = false
+
+  constructor(
+    private readonly genesis: Manifest,
+    private readonly files: HistoryFiles,
+    private readonly head: HistoryHead | undefined,
+    private readonly store: string,
+    private readonly options: AuditOptions,
+  ) {}
+
+  get #lastEpoch(): number {
+    return this.head?.epoch ?? this.files.lastEpoch
+  }
+
+  async run(): Promise<HistoryVerdict> {
+    try {
+      await this.#prepareExport()
+      return await this.#verify(await this.#openPeer())
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error
+      const advice = this.#isResumed ? '; if the earlier run had false files, start again with a new work folder' : ''
+      return { valid: false, epoch: error.place.epoch, file: error.place.file, reason: error.message + advice }
+    } finally {
+      await this.#export?.discard()
+      await this.#peer?.close()
+    }
+  }
+
+  async #prepareExport(): Promise<void> {
+    const { exportFile, exportEpoch = this.#lastEpoch } = this.options
+    if (exportFile === undefined) return
+    if (!Number.isInteger(exportEpoch) || exportEpoch < 0 || exportEpoch > this.#lastEpoch)
+      throw new MusigError(
+        'BAD_INPUT',
+        `epoch ${exportEpoch} cannot be exported; choose one from 0 to ${this.#lastEpoch}`,
+      )
+    this.#export = new PendingExport(exportFile, exportEpoch)
+    await this.#export.checkTarget()
+  }
+
+  async #openPeer(): Promise<OfflinePeer> {
+    const { genesis: manifest, store, files } = this
+    const { crypto, signal, openVersion } = this.options
+    const refusal = await this.#installCode(manifest.machine, 0)
+    if (refusal) throw refusal
+    const genesisFile = files.findGenesisState(manifest)
+    const machineFile = await findMachineFile(store, manifest.machine)
+    const config = { manifest, store, genesisFile, machineFile, ...(openVersion && { openVersion }) }
+    if (lacksGenesisState(config))
+      throw new Refusal({ epoch: 0, file: null }, `the genesis state, ${GENESIS_FILE}, is missing`)
+    this.#peer = new OfflinePeer({ config, crypto, signal })
+    await this.#peer.open().catch((error: unknown) => {
+      const isOfGenesis = genesisFile !== '' && error instanceof MusigError && error.message.includes(genesisFile)
+      throw isOfGenesis ? new Refusal({ epoch: 0, file: genesisFile }, error.message) : error
+    })
+    return this.#peer
+  }
+
+  /** The peer runs only the files that pass through here. */
+  async #installCode(version: string, epoch: number): Promise<Refusal | undefined> {
+    if (this.options.openVersion) return undefined
+    if (isMachineFile(version) && !sandboxOf(version) && !this.options.allowUnsandboxed)
+      throw new MusigError(
+        'BAD_INPUT',
+        `epoch ${epoch} needs the application ${displayName(version)}, which runs outside the sandbox, with all your rights; if you trust that file, give --allow-unsandboxed`,
+      )
+    return this.files.installCode(this.store, version, epoch)
+  }
+
+  async #verify(peer: OfflinePeer): Promise<ValidHistory> {
+    const { journal, executor } = peer.replica
+    const resumedEpochs = journal.manifest.epoch
+    this.#isResumed = journal.recordCount > 0
+    this.#requireUnpassed(peer)
+    const plan = await this.#makePlan(journal.manifest)
+    const answers = new Answers(executor, this.options)
+    await this.#execute(peer, plan)
+    const head = await this.#compareHead(peer)
+    const coverage = { anchored: this.head !== undefined, epoch: head.epoch, resumedEpochs }
+    const { unclosedEpoch } = plan
+    return {
+      ...{ valid: true, clusterId: this.genesis.clusterId, head: formatHead(head), ...head, ...coverage },
+      batches: executor.executedBatches,
+      transactions: executor.executedTransactions,
+      caveats: listCaveats({ ...coverage, epochs: journal.epochs, lastFileEpoch: this.files.lastEpoch, unclosedEpoch }),
+      ...answers.result(),
+      ...(this.#export && { export: await this.#export.publish() }),
+    }
+  }
+
+  /** Throws `BAD_INPUT` if an earlier run has gone past a point that this run has to see. */
+  #requireUnpassed({ replica: { journal } }: OfflinePeer): void {
+    const { key, txId, workFolder } = this.options
+    const refuse = (why: string): never => {
+      throw new MusigError('BAD_INPUT', `${why}; give a new work folder, or none`)
+    }
+    if (this.#isResumed && (key ?? txId) !== undefined)
+      refuse(`a search for a key or a transaction starts at genesis, but ${workFolder} holds an earlier run`)
+    const needed = this.#export?.epoch ?? this.#lastEpoch
+    const reached = journal.manifest.epoch - (journal.logs.count > journal.epochStartPosition ? 0 : 1)
+    if (needed < reached)
+      refuse(`the earlier run in ${workFolder} has reached epoch ${reached}, which is after epoch ${needed}`)
+  }
+
+  async #makePlan(first: Manifest): Promise<ReplayPlan> {
+    const plan = new ReplayPlan(this.options.crypto, first)
+    for (let { epoch } = first; epoch <= this.#lastEpoch; epoch++) {
+      this.options.signal?.throwIfAborted()
+      this.#report('chain', epoch)
+      await plan.add(this.files.fileOf(epoch))
+    }
+    for (const { version, epoch } of plan.epochs) {
+      const refusal = version === undefined ? undefined : await this.#installCode(version, epoch)
+      // A repair can make a step void, whose file no node ever had (UPGRADE-10).
+      if (refusal && (refusal.place.file !== null || epoch >= plan.lastRepairEpoch)) throw refusal
+    }
+    return plan
+  }
+
+  async #execute(peer: OfflinePeer, plan: ReplayPlan): Promise<void> {
+    const { replica } = peer
+    const feeder = new EpochFeeder(peer, plan, () => this.#report('execution', replica.journal.manifest.epoch))
+    const exportIfDue = async (epoch: number): Promise<void> => {
+      if (this.#export?.epoch !== epoch) return
+      if (feeder.awaitedRepair === undefined) return this.#export.capture(replica, this.head && formatHead(this.head))
+      throw new MusigError(
+        'BAD_INPUT',
+        `epoch ${epoch} ends between a fatal transaction and its repair, so it has no state; export epoch ${feeder.awaitedRepair}`,
+      )
+    }
+    const { epoch: first } = replica.journal.manifest
+    await feeder.awaitLag(0, { epoch: first, file: null })
+    await exportIfDue(first - 1)
+    for (const planned of plan.epochs) {
+      await feeder.feed(planned)
+      await exportIfDue(planned.epoch)
+    }
+  }
+
+  /** Returns the head that the execution has led to. Throws a `Refusal` unless it is the trusted one. */
+  async #compareHead({ replica }: OfflinePeer): Promise<HistoryHead> {
+    const place = { epoch: this.#lastEpoch, file: null }
+    const found = await replica.heads.computeAtEndOf(place.epoch)
+    if (!found) throw new Refusal(place, 'the application gives no digest of its state at the end of the epoch')
+    const { orderDigest, stateDigest } = this.head ?? found
+    if (found.orderDigest !== orderDigest)
+      throw new Refusal(
+        place,
+        `the files lead to the order digest ${found.orderDigest}, but the head has ${orderDigest}, so this or an earlier epoch was reordered or rewritten, unless the head is wrong; an earlier head narrows it down`,
+      )
+    if (found.stateDigest !== stateDigest)
+      throw new Refusal(
+        place,
+        `the order matches the head, but executing it gives the state digest ${found.stateDigest} instead of ${stateDigest}, so the application is not deterministic, or the head is wrong`,
+      )
+    return found
+  }
+
+  #report(stage: HistoryProgress['stage'], epoch: number): void {
+    const [lastEpoch, transactions] = [this.#lastEpoch, this.#peer?.replica.executor.executedTransactions ?? 0]
+    this.options.onProgress?.({ stage, epoch: Math.min(epoch, lastEpoch), lastEpoch, transactions })
+  }
+}

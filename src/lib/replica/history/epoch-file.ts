@@ -1,0 +1,93 @@
+/** The format of the file that holds one epoch (reference/history-files.md, *An epoch's file*). */
+import { constants, gunzipSync, gzipSync } from 'node:zlib'
+import type { Id } from '../../base/bytes.js'
+import { fromJson, id, object, quoted } from '../../base/codec.js'
+import { MusigError } from '../../base/errors.js'
+import { epochCodec } from '../../core/model/signed-statement-digests.js'
+
+const FORMAT = { format: 'musig-history', version: 1 } as const
+const headerCodec = object({ clusterId: id, epoch: epochCodec })
+
+export const LENGTH_BYTES = 4
+/** The largest header, whether compressed or not. */
+export const MAX_HEADER_BYTES = 1024
+/** Compressing this much takes about a millisecond, for which the node cannot vote. */
+const MEMBER_BYTES = 64 * 1024
+const COMPRESSION_LEVEL = 3
+
+export interface EpochHeader {
+  clusterId: Id
+  epoch: number
+}
+
+export function describeEpochs(first: number, last: number): string {
+  return first === last ? `epoch ${first}` : `the epochs ${first} to ${last}`
+}
+
+/** Spells an epoch so that file names sort by it. */
+export function padEpoch(epoch: number): string {
+  return String(epoch).padStart(10, '0')
+}
+
+export function epochFileName(epoch: number): string {
+  return `${padEpoch(epoch)}.epoch.gz`
+}
+
+/** Returns undefined for the name of any other file. */
+export function epochInFileName(name: string): number | undefined {
+  return /^\d{10}\.epoch\.gz$/.test(name) ? Number.parseInt(name, 10) : undefined
+}
+
+/** Yields a file in pieces, each a gzip member. It takes the frames only as it needs them. */
+export function* encodeEpochFile(header: EpochHeader, frames: Iterable<Uint8Array>): Generator<Uint8Array> {
+  const compress = (bytes: Uint8Array): Uint8Array => gzipSync(bytes, { level: COMPRESSION_LEVEL })
+  yield compress(Buffer.concat(withLength(Buffer.from(JSON.stringify({ ...FORMAT, ...header })))))
+  const member = new Uint8Array(MEMBER_BYTES)
+  let used = 0
+  for (const frame of frames)
+    for (let rest of withLength(frame))
+      while (rest.length > 0) {
+        const part = rest.subarray(0, MEMBER_BYTES - used)
+        member.set(part, used)
+        used = (used + part.length) % MEMBER_BYTES
+        rest = rest.subarray(part.length)
+        if (used === 0) yield compress(member)
+      }
+  if (used > 0) yield compress(member.subarray(0, used))
+}
+
+function withLength(frame: Uint8Array): Uint8Array[] {
+  const length = Buffer.alloc(LENGTH_BYTES)
+  length.writeUInt32BE(frame.length)
+  return [length, frame]
+}
+
+/** Decodes the first frame. Throws `BAD_ENCODING`. */
+export function decodeHeader(frame: Uint8Array | undefined): EpochHeader {
+  const { format, version, ...fields } = parseObject(frame)
+  if (format !== FORMAT.format) throw new MusigError('BAD_ENCODING', 'it is not the file of an epoch')
+  if (version !== FORMAT.version)
+    throw new MusigError(
+      'BAD_ENCODING',
+      `it has version ${quoted(version)} of the format, and this release reads version ${FORMAT.version}; upgrade musig`,
+    )
+  return fromJson(headerCodec, fields, 'its header')
+}
+
+function parseObject(frame: Uint8Array = new Uint8Array()): Record<string, unknown> {
+  try {
+    return frame.length > MAX_HEADER_BYTES ? {} : Object(JSON.parse(Buffer.from(frame).toString('latin1')))
+  } catch {
+    return {}
+  }
+}
+
+/** Returns the header in the first `MAX_HEADER_BYTES` of a file, or undefined if there is none. */
+export function findHeader(start: Uint8Array): EpochHeader | undefined {
+  try {
+    const content = gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH })
+    return decodeHeader(content.subarray(LENGTH_BYTES, LENGTH_BYTES + content.readUInt32BE()))
+  } catch {
+    return undefined
+  }
+}
