@@ -168,7 +168,8 @@ const OTHER_ALERTS = [
   {
     alert: 'MusigSinkNotReady',
     // A node that stands by while another one writes to the same sink is not ready either.
-    expr: 'musig_sink_ready == 0 unless on (job, sink) musig_sink_ready == 1',
+    // Each writer of a history has its own copy, so none of them stands by.
+    expr: 'musig_sink_ready == 0 unless on (job, sink) musig_sink_ready{sink!~"history.*"} == 1',
     for: '10m',
     labels: { severity: 'warning' },
     annotations: {

@@ -40,6 +40,15 @@ export function firstSteps(target: Target, deployment: Deployment, image: string
   }
 }
 
+/** Where the signers of a deployment with `--keep-history` write it. */
+export function historyLocation(target: Target, { folder }: Deployment): string {
+  return {
+    systemd: '/var/lib/musig/SIGNER/epochs',
+    compose: join(folder, 'data/SERVICE/epochs'),
+    kubernetes: '/var/lib/musig-epochs, on the volume “epochs” of its pod',
+  }[target]
+}
+
 /** The commands that bring an updated folder to the running signers, without restarting them. */
 export function updateSteps(target: Target, { folder, signers, added, removed }: Deployment): string[] {
   const out = shellWord(folder)

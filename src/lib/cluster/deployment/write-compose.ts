@@ -15,6 +15,7 @@ import {
 import { fillTemplate, mergeDocuments, yamlText } from './yaml-template.js'
 
 const FILE = 'compose.yaml'
+const HISTORY_SINK = '--sink=history:/var/lib/musig/epochs'
 /** The user id for containers if this system has no numeric user ids. */
 const NOBODY = 65_534
 
@@ -30,6 +31,7 @@ export async function writeCompose(work: DeploymentContext): Promise<void> {
   const services = deployed.flatMap(({ name: member, index }) => {
     const documents = fillTemplate(template, { name, image, user, member, apiPort: apiPortOf(index) })
     if (index >= work.manifest.n) documents[0]?.addIn(['services', member, 'command'], '--joins')
+    if (work.keepsHistory) documents[0]?.addIn(['services', member, 'command'], HISTORY_SINK)
     return documents
   })
   const generated = mergeDocuments(services, 'services')
@@ -58,8 +60,10 @@ async function updateServices(
   const [document] = await readDocuments(join(folder, FILE))
   const services = document.get('services')
   if (!isMap(services)) throw missingPart(join(folder, FILE), 'services')
+  const keepsHistory = JSON.stringify(services).includes(HISTORY_SINK)
   for (const name of names.filter((one) => !services.has(one))) {
     services.set(name, generated.getIn(['services', name]))
+    if (keepsHistory) services.addIn([name, 'command'], HISTORY_SINK)
     const image = services.getIn([running[0]?.name, 'image'])
     if (image !== undefined) services.setIn([name, 'image'], image)
   }

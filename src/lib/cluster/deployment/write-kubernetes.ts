@@ -73,6 +73,7 @@ async function generateObjects(work: DeploymentContext): Promise<Document[]> {
   const args = ['spec', 'template', 'spec', 'containers', 0, 'args']
   if (manifest.genesisState)
     findObject(objects, 'StatefulSet', name)?.addIn(args, `--genesis=/var/lib/musig/${GENESIS_FILE}`)
+  if (work.keepsHistory) addHistorySink(present(findObject(objects, 'StatefulSet', name), 'the StatefulSet'))
   for (const { index, key, name: member } of hasRemoteSigners ? deployed : []) {
     const port = Number(allSigners[index]?.url.port || 443)
     if (port === API_PORT)
@@ -83,6 +84,17 @@ async function generateObjects(work: DeploymentContext): Promise<Document[]> {
     objects.push(...(await fill(work, 'outside.yaml', { member, port })))
   }
   return objects
+}
+
+/** The history has its own volume, because replacing a signer deletes the other two. */
+function addHistorySink(statefulSet: Document): void {
+  const [pod, name, mountPath] = [['spec', 'template', 'spec'], 'epochs', '/var/lib/musig-epochs']
+  statefulSet.addIn([...pod, 'containers', 0, 'args'], `--sink=history:${mountPath}`)
+  for (const list of ['containers', 'initContainers']) statefulSet.addIn([...pod, list, 0, 'volumeMounts'], { name, mountPath })
+  statefulSet.addIn(['spec', 'volumeClaimTemplates'], {
+    metadata: { name },
+    spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '20Gi' } } },
+  })
 }
 
 /**

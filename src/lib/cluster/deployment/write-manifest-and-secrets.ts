@@ -74,6 +74,8 @@ export interface DeploymentContext {
   namespace: string | undefined
   /** The key names of the deployed signers that keep their whole history. */
   archive?: readonly string[] | undefined
+  /** Whether each deployed signer gets a history sink. */
+  keepsHistory?: boolean | undefined
   /** The folder of the templates. */
   templates: string
   /** The folder that is being written. */
