@@ -7,6 +7,7 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { fetchOldCertificate } from '../../lib/cluster/submission/fetch-old-certificate.js'
 import { transactionText } from '../../lib/inspect/report/format-transaction.js'
 import { proofFileText } from '../../lib/protocols/results/proof-file.js'
 
@@ -34,7 +35,7 @@ export default class TxShow extends MusigCommand {
         'Write a proof of the transaction’s position and receipt to this file, - for stdout. It can be obtained until the signers prune the batch, and verifies for ever.',
     }),
     certificate: fileFlag({
-      description: 'Write the certificate of the transaction’s batch to this file, - for stdout.',
+      description: 'Write the certificate of the transaction’s batch to this file, - for stdout. An archive node supplies it even after the others have pruned the batch.',
     }),
     ...fromFlag,
     ...verifyFlag,
@@ -48,7 +49,7 @@ export default class TxShow extends MusigCommand {
     if (flags.proof !== undefined && flags.proof === flags.certificate)
       throw new MusigError('BAD_INPUT', `--proof and --certificate both name ${flags.proof}; give two different files`)
     const location = { home: this.home(flags), cluster, ...verifySettingsOf(flags) }
-    const { result, certificate, proof } = await withCluster(location, async ({ client, numbering }) => {
+    const found = await withCluster(location, async ({ client, numbering }) => {
       const result = await client.show(id, { from })
       const { txId } = result
       return {
@@ -59,9 +60,24 @@ export default class TxShow extends MusigCommand {
             ? undefined
             : await client.proveTransaction(numbering.manifestOf(0), txId, { from }),
       }
+    }).catch(async (error: unknown) => {
+      const isUnconfirmed = error instanceof MusigError && error.code === 'TIMED_OUT'
+      const wantsOnlyCertificate = flags.certificate !== undefined && flags.proof === undefined
+      const old = isUnconfirmed && wantsOnlyCertificate && (await fetchOldCertificate(location, id, from))
+      if (!old) throw error
+      return old
     })
+    const { certificate } = found
     if (certificate)
       this.saveDocument('certificate', flags.certificate, `${jsonText({ schema: 1, ...certificate }, 2)}\n`)
+    if (!('result' in found)) {
+      const { txId, batchId } = found
+      this.warn(
+        `the certificate proves that ${txId} is in a committed batch, but too few signers confirm its result; a history gives that with: musig verify history DIR --tx ${id}`,
+      )
+      return { txId, status: 'committed', batchId, ...(flags.certificate === '-' && { certificate }) }
+    }
+    const { result, proof } = found
     if (proof) this.saveDocument('proof', flags.proof, proofFileText(proof))
     if (proof?.type === 'receipt' && proof.receipt === null)
       this.warn('this transaction has no keys, so its proof shows only that it was ordered, and not its receipt')

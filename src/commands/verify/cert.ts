@@ -23,7 +23,7 @@ export default class VerifyCert extends MusigCommand {
   ]
   static override args = { file: fileArg({ description: 'The certificate, - for stdin.', required: true }) }
   static override flags = {
-    manifest: fileFlag({ description: 'The cluster’s manifest.' }),
+    manifest: fileFlag({ description: 'The genesis manifest, or that of the certificate’s epoch.' }),
     bls: Flags.option({ description: 'The BLS implementation to verify with.', options: ['blst', 'noble'] as const })(),
     ...clusterFlag,
   }

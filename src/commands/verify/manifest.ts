@@ -11,7 +11,7 @@ import { isMachineFile, parseMachineName } from '../../lib/machines/state-machin
 export default class VerifyManifest extends MusigCommand {
   static override summary =
     'Verify a manifest: its format, the order of its signers, and every public key, proof of possession and signed link key.'
-  static override description = 'Exit code 1: a key or proof is invalid. Exit code 2: the manifest is malformed.'
+  static override description = 'A genesis manifest hashes to its cluster id, so compare that id with one that you trust. A manifest of a later epoch only states the id, and this command cannot tell whether the cluster approved it. Exit code 1: a key or proof is invalid. Exit code 2: the manifest is malformed.'
   static override examples = [
     '<%= config.bin %> verify manifest manifest.json',
     '<%= config.bin %> verify manifest manifest.json --json',
@@ -26,6 +26,8 @@ export default class VerifyManifest extends MusigCommand {
     if (reason !== undefined) this.markCheckFailed()
     if (!this.jsonEnabled() && reason !== undefined) this.log(`INVALID: ${reason}`)
     if (!this.jsonEnabled() && reason === undefined) this.show(manifest)
+    const note = reason === undefined ? describeUnauthenticated(manifest) : undefined
+    if (!this.jsonEnabled() && note !== undefined) this.log(`NOT AUTHENTICATED: ${note}`)
     const warning = spellingWarning(manifest)
     if (warning !== undefined) this.warn(warning)
     const { name, clusterId, epoch, n, quorum, crashBound, asyncByzantineBound, syncByzantineBound, inclusion } =
@@ -40,6 +42,7 @@ export default class VerifyManifest extends MusigCommand {
       fastQuorum: manifest.fastQuorum,
       resultThreshold: manifest.resultThreshold,
       ...(reason === undefined ? {} : { reason }),
+      ...(note === undefined ? {} : { note }),
     }
   }
 
@@ -54,12 +57,13 @@ export default class VerifyManifest extends MusigCommand {
     asyncByzantineBound,
     syncByzantineBound,
     deltaMs,
+    succeeds,
   }: Manifest): void {
-    this.log(`Valid: the manifest of “${name}”; every key has a proof of possession`)
+    this.log(`${succeeds ? 'Well-formed' : 'Valid'}: the manifest of “${name}”; every key has a proof of possession`)
     this.table(
       ['field', 'value'],
       [
-        ['cluster id', clusterId],
+        [succeeds ? 'stated cluster id' : 'cluster id', clusterId],
         ['signers', n],
         ['quorum', fastQuorum > quorum ? `${quorum}, and ${fastQuorum} on the fast path` : quorum],
         ['signers of a proof', resultThreshold],
@@ -72,6 +76,13 @@ export default class VerifyManifest extends MusigCommand {
       ],
     )
   }
+}
+
+function describeUnauthenticated({ succeeds, epoch }: Manifest): string | undefined {
+  return (
+    succeeds &&
+    `this manifest of epoch ${epoch} only states its cluster id, so anyone could have changed its signers or settings. Verify certificates, proofs and histories against the genesis manifest, from which they derive later ones.`
+  )
 }
 
 /**

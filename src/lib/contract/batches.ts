@@ -127,6 +127,11 @@ export interface CertificateResponse {
   certificateId: Id
   /** The decided value. @schema DecidedValue */
   value: unknown
+  /**
+   * The chain from the genesis manifest to the certificate’s epoch, as `GET /api/reconfigurations`
+   * returns it. It is absent in epoch 0, and earlier releases omit it. @schema Reconfiguration
+   */
+  reconfigurations?: unknown[]
 }
 
 /** The votes, accepts and aggregation tree of a batch, as one node saw them. */

@@ -17,14 +17,13 @@ import {
   withThresholds,
 } from '../core/model/manifest.js'
 import { readOrderFile } from '../core/model/order-file.js'
-import { manifestOfEpoch } from '../core/model/reconfiguration.js'
+import { verifyInItsEpoch } from '../inspect/verification/certificate-epoch.js'
 import { acceptDigest, valueDigest } from '../core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch } from '../core/model/transaction.js'
 import { multiSignatureOf } from '../core/model/vote-set.js'
 import {
   type CertificateVerdict,
   readCertificateFile,
-  verifyCertificate as verifyCertificateFile,
 } from '../inspect/verification/verify-certificate.js'
 import { type EvidenceVerdict, judgeEvidence } from '../inspect/verification/verify-evidence.js'
 import { type OrderVerdict, verifyOrderFile } from '../inspect/verification/verify-order.js'
@@ -179,7 +178,8 @@ export function verifyOrder(
  * Verifies that a certificate proves that its batch is committed. The verdict also lists the
  * signers, the path (fast or slow) and the batch's predecessors. Accepts the result of
  * `Client.certificate`, a file written by `musig tx show --certificate FILE`, or a bare
- * certificate. A fast certificate can be verified completely only together with its batch.
+ * certificate. A fast certificate can be verified completely only together with its batch. The
+ * genesis manifest is enough for a document of any epoch that has the field `reconfigurations`.
  *
  * Throws `BAD_INPUT` or `BAD_ENCODING` if the input is not a certificate, and `BAD_INPUT` if a
  * manifest did not come from `loadManifest`.
@@ -195,7 +195,8 @@ export function verifyCertificate(
   const proved = requireProved(manifests)
   const file = readCertificateFile(certificate, 'the document')
   const oldestFirst = proved.toSorted((a, b) => a.epoch - b.epoch)
-  return verifyCertificateFile(crypto, manifestOfEpoch(oldestFirst, file.certificate.epoch) ?? proved[0], file)
+  const trusted = oldestFirst.findLast(({ epoch }) => epoch <= file.certificate.epoch) ?? proved[0]
+  return verifyInItsEpoch(crypto, trusted, file).verdict
 }
 
 /**

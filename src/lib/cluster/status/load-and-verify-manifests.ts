@@ -7,9 +7,9 @@ import { MusigError } from '../../base/errors.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
 import { checkProofs, loadManifest, type Manifest } from '../../core/model/manifest.js'
 import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
+import { type JudgedCertificate, verifyInItsEpoch } from '../../inspect/verification/certificate-epoch.js'
 import {
   type CertificateFile,
-  type CertificateVerdict,
   verifyCertificate,
 } from '../../inspect/verification/verify-certificate.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
@@ -42,12 +42,13 @@ export function judgeCertificate(
   json: unknown,
   location: ClusterLocation,
   file: CertificateFile,
-): { manifest: Manifest; verdict: CertificateVerdict } {
+): JudgedCertificate {
+  if (json !== undefined) return verifyInItsEpoch(crypto, loadManifest(json, crypto.bls), file)
   const { epoch } = file.certificate
   const manifest = verifiedManifest(json, location, crypto.bls, epoch)
   const verdict = verifyCertificate(crypto, manifest, file)
   const { clusterId = manifest.clusterId } = file.claims
-  if (json !== undefined || clusterId !== manifest.clusterId) return { manifest, verdict }
+  if (clusterId !== manifest.clusterId) return { manifest, verdict }
   const wayOut = 'give it with --manifest (GET /api/manifest returns the current one)'
   const missing = `the folder of the cluster “${location.cluster}” has no manifest of epoch ${epoch}`
   if (manifest.epoch !== epoch) throw new MusigError('NOT_FOUND', `${missing}; ${wayOut}`)

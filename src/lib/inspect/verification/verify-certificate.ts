@@ -34,6 +34,8 @@ export interface CertificateFile {
   claims: { clusterId?: string; batchId?: string; certificateId?: string; keys?: string[] }
   batch: Uint8Array | undefined
   value: Value | undefined
+  /** The unverified chain from the genesis manifest to the certificate's epoch. */
+  reconfigurations?: unknown
 }
 
 /** The result of verifying a certificate. */
@@ -85,7 +87,7 @@ export function readCertificateFile(json: unknown, what: string): CertificateFil
     const { schema: _, ...bare } = document
     return { certificate: fromJson(certificateCodec, bare, what), claims: {}, batch: undefined, value: undefined }
   }
-  const { schema = SCHEMA, keys } = document
+  const { schema = SCHEMA, keys, reconfigurations } = document
   if (schema !== SCHEMA)
     throw new MusigError(
       'BAD_INPUT',
@@ -110,6 +112,7 @@ export function readCertificateFile(json: unknown, what: string): CertificateFil
     },
     batch: batch === undefined ? undefined : fromHex(batch, `${what}: batch`),
     value: document['value'] === undefined ? undefined : fromJson(valueCodec, document['value'], `${what}: value`),
+    ...(reconfigurations !== undefined && { reconfigurations }),
   }
 }
 
