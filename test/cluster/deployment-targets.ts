@@ -38,7 +38,7 @@ export interface Service {
 }
 
 /** Moves a path in the generated text, such as `--store=/var/lib/musig`, below another root. */
-const below = (root: string, text: string) => text.replace(/^(--[\w-]+=)?\//, `$1${root}/`)
+const below = (root: string, text: string) => text.replace(/^(--[\w-]+=(?:history:)?)?\//, `$1${root}/`)
 
 /** Whether a signer passes the Kubernetes probe at this URL. */
 function answers(url: string): Promise<boolean> {

@@ -36,7 +36,7 @@ export function sampleOverview(n: number, { down = [], cutOff = [], proved = [] 
     ...{ index, name: text, publicKey: ID, url: text, pid: 1, epoch: 0, seat: index, evictedIn: null, returning: null },
     ...{ state: stateOf(index), lie: proved.includes(index) ? text : null, knowsToken: true, executed: 3 },
     ...{ machine: null, unreachable: null, linkProblems: [], version: text, capabilities: [], limits: null },
-    ...{ clockSkewMs: 0, knowsClusterTime: true, oldestWait: null },
+    ...{ clockSkewMs: 0, knowsClusterTime: true, oldestWait: null, head: null, sinks: [] },
     ...{ orderDigest: ID, epochOrderDigest: ID, executedDigest: ID, machineDigest: ID },
   }))
   const reports = all.map((node) => {
@@ -50,7 +50,7 @@ export function sampleOverview(n: number, { down = [], cutOff = [], proved = [] 
     status: {
       ...{ cluster: 'default', id: ID, epoch: 0, ...bounds, deltaMs: 50, unstarted: 0, ended: [], peers: [] },
       ...{ ready: signers.some(({ state }) => state === 'ready'), halted: false, signers, orders: [] },
-      ...{ stalled: false, overdue: null },
+      ...{ stalled: false, overdue: null, head: null },
       ...{ limitWarnings: [], retentionSeconds: null, timeBoundMs: null, order: 'default' },
       machine: { name: text, compared: [], majority: [], differing: [] },
       network: { partition: [], links: [] },

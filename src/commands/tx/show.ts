@@ -35,7 +35,8 @@ export default class TxShow extends MusigCommand {
         'Write a proof of the transaction’s position and receipt to this file, - for stdout. It can be obtained until the signers prune the batch, and verifies for ever.',
     }),
     certificate: fileFlag({
-      description: 'Write the certificate of the transaction’s batch to this file, - for stdout. An archive node supplies it even after the others have pruned the batch.',
+      description:
+        'Write the certificate of the transaction’s batch to this file, - for stdout. An archive node supplies it even after the others have pruned the batch.',
     }),
     ...fromFlag,
     ...verifyFlag,

@@ -88,6 +88,7 @@ export class EpochFeeder {
     const isStuck = (): boolean => queue.isHalted && queue.halt.blocked !== BEING_REPAIRED
     await this.peer.awaitExecution(() => queue.lag <= lag || isStuck())
     if (!isStuck()) return
+    for (const [digest, refusal] of this.plan.missingCode) if (queue.halt.blocked?.includes(digest)) throw refusal
     const [fatal] = queue.halt.fatal
     throw new Refusal(
       place,

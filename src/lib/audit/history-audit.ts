@@ -5,7 +5,7 @@ import type { Crypto } from '../bls/backend.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { GENESIS_FILE } from '../execution/genesis-state.js'
 import { findMachineFile } from '../execution/machine-files.js'
-import { displayName, isMachineFile, sandboxOf } from '../machines/state-machine-versions.js'
+import { displayName, isMachineFile, parseMachineName, sandboxOf } from '../machines/state-machine-versions.js'
 import type { ApplicationConfig } from '../replica/application.js'
 import { lacksGenesisState } from '../replica/genesis-loader.js'
 import { formatHead, type HistoryHead, requireHead } from '../replica/history/history-head.js'
@@ -168,9 +168,11 @@ class HistoryAudit {
       await plan.add(this.files.fileOf(epoch))
     }
     for (const { version, epoch } of plan.epochs) {
-      const refusal = version === undefined ? undefined : await this.#installCode(version, epoch)
+      const refusal = version && (await this.#installCode(version, epoch))
+      if (!refusal) continue
       // A repair can make a step void, whose file no node ever had (UPGRADE-10).
-      if (refusal && (refusal.place.file !== null || epoch >= plan.lastRepairEpoch)) throw refusal
+      if (refusal.place.file !== null || epoch >= plan.lastRepairEpoch) throw refusal
+      plan.missingCode.set(parseMachineName(version).machine, refusal)
     }
     return plan
   }

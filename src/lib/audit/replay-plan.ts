@@ -24,6 +24,8 @@ export class ReplayPlan {
   /** For each transaction that a repair lists, the epoch that the last such repair ends. */
   readonly repairEpochs = new Map<Id, number>()
   lastRepairEpoch = -1
+  /** By digest, the refusals for missing code that apply only if execution needs that code. */
+  readonly missingCode = new Map<string, Refusal>()
   /** The first epoch that ends with a version 1 reconfiguration, and so has no closing certificate. */
   unclosedEpoch: number | undefined
 

@@ -17,14 +17,11 @@ import {
   withThresholds,
 } from '../core/model/manifest.js'
 import { readOrderFile } from '../core/model/order-file.js'
-import { verifyInItsEpoch } from '../inspect/verification/certificate-epoch.js'
 import { acceptDigest, valueDigest } from '../core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch } from '../core/model/transaction.js'
 import { multiSignatureOf } from '../core/model/vote-set.js'
-import {
-  type CertificateVerdict,
-  readCertificateFile,
-} from '../inspect/verification/verify-certificate.js'
+import { verifyInItsEpoch } from '../inspect/verification/certificate-epoch.js'
+import { type CertificateVerdict, readCertificateFile } from '../inspect/verification/verify-certificate.js'
 import { type EvidenceVerdict, judgeEvidence } from '../inspect/verification/verify-evidence.js'
 import { type OrderVerdict, verifyOrderFile } from '../inspect/verification/verify-order.js'
 import { readClaim, type SignatureVerdict, verifyClaim } from '../inspect/verification/verify-signature.js'

@@ -24,7 +24,7 @@ test.after(() => {
 })
 
 test('an upgrade and a replacement keep the pod template, the tokens and the other keys', async () => {
-  await app.create('--namespace=on', '--image=registry.example/musig:1')
+  await app.create('--namespace=on', '--image=registry.example/musig:1', '--keep-history')
   app.edit('signers.yaml', '20Gi', '99Gi')
   const access = join(app.folder, 'config/access.json')
   await app.musig('access', 'add', 'alice', `--file=${access}`, `--out=${app.at('alice.token')}`)
@@ -95,7 +95,7 @@ test('a folder that cannot be updated is refused with the reason', async () => {
 })
 
 test('Compose gives a replacement its own service, and every service all versions', async () => {
-  await compose.create('--image=own:1')
+  await compose.create('--image=own:1', '--keep-history')
   compose.edit('compose.yaml', '10m', '77m')
   await compose.listKey('successor', compose.signerIn(1).address)
   const steps = await compose.deploy('--update', `--machine-file=${compose.versions[1]}`)
@@ -106,6 +106,30 @@ test('Compose gives a replacement its own service, and every service all version
   assert.equal([image, ports, command.includes('--joins')], ['own:1', ['127.0.0.1:7447:7443'], true])
   assert.is(services['bank-0'].logging.options['max-size'], '77m')
   for (const { args } of compose.mount()) assert.is(args.filter((arg) => arg.startsWith('--machine-file')).length, 2)
+})
+
+test('every target keeps a history on request, also after an update, and otherwise warns', async () => {
+  assert.match(compose.read('compose.yaml'), /bank-4:.*--sink=history:\/var\/lib\/musig\/epochs/s)
+  const fresh = new DeployedApplication('kubernetes')
+  try {
+    await fresh.create('--keep-history')
+    for (const { args } of fresh.mount()) assert.match(String(args), `--sink=history:${fresh.at('containers')}`)
+    assert.is(fresh.statefulSet.volumeClaimTemplates[2].metadata.name, 'epochs')
+    const systemd = (out: string, ...flags: string[]) =>
+      fresh.bench.here([
+        ...fresh.deployArgs(fresh.at(out)).with(1, 'systemd'),
+        `--machine-file=${fresh.versions[0]}`,
+        ...flags,
+      ])
+    assert.match((await systemd('without')).stderr, 'none of these signers keeps a history')
+    assert.not.match((await systemd('with', '--keep-history')).stderr, 'history')
+    assert.match(
+      readFileSync(fresh.at('with/bank-0/environment'), 'utf8'),
+      '--sink history:/var/lib/musig/bank-0/epochs',
+    )
+  } finally {
+    fresh.bench.remove()
+  }
 })
 
 test('Compose is updated after the operator has created a lost signer’s folder again', async () => {

@@ -166,7 +166,10 @@ test('a URL in a file may hold what a command line may not', async () => {
 })
 
 test('an error states what is wrong and lists the valid choices', async () => {
-  await refused(['kafka:topic'], /“kafka” is not a known kind of sink; use jsonl:FILE, postgres:URL or webhook:URL/)
+  await refused(
+    ['kafka:topic'],
+    /“kafka” is not a known kind of sink; use history:DIR, jsonl:FILE, postgres:URL or webhook:URL/,
+  )
   await refused(['jsonl:'], /the sink “jsonl:” has no target/)
   await refused(['webhook:ftp://x/'], /is not of the form https:/)
   await refused(['webhook:https://x/#s3cret'], /fragment after “#”/)

@@ -90,7 +90,8 @@ async function generateObjects(work: DeploymentContext): Promise<Document[]> {
 function addHistorySink(statefulSet: Document): void {
   const [pod, name, mountPath] = [['spec', 'template', 'spec'], 'epochs', '/var/lib/musig-epochs']
   statefulSet.addIn([...pod, 'containers', 0, 'args'], `--sink=history:${mountPath}`)
-  for (const list of ['containers', 'initContainers']) statefulSet.addIn([...pod, list, 0, 'volumeMounts'], { name, mountPath })
+  for (const list of ['containers', 'initContainers'])
+    statefulSet.addIn([...pod, list, 0, 'volumeMounts'], { name, mountPath })
   statefulSet.addIn(['spec', 'volumeClaimTemplates'], {
     metadata: { name },
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '20Gi' } } },

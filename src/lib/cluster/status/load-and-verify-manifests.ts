@@ -8,10 +8,7 @@ import type { Bls, Crypto } from '../../bls/backend.js'
 import { checkProofs, loadManifest, type Manifest } from '../../core/model/manifest.js'
 import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
 import { type JudgedCertificate, verifyInItsEpoch } from '../../inspect/verification/certificate-epoch.js'
-import {
-  type CertificateFile,
-  verifyCertificate,
-} from '../../inspect/verification/verify-certificate.js'
+import { type CertificateFile, verifyCertificate } from '../../inspect/verification/verify-certificate.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 

@@ -19,7 +19,12 @@ export async function fetchOldCertificate(
 ): Promise<{ txId: Id; batchId: Id; certificate: CertificateResponse } | undefined> {
   try {
     const certificate = await withCluster(location, ({ client }) => client.certificate(id, { from }))
-    const { verdict } = judgeCertificate(loadCrypto(), undefined, location, readCertificateFile(certificate, 'response'))
+    const { verdict } = judgeCertificate(
+      loadCrypto(),
+      undefined,
+      location,
+      readCertificateFile(certificate, 'response'),
+    )
     const txId = verdict.transactions?.find((listed) => listed.startsWith(id))
     return verdict.valid && !verdict.untimely && txId ? { txId, batchId: verdict.batchId, certificate } : undefined
   } catch (error) {

@@ -16,7 +16,10 @@ export interface JudgedCertificate {
 export function verifyInItsEpoch(crypto: Crypto, trusted: Manifest, file: CertificateFile): JudgedCertificate {
   const { epoch } = file.certificate
   const { clusterId = trusted.clusterId } = file.claims
-  const judge = (manifest: Manifest): JudgedCertificate => ({ manifest, verdict: verifyCertificate(crypto, manifest, file) })
+  const judge = (manifest: Manifest): JudgedCertificate => ({
+    manifest,
+    verdict: verifyCertificate(crypto, manifest, file),
+  })
   if (epoch <= trusted.epoch || clusterId !== trusted.clusterId) return judge(trusted)
   if (trusted.epoch === 0 && file.reconfigurations !== undefined) {
     const derived = tryChain(crypto, trusted, file.reconfigurations, epoch)

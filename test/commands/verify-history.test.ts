@@ -1,0 +1,226 @@
+// runs in CI
+// time limit: 300 s
+/** `musig verify history` on the files of a real cluster, with real signatures and the sandbox. */
+import assert from 'node:assert/strict'
+import { appendFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import {
+  loadCrypto,
+  loadManifest,
+  newTransaction,
+  type ValidHistory,
+  verifyCertificate,
+  verifyHistory,
+} from '../../src/index.js'
+import { utf8 } from '../../src/lib/base/bytes.js'
+import { manifestToJson } from '../../src/lib/core/model/manifest.js'
+import { until } from '../until.js'
+import { LiveCluster } from './live-cluster.js'
+import { jsonOf } from './musig.js'
+
+const APPLICATION = `import 'musig:sandbox'
+export function apply({ payload }, state, { timeMs }) {
+  const add = JSON.parse(new TextDecoder().decode(payload))
+  if (add < 0) return { ok: false, reason: 'negative' }
+  state.set('sum', state.get('sum') + add)
+  if (add === 3) state.setTimer('double', { atMs: timeMs, deps: ['sum'] })
+  return { ok: true, result: '\\u009b' + add }
+}
+export function onTimer(_, state) { state.set('sum', 2 * state.get('sum')); return { ok: true } }
+`
+const cluster = new LiveCluster()
+const crypto = loadCrypto()
+const at = (...path: string[]): string => join(cluster.folder, ...path)
+const readJson = (name: string) => JSON.parse(readFileSync(at(name), 'utf8'))
+const genesis = () => loadManifest(readJson('manifest.json'), { crypto })
+const offline = (folder: string, ...flags: string[]): string[] => [
+  'verify',
+  'history',
+  at(folder),
+  '--manifest',
+  at('manifest.json'),
+  ...flags,
+]
+const version = (name: string, migrate: string): string =>
+  cluster.file(name, `${APPLICATION}export const dataVersion = 2\nexport const migrate = ${migrate}`)
+let live: ValidHistory
+let failedId = ''
+
+test.before(async () => {
+  await cluster.good([
+    ...['cluster', 'up', '-n', '4', '--pack', '4', '--tolerance', '1/3', '--retention', '1d', '--peers', '1'],
+    ...['--sink', `history:${at('history')}`, '--machine', cluster.file('1.mjs', APPLICATION)],
+    ...['--initial-values', cluster.file('values.json', '{"sum":10}')],
+  ])
+  cpSync(join(cluster.home, 'clusters/default/manifest.json'), at('manifest.json'))
+  const client = cluster.client()
+  const add = (amount: number) =>
+    newTransaction(
+      genesis(),
+      { deps: ['musig:timer:double', 'sum'], payload: utf8(`${amount}`), secretKey: new Uint8Array(32).fill(1) },
+      { crypto },
+    )
+  try {
+    failedId = Object((await client.submitAll([1, -1, 2, 3].map(add)))[1]).txId
+    await until('the timer fires', async () => (await client.query('sum')) === 32)
+    await cluster.musig(['machine', 'upgrade', version('bad.mjs', '() => { throw 1 }'), '--skip-rehearsal'])
+    await cluster.good(['machine', 'repair', version('2.mjs', '(key, sum) => [[key, -sum]]'), '--skip-rehearsal'])
+    await cluster.good(['cluster', 'replace', '3'])
+    await cluster.good(['tx', 'show', (await client.submit(add(5))).txId, '--certificate', at('later.json')])
+    cluster.file('later-manifest.json', JSON.stringify(manifestToJson(await client.manifest({ from: 0 }))))
+    await cluster.good(['cluster', 'renew', '--reconfiguration-version', '1'])
+    await until('the signers agree', async () =>
+      /Head of the history: 4:/.test((await cluster.good(['cluster', 'status'])).stdout),
+    )
+    await until('the last file', () => existsSync(at('history/0000000004.epoch.gz')))
+    live = (await cluster.document(['verify', 'history', at('history'), '--key', 'sum'])) as unknown as ValidHistory
+    assert.equal(live.stateDigest, (await client.status({ from: 0 })).machineDigest)
+  } finally {
+    client.close()
+    await cluster.musig(['cluster', 'rm'])
+  }
+})
+test.after(() => cluster.end())
+
+test('a key has a version for each transaction of a batch, each timer and each migration', () => {
+  const { anchored, versions = [] } = live
+  assert.ok(anchored)
+  assert.deepEqual(
+    versions.map(({ cause, value }) => `${cause} ${value}`),
+    [
+      'genesis 10',
+      'transaction 11',
+      'transaction 13',
+      'transaction 16',
+      'timer 32',
+      'migration -32',
+      'transaction -27',
+    ],
+  )
+  assert.deepEqual(versions[2]?.transaction?.receipt, { ok: true, result: '\u009b2' })
+  assert.match(String(versions[2]?.transaction?.client), /^[0-9a-f]{64}$/)
+})
+
+test('without a head, the verdict and the export say what is not excluded', async () => {
+  const { stdout } = await cluster.good(
+    offline('history', '--key=sum', `--tx=${failedId.slice(0, 8)}`, `--export=${at('loose.jsonl')}`),
+  )
+  for (const part of [/NOT ANCHORED/, /not excluded/, /Epoch 4 .* no closing certificate/, /"negative"/, /by a timer/])
+    assert.match(stdout, part)
+  assert.doesNotMatch(stdout, /\u009b/)
+  assert.match((await cluster.good(['verify', 'state', at('loose.jsonl')])).stderr, /UNCONFIRMED.*without a head/)
+})
+
+test('the library exports a middle epoch, but none between a failure and its repair', async () => {
+  const options = { head: live.head, exportFile: at('state.jsonl'), txId: '0'.repeat(64) }
+  await assert.rejects(verifyHistory(genesis(), at('history'), { ...options, exportEpoch: 1 }), /export epoch 2/)
+  const verdict = await verifyHistory(genesis(), at('history'), { ...options, exportEpoch: 2 })
+  assert.ok(verdict.valid && verdict.transaction === null)
+  assert.match(readFileSync(options.exportFile, 'utf8'), /"sum","value":-32/)
+  assert.equal((await cluster.document(['verify', 'state', options.exportFile]))['isConfirmed'], true)
+})
+
+test('a history that ends in a halt is refused, and the run continues once the repair is there', async () => {
+  cpSync(at('history'), at('halted'), { recursive: true, filter: (path) => !/[234]\.epoch/.test(path) })
+  assert.match(
+    (await cluster.here(offline('halted', '--work', at('work')))).stdout,
+    /INVALID in epoch 1: .*no later file repairs/,
+  )
+  assert.match((await cluster.good(offline('history', '--work', at('work'), '--head', live.head))).stdout, /^Valid:/)
+})
+
+async function digestOf(name: string): Promise<string> {
+  return Buffer.from(await globalThis.crypto.subtle.digest('SHA-256', readFileSync(at(name)))).toString('hex')
+}
+
+test('changed or missing code, and a changed or missing genesis state, are refused', async () => {
+  const edit = (path: string): void =>
+    path.endsWith('.mjs')
+      ? appendFileSync(path, ' ')
+      : writeFileSync(path, readFileSync(path, 'utf8').replace('"value":10', '"value":11'))
+  assert.equal(readdirSync(at('history/machines')).length, 3)
+  for (const name of [
+    `machines/${await digestOf('1.mjs')}.mjs`,
+    `machines/${await digestOf('2.mjs')}.mjs`,
+    'genesis.jsonl',
+  ])
+    for (const change of [edit, rmSync]) {
+      cpSync(at('history'), at('changed'), { recursive: true })
+      change(at('changed', name))
+      const outcome = await cluster.here(offline('changed', '--head', live.head, '--json'))
+      assert.deepEqual(
+        [outcome.code, jsonOf(outcome)['file']],
+        [1, change === edit ? at('changed', name) : null],
+        outcome.stdout,
+      )
+    }
+})
+
+test('unusable arguments are not mistaken for a verdict', async () => {
+  await cluster.refused(offline('history', '--head', live.head.slice(0, -1)), 2, 'BAD_INPUT', /not a head/)
+  await cluster.refused(offline('history', '--head='), 2, 'BAD_INPUT', /head/)
+  await cluster.refused(offline('nowhere'), 2, 'NOT_FOUND', /cannot list/)
+  await cluster.refused(offline('history', '--export', at('1.mjs')), 2, 'ALREADY_EXISTS', /exists/)
+  await cluster.refused(
+    ['verify', 'history', at('history'), '--manifest', at('later-manifest.json')],
+    2,
+    'BAD_INPUT',
+    /not a genesis/,
+  )
+})
+
+test('a certificate from after a replacement verifies against the genesis manifest, by its chain', async () => {
+  await cluster.good(['verify', 'cert', at('later.json'), '--manifest', at('manifest.json')])
+  const document = readJson('later.json')
+  const verify = (changes: object) => verifyCertificate(genesis(), { ...document, ...changes }, { crypto })
+  assert.ok(verify({}).valid)
+  assert.match(String(verify({ reconfigurations: document.reconfigurations.slice(1) }).reason), /does not lead/)
+  assert.match(String(verify({ reconfigurations: undefined, batchId: '00' }).reason), /manifest of epoch 4/)
+  assert.match((await cluster.good(['verify', 'manifest', at('later-manifest.json')])).stdout, /NOT AUTHENTICATED/)
+})
+
+test('code outside the sandbox runs only on request, and a repair counts even if the failure does not recur', async () => {
+  const code = (result: string): string =>
+    cluster.file(
+      `${result}.mjs`,
+      `import fs from 'node:fs'
+      fs.writeFileSync(${JSON.stringify(at('loaded'))}, '')
+      export function apply(_, state) {
+        if (fs.existsSync(${JSON.stringify(at(`${result}.fails`))})) process.exit(1)
+        state.set('key', '${result}')
+        return { ok: true }
+      }`,
+    )
+  cluster.file('first.fails', '')
+  await cluster.good([
+    'cluster',
+    'up',
+    '-n',
+    '1',
+    '--delta',
+    '0',
+    '--peers',
+    '1',
+    '--sink',
+    `history:${at('native')}`,
+    '--machine',
+    code('first'),
+  ])
+  const client = cluster.client()
+  client.submitJson(1, { deps: ['key'] }).catch(() => {})
+  await until('the halt', async () => Boolean((await client.status()).machine.fatal?.length)).finally(() =>
+    client.close(),
+  )
+  await cluster.good(['machine', 'repair', code('second'), '--skip-rehearsal'])
+  await until('the file', () => existsSync(at('native/0000000000.epoch.gz')))
+  const { head } = await cluster.document(['cluster', 'status'])
+  await cluster.good(['cluster', 'down'])
+  for (const name of ['loaded', 'first.fails']) rmSync(at(name))
+  const command = ['verify', 'history', at('native'), `--head=${head}`, '--key=key']
+  await cluster.refused(command, 2, 'BAD_INPUT', /--allow-unsandboxed/)
+  assert.ok(!existsSync(at('loaded')))
+  assert.match((await cluster.good([...command, '--allow-unsandboxed'])).stdout, /one version.*"second"/s)
+})
+
+test.run()
