@@ -250,7 +250,7 @@ groups:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the peer does not catch up with the signers"
           description: its reads are stale; check its links and its load in musig cluster status
       - alert: MusigSinkNotReady
-        expr: musig_sink_ready == 0 unless on (job, sink) musig_sink_ready == 1
+        expr: musig_sink_ready == 0 unless on (job, sink) musig_sink_ready{sink!~"history.*"} == 1
         for: 10m
         labels:
           severity: warning
