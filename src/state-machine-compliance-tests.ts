@@ -11,4 +11,10 @@ export {
 export { complies } from './lib/machines/compliance-tests.js'
 export { openMachine } from './lib/test-kit/open-machine.js'
 export { type InitialValues, publicKeyOf } from './lib/test-kit/starting-state.js'
-export { type FiredTimer, TestKit, type TestKitOptions, type TestSubmitOptions } from './lib/test-kit/test-kit.js'
+export {
+  type FiredTimer,
+  TestKit,
+  type TestKitOptions,
+  type TestReadOptions,
+  type TestSubmitOptions,
+} from './lib/test-kit/test-kit.js'

@@ -6,7 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import type { Json } from '../../src/lib/base/canonical-json.js'
 import { openMachine, publicKeyOf, TestKit } from '../../src/state-machine-compliance-tests.js'
+import { countSteps } from '../count-steps.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'test-kit-'))
 test.after(() => rmSync(folder, { recursive: true }))
@@ -96,6 +98,77 @@ test('an upgrade migrates once and keeps the timers, and a failed one changes no
   await rejects(kit.upgrade(first), /the data has version 2/)
   assert.equal([kit.query('price'), kit.advance(5).length], [300, 1])
   kit.close()
+})
+
+test('the timers behind a handler that throws stay pending', async () => {
+  const kit = await TestKit.open(first, { timeMs: 1000 })
+  set(kit, 'a', 1, 'throw')
+  set(kit, 'b', 1)
+  assert.throws(() => kit.advance(1), /broken/)
+  kit.advance(0)
+  assert.equal(kit.get('log'), ['b 1001'])
+})
+
+test('the cost of advancing grows with the firings, and not with the pending timers', async () => {
+  const costWith = async (count: number) => {
+    const timers = Array.from({ length: count }, (_, atMs) => [`musig:timer:${atMs}`, { atMs, deps: ['log'] }])
+    const kit = await TestKit.open(first, { timeMs: 0, initialValues: Object.fromEntries(timers) })
+    return countSteps(() => {
+      for (let i = 0; i < 10; i++) kit.advance(2)
+    })
+  }
+  const [few, many] = [await costWith(30), await costWith(1000)]
+  assert.ok(many < 2 * few, `${few} and ${many} steps`)
+})
+
+const NOTES = `export function apply({ client, payload }, state) {
+  const { key, value } = JSON.parse(new TextDecoder().decode(payload))
+  state.set(key, value)
+  if (value === null) state.revoke(client, key)
+  else state.grant?.(client, key)
+  return { ok: true, result: null }
+}`
+const notes = (name: string, more = '') => file(name, `import 'musig:sandbox'\n${NOTES}\n${more}`)
+const grantsOf = (kit: TestKit, as: string) => kit.get(`musig:reader:${publicKeyOf(as)}`, { as })
+
+test('a named user reads only what the application or the initial values have granted', async () => {
+  const open = (initialValues: Record<string, Json>) => TestKit.open(notes('notes.mjs'), { initialValues })
+  const kit = await open({ 'news:1': 1, 'musig:reader:all': ['news:*'] })
+  kit.submit({ key: 'a', value: 7 }, { as: 'ann' })
+  assert.equal([kit.get('a', { as: 'ann' }), kit.query('a', { as: 'ann' })], [7, 7])
+  assert.equal(kit.query('news:*', { as: 'bob' }), { entries: [{ key: 'news:1', value: 1 }], next: null })
+  for (const path of ['a', '*', 'absent']) assert.throws(() => kit.query(path, { as: 'bob' }), /not granted/)
+  kit.submit({ key: 'a', value: null }, { as: 'ann' })
+  assert.throws(() => kit.get('a', { as: 'ann' }), /not granted “a” to the user “ann”/)
+  await rejects(open({ 'musig:reader:ann': ['a'] }), /must end in/)
+  for (const grants of ['a', ['a*b'], [null]]) await rejects(open({ 'musig:reader:all': grants }), /a list of grants/)
+})
+
+test('a migration keeps grants, and any of its calls can change them', async () => {
+  const kit = await TestKit.open(notes('notes.mjs'))
+  for (const key of ['a', 'b']) kit.submit({ key, value: publicKeyOf('ann') }, { as: 'ann' })
+  kit.submit({ key: 'c', value: publicKeyOf('cy') }, { as: 'bob' })
+  const version = (body: string) =>
+    notes(
+      'next.mjs',
+      `export const dataVersion = 2\nexport function migrate(key, owner, { grant, revoke }) { ${body} }`,
+    )
+  await rejects(kit.upgrade(version(`for (let i = 0; i < 99; i++) grant('all', key + i); return []`)), /297 grants/)
+  await kit.upgrade(version(`revoke(owner, key); grant(owner, 'v2:' + key); return [['v2:' + key, owner]]`))
+  assert.equal(
+    ['ann', 'bob', 'cy'].map((user) => grantsOf(kit, user)),
+    [['v2:a', 'v2:b'], ['c'], ['v2:c']],
+  )
+})
+
+test('what a client has stored under an application without grants never becomes a grant', async () => {
+  for (const more of ['', 'export const dataVersion = 2, migrate = (key, value) => [[key, value]]']) {
+    const kit = await TestKit.open(file('outside.mjs', NOTES), { initialValues: { secret: 1 } })
+    assert.ok(kit.submit({ key: 'musig:reader:all', value: ['*'] }).ok)
+    assert.throws(() => kit.get('secret', { as: 'eve' }), /not granted/)
+    await kit.upgrade(notes('next.mjs', more))
+    assert.equal([kit.get('secret'), kit.get('musig:reader:all')], [1, undefined])
+  }
 })
 
 test.run()

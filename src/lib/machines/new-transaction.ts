@@ -6,7 +6,7 @@ import { defaultExpiry } from '../core/model/retention.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { plainDraft } from './transaction-file-parser.js'
 
-const NONCE_BYTES = 16
+export const NONCE_BYTES = 16
 /** The longest time until a transaction expires: 100 years. */
 const MAX_EXPIRY_SECONDS = 3_155_760_000
 

@@ -1,6 +1,6 @@
 /** Runs an application in the real sandbox, without a cluster, on a clock that a test moves. */
 
-import { compareText, fromHex, utf8 } from '../base/bytes.js'
+import { compareText, fromHex } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { MusigError } from '../base/errors.js'
 import { parseExactly } from '../base/json-depth.js'
@@ -9,18 +9,27 @@ import { checkDataVersion } from '../cluster/reconfiguration/check-data-version.
 import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
 import { EPOCH_KEY, normalizeKeys } from '../core/model/dependency-keys.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
-import type { Transaction } from '../core/model/transaction.js'
+import { defaultExpiry } from '../core/model/retention.js'
+import { type Transaction, transactionId } from '../core/model/transaction.js'
 import type { DryRunResult, Task } from '../execution/machine-runtime.js'
 import { runsMigration } from '../execution/versions/data-version.js'
-import { migratedEntries } from '../execution/versions/migrate-entries.js'
-import { idOf, transactionOf } from '../machines/compliance-test-harness.js'
-import type { StoredEntry, Timer } from '../machines/keyed-state-machine.js'
+import { migratedEntries, oldStateIn } from '../execution/versions/migrate-entries.js'
+import { introducesGrants, withoutGrantsKeys } from '../execution/versions/migrate-grants.js'
+import { idOf } from '../machines/compliance-test-harness.js'
+import { grantsIn, grantsKeysOf, mayRead } from '../machines/grants.js'
+import type { KeyRange, StoredEntry, Timer } from '../machines/keyed-state-machine.js'
+import { NONCE_BYTES } from '../machines/new-transaction.js'
 import type { Receipt } from '../machines/state-machine.js'
-import { firingOf, TIMER_PREFIX, timerIn } from '../machines/timers.js'
+import { hasGrants } from '../machines/state-machine-versions.js'
+import { isDependencyKey } from '../machines/stored-values.js'
+import { firingOf, TIMER_PREFIX } from '../machines/timers.js'
 import { type OpenVersion, openVersion } from './open-machine.js'
+import { PendingTimers } from './pending-timers.js'
 import { type InitialValues, publicKeyOf } from './starting-state.js'
 
 const START_MS = Date.UTC(2030, 0, 1)
+const CLUSTER = { id: idOf('test kit'), retentionSeconds: 86_400 }
+const NO_BATCH = '00'.repeat(32)
 /** Timers that keep setting one another for the present moment would never let `advance` return. */
 const MAX_ROUNDS_AT_ONE_TIME = 1000
 
@@ -40,6 +49,12 @@ export interface TestSubmitOptions {
   deps?: readonly string[] | 'auto' | undefined
 }
 
+/** Who reads in a test. */
+export interface TestReadOptions {
+  /** Reads with the role `user` as this user, and throws `BAD_INPUT` if the user has no grant. */
+  as?: string | undefined
+}
+
 /** A timer that has fired, with the receipt of its handler. */
 export interface FiredTimer extends Timer {
   receipt: Receipt
@@ -51,6 +66,7 @@ export interface FiredTimer extends Timer {
  */
 export class TestKit {
   #version: OpenVersion
+  #timers: PendingTimers
   #timeMs: number
   #transactions = 0
   readonly #heights = new Map<string, number>()
@@ -65,6 +81,7 @@ export class TestKit {
 
   private constructor(version: OpenVersion, timeMs: number) {
     this.#version = version
+    this.#timers = timersOf(version)
     this.#timeMs = timeMs
   }
 
@@ -75,8 +92,7 @@ export class TestKit {
 
   /** The pending timers, the earliest first. */
   get timers(): Timer[] {
-    const timers = this.#version.machine.entries({ prefix: TIMER_PREFIX }).flatMap((entry) => timerIn(...entry) ?? [])
-    return timers.sort((a, b) => a.atMs - b.atMs || compareText(a.name, b.name))
+    return this.#timers.all
   }
 
   /**
@@ -91,20 +107,22 @@ export class TestKit {
         `the payload has ${bytes.length} bytes, but may have only ${LIMITS.payloadBytes}`,
       )
     const client = as === undefined ? null : fromHex(publicKeyOf(as))
-    const unkeyed = { ...transactionOf({ deps: [], payload: bytes, client }), nonce: this.#nextNonce }
-    const transaction = { ...unkeyed, deps: clientKeys(deps === 'auto' ? this.#findKeys(unkeyed) : deps) }
+    const unkeyed = this.#newTransaction(bytes, client)
+    const transaction = deps === 'auto' ? this.#withFoundKeys(unkeyed) : signed(unkeyed, clientKeys(deps))
     const reason = this.#version.machine.check(transaction)
     return reason === undefined ? this.#execute(transaction).receipt : { ok: false, reason }
   }
 
   /** Returns the stored value of a key, or undefined. */
-  get<T = Json>(key: string): T | undefined {
+  get<T = Json>(key: string, { as }: TestReadOptions = {}): T | undefined {
+    if (as !== undefined) this.#requireGrant(as, key)
     const [entry] = this.#version.machine.entries([key])
     return entry && (parseExactly(entry[1]) as T)
   }
 
   /** Answers a path as `musig query` does, or returns undefined for “not found”. */
-  query<T = Json>(path: string): T | undefined {
+  query<T = Json>(path: string, { as }: TestReadOptions = {}): T | undefined {
+    if (as !== undefined) this.#requireGrant(as, path)
     return this.#version.machine.query(path) as T | undefined
   }
 
@@ -113,8 +131,7 @@ export class TestKit {
     checkMilliseconds(delayMs, 'the delay')
     const [endMs, fired] = [this.#timeMs + delayMs, [] as FiredTimer[]]
     for (let rounds = 0; ; rounds++) {
-      const { timers } = this
-      const [first] = timers
+      const { first } = this.#timers
       if (!first || first.atMs > endMs) break
       if (first.atMs > this.#timeMs) [this.#timeMs, rounds] = [first.atMs, 0]
       if (rounds === MAX_ROUNDS_AT_ONE_TIME)
@@ -123,7 +140,7 @@ export class TestKit {
           `the timer “${first.name}” is due after ${rounds} rounds of firings at the same time; set it for a later time than position.timeMs`,
         )
       const before = fired.length
-      for (const { name, atMs } of timers) if (atMs <= this.#timeMs) fired.push(...this.#fire(name))
+      for (const timer of this.#timers.due(this.#timeMs)) fired.push(...this.#fire(timer))
       // A version without `onTimer` leaves all timers pending.
       if (fired.length === before) break
     }
@@ -139,13 +156,14 @@ export class TestKit {
     try {
       const formats = { running: old.dataFormat(), next: next.machine.dataFormat() }
       checkDataVersion(formats, next.name, file)
-      const migrates = runsMigration(formats.running, formats.next, next.name)
-      next.machine.replaceEntries(migrates ? await migrate(old.entries(), next) : old.entries())
+      const migrates = next.name !== this.#version.name && runsMigration(formats.running, formats.next, next.name)
+      next.machine.replaceEntries(await upgradedEntries(this.#version, next, migrates))
     } catch (error) {
       next.machine.close()
       throw error
     }
     this.#version = next
+    this.#timers = timersOf(next)
     old.close()
   }
 
@@ -156,20 +174,43 @@ export class TestKit {
     this.#version.machine.close()
   }
 
-  /** Reads the timer again, because an earlier handler may have moved or cancelled it. */
-  #fire(name: string): FiredTimer[] {
-    const [entry] = this.#version.machine.entries([TIMER_PREFIX + name])
-    const timer = entry && timerIn(...entry)
-    if (!timer || timer.atMs > this.#timeMs) return []
+  #requireGrant(user: string, path: string): void {
+    const [{ machine, name }, publicKey] = [this.#version, publicKeyOf(user)]
+    const grants = machine.entries(grantsKeysOf(publicKey)).flatMap(([, text]) => grantsIn(text))
+    if (!hasGrants(name) || !mayRead(publicKey, grants, path))
+      throw new MusigError('BAD_INPUT', `the application has not granted “${path}” to the user “${user}”`)
+  }
+
+  #fire(timer: Timer): FiredTimer[] {
     const { receipt, writes } = this.#execute(firingOf(timer, this.#nextNonce, null))
     return writes.length === 0 ? [] : [{ ...timer, receipt }]
   }
 
-  #findKeys(transaction: Transaction): string[] {
+  #newTransaction(payload: Uint8Array, client: Uint8Array | null): Transaction {
+    const expiry = defaultExpiry(CLUSTER, Math.floor(this.#timeMs / 1000))
+    return { deps: [], payload, client, nonce: this.#nextNonce, expiry, signature: null }
+  }
+
+  /**
+   * A signer searches at another time than the transaction gets, so it never finds a key that is
+   * named after the millisecond. A key that changes only at a deadline is found at the client's next
+   * attempt, so the kit searches on both sides of the present.
+   */
+  #withFoundKeys(unkeyed: Transaction): Transaction {
+    const first = signed(unkeyed, this.#findKeys(unkeyed, this.#timeMs + 1))
+    if (this.#timeMs === 0 || this.#try(this.#taskOf(first)).undeclaredKey === undefined) return first
+    return signed(unkeyed, this.#findKeys(unkeyed, this.#timeMs - 1))
+  }
+
+  /** As at a signer, the transaction has neither a signature nor a batch yet. */
+  #findKeys(unkeyed: Transaction, timeMs: number): string[] {
     for (let found: string[] = []; ; ) {
       const deps = found.length > 0 ? found : [PLACEHOLDER_KEY]
-      const { undeclaredKey } = this.#try(this.#taskOf({ ...transaction, deps }))
+      const { transaction, position } = this.#taskOf({ ...unkeyed, deps })
+      const { undeclaredKey } = this.#try({ transaction, position: { ...position, batchId: NO_BATCH, timeMs } })
       if (undeclaredKey === undefined) return deps
+      if (undeclaredKey === EPOCH_KEY || !isDependencyKey(undeclaredKey))
+        throw new MusigError('BAD_INPUT', `the transaction uses the key “${undeclaredKey}”, which it cannot declare`)
       if (found.length === LIMITS.keysPerTransaction)
         throw new MusigError(
           'BAD_INPUT',
@@ -183,6 +224,7 @@ export class TestKit {
     const task = this.#taskOf(transaction)
     const result = this.#try(task)
     this.#version.machine.write(new Map(result.writes.map(([key, value]) => [key, value ?? undefined])))
+    for (const [key, value] of result.writes) this.#timers.onWrite(key, value ?? undefined)
     for (const [key, height] of task.position.heights) this.#heights.set(key, height)
     this.#transactions++
     if (!result.exception) return result
@@ -198,14 +240,24 @@ export class TestKit {
   /** Each transaction is a batch of its own. As on a cluster, its id changes with its keys. */
   #taskOf(transaction: Transaction): Task {
     const heights = new Map(transaction.deps.map((key) => [key, (this.#heights.get(key) ?? 0) + 1]))
-    const label = JSON.stringify([this.#transactions, transaction.deps])
-    const ids = { batchId: idOf(`batch ${label}`), txId: idOf(`transaction ${label}`) }
+    const ids = { batchId: idOf(`batch ${this.#transactions}`), txId: transactionId(CLUSTER.id, transaction) }
     return { transaction, position: { ...ids, index: 0, heights, timeMs: this.#timeMs } }
   }
 
   get #nextNonce(): Uint8Array {
-    return utf8(String(this.#transactions))
+    return fromHex(idOf(`nonce ${this.#transactions}`)).slice(0, NONCE_BYTES)
   }
+}
+
+function timersOf({ machine }: OpenVersion): PendingTimers {
+  return new PendingTimers(machine.entries({ prefix: TIMER_PREFIX }))
+}
+
+/** Adds the keys, and for a sender a signature that differs with each transaction, but is not valid. */
+function signed(unkeyed: Transaction, deps: string[]): Transaction {
+  const transaction = { ...unkeyed, deps }
+  const half = idOf(`signature ${transactionId(CLUSTER.id, transaction)}`)
+  return { ...transaction, signature: transaction.client && fromHex(half + idOf(half)) }
 }
 
 function clientKeys(keys: readonly string[]): string[] {
@@ -223,11 +275,13 @@ function checkMilliseconds(value: number, what: string): void {
     throw new MusigError('BAD_INPUT', `${what} must be a whole number of milliseconds from 0, not ${value}`)
 }
 
-async function migrate(entries: readonly StoredEntry[], { code }: OpenVersion): Promise<StoredEntry[]> {
-  async function* oneGroup() {
-    yield entries
+async function upgradedEntries(old: OpenVersion, next: OpenVersion, migrates: boolean): Promise<StoredEntry[]> {
+  async function* entries(range?: KeyRange) {
+    yield old.machine.entries(range)
   }
+  const kept = introducesGrants(old.name, next.name) ? withoutGrantsKeys(entries()) : entries()
   const groups: (readonly StoredEntry[])[] = []
-  for await (const group of migratedEntries(code, { type: 'entries', entries: oneGroup() })) groups.push(group)
+  for await (const group of migrates ? migratedEntries(next.code, oldStateIn({ entries }, old.name)) : kept)
+    groups.push(group)
   return groups.flat()
 }
