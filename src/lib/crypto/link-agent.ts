@@ -4,7 +4,7 @@ import type { ClientRequestArgs } from 'node:http'
 import { Agent, type AgentOptions } from 'node:https'
 import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { connect, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import { connect, createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
 import { equalBytes } from '../base/bytes.js'
 import { hostOf } from '../system/address-validation.js'
 import { linkCertificate } from './link-certificate.js'
@@ -37,6 +37,8 @@ export class LinkAgent extends Agent {
   readonly #linkKey: Uint8Array
   readonly #limitMs: number
   readonly #isBackground: boolean
+  #context: SecureContext | undefined
+  readonly #handshakes = new Set<TLSSocket>()
 
   /**
    * `linkSecretKey` is the caller's own key; it is undefined for API clients, which present none.
@@ -67,6 +69,11 @@ export class LinkAgent extends Agent {
     this.connect().then(({ socket }) => done(null, socket), done as (error: Error) => void)
   }
 
+  override destroy(): void {
+    for (const socket of this.#handshakes) socket.destroy()
+    super.destroy()
+  }
+
   /** Opens a connection on which the signer has proved its key. */
   async connect(): Promise<ProvedConnection> {
     const host = hostOf(this.#url)
@@ -84,8 +91,17 @@ export class LinkAgent extends Agent {
   #handshake(host: string, servername: string | undefined): Promise<ProvedConnection> {
     const port = Number(this.#url.port || 443)
     return new Promise((resolve, reject) => {
-      const socket = connect({ ...this.#secure, host, port, ...(servername !== undefined && { servername }) })
+      this.#context ??= createSecureContext(this.#secure)
+      const socket = connect({
+        ...this.#secure,
+        secureContext: this.#context,
+        host,
+        port,
+        ...(servername !== undefined && { servername }),
+      })
+      this.#handshakes.add(socket)
       const settled = () => {
+        this.#handshakes.delete(socket)
         clearTimeout(timer)
         socket.off('error', failed)
         socket.off('close', closed)

@@ -1,5 +1,5 @@
 /** Sends an HTTP request with Node.js, and determines whether a failed one can have arrived. */
-import { Agent as HttpAgent, request, STATUS_CODES } from 'node:http'
+import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request, STATUS_CODES } from 'node:http'
 import { request as secureRequest } from 'node:https'
 import type { Socket } from 'node:net'
 import { MusigError } from '../../base/errors.js'
@@ -7,6 +7,7 @@ import { API_LIMITS, CBOR_TYPE } from '../../contract/api-constants.js'
 import { LinkAgent } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../connections/http-response.js'
+import { ConnectionPool } from './connection-pool.js'
 import type { Agent, Agents, AgentsOptions, CallOptions } from './platform.js'
 
 /** How long a TLS handshake may take. */
@@ -22,7 +23,7 @@ export function createAgents({ url, name, linkKey, connections }: AgentsOptions)
   const keepAliveOptions = { keepAlive: true, maxSockets: connections }
   if (url.protocol !== 'https:')
     return {
-      agent: new HttpAgent(keepAliveOptions),
+      agent: new ConnectionPool(new HttpAgent(keepAliveOptions)),
       copyAgent: new HttpAgent({ keepAlive: true }),
       oneShotAgent: false,
     }
@@ -33,7 +34,7 @@ export function createAgents({ url, name, linkKey, connections }: AgentsOptions)
     )
   const agentWith = (options: object) => new LinkAgent(url, undefined, linkKey, HANDSHAKE_MS, options)
   return {
-    agent: agentWith(keepAliveOptions),
+    agent: new ConnectionPool(agentWith(keepAliveOptions)),
     copyAgent: agentWith({ keepAlive: true, isBackground: true }),
     oneShotAgent: agentWith({}),
   }
@@ -41,7 +42,7 @@ export function createAgents({ url, name, linkKey, connections }: AgentsOptions)
 
 /** Returns an agent from `createAgents` with its real type. */
 export function nodeAgent(agent: Agent | false): HttpAgent | false {
-  return agent as HttpAgent | false
+  return agent instanceof ConnectionPool ? agent.agent : (agent as HttpAgent | false)
 }
 
 /**
@@ -56,7 +57,59 @@ function closeIdleConnections({ freeSockets }: HttpAgent): void {
 
 /** Implements `Platform.send`. */
 export function send(options: CallOptions): Promise<unknown> {
-  const { url, method, timeoutMs, body, token, onHeaders, isDownload, whenConnected, isBackground, signal } = options
+  const { url, timeoutMs, isDownload, isBackground, signal } = options
+  const pool = options.agent instanceof ConnectionPool ? options.agent : undefined
+  return new Promise((resolve, reject) => {
+    let sent: ClientRequest | undefined
+    let mayHaveArrived = false
+    const finish = () => {
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', abort)
+      pool?.remove(waiting)
+    }
+    const fail = (error: unknown, wasStale = false) => {
+      finish()
+      reject(asFailure(error, url, mayHaveArrived, wasStale))
+    }
+    // A request without a socket would report its end only after the handshake.
+    const abandon = (error: Error) => {
+      sent?.destroy(error)
+      fail(error)
+    }
+    const abort = () => abandon(new DOMException(NO_RESPONSE, 'AbortError'))
+    const start = () => {
+      const started = startRequest(options, () => {
+        mayHaveArrived = true
+      })
+      sent = started
+      started.on('response', (response) => {
+        options.onHeaders?.(response.headers)
+        if (!isDownload || response.statusCode !== 200) return void read(response, options).then(resolve, fail)
+        clearTimeout(timer)
+        resolve(response)
+      })
+      // Node.js would close the request with neither a response nor an error, so the call would never end.
+      started.on('upgrade', (_, socket) => {
+        socket.destroy()
+        fail(new ConnectionFailed('the node switched to another protocol instead of responding', true))
+      })
+      return started.on('error', (error) => fail(error, started.reusedSocket)).on('close', finish)
+    }
+    const waiting = { start, fail }
+    // After the event loop was blocked, timers fire before pending responses are read.
+    // `setImmediate` lets those responses be read first.
+    const timer = setTimeout(() => setImmediate(() => abandon(timedOut(options))), timeoutMs)
+    if (isBackground) timer.unref()
+    signal?.addEventListener('abort', abort)
+    if (signal?.aborted) abort()
+    else if (pool) pool.add(waiting)
+    else start()
+  })
+}
+
+/** Calls `connected` when the request can leave. */
+function startRequest(options: CallOptions, connected: () => void): ClientRequest {
+  const { url, method, body, token, whenConnected, isBackground } = options
   const agent = nodeAgent(options.agent)
   if (agent) closeIdleConnections(agent)
   const isCbor = body instanceof Uint8Array
@@ -65,47 +118,26 @@ export function send(options: CallOptions): Promise<unknown> {
     ...(content && { 'content-type': isCbor ? CBOR_TYPE : 'application/json', 'content-length': content.length }),
     ...(token !== undefined && { authorization: `Bearer ${token}` }),
   }
-  return new Promise((resolve, reject) => {
-    let mayHaveArrived = false
-    const open = url.protocol === 'https:' ? secureRequest : request
-    const sent = open(url, { method, agent, headers, ...(signal && { signal }) }, (response) => {
-      onHeaders?.(response.headers)
-      if (isDownload && response.statusCode === 200) {
-        clearTimeout(timer)
-        return resolve(response)
-      }
-      const status = response.statusCode ?? 0
-      const contentType = response.headers['content-type']
-      readResponse({ status, statusText: STATUS_CODES[status], contentType, body: response }, options).then(
-        resolve,
-        (error) => reject(asFailure(error, url, mayHaveArrived)),
-      )
-    })
-    const end = () => sent.destroy(timedOut(options))
-    // After the event loop was blocked, timers fire before pending responses are read.
-    // `setImmediate` lets those responses be read first.
-    const timer = setTimeout(() => setImmediate(end), timeoutMs)
-    if (isBackground) timer.unref()
-    sent.on('socket', (socket) => {
-      if (isBackground) socket.unref()
-      sent.once('close', () => lastUsedAt.set(socket, Date.now()))
-      const begin = () => {
-        mayHaveArrived = true
-        void whenConnected?.().then(() => sent.end(content))
-      }
-      // On a keep-alive connection the request is sent immediately.
-      if (socket.connecting) socket.once('connect', begin)
-      else begin()
-    })
-    sent.on('error', (error) => reject(asFailure(error, url, mayHaveArrived, sent.reusedSocket)))
-    // Node.js would close the request with neither a response nor an error, so the call would never end.
-    sent.on('upgrade', (_, socket) => {
-      socket.destroy()
-      reject(new ConnectionFailed('the node switched to another protocol instead of responding', true))
-    })
-    sent.on('close', () => clearTimeout(timer))
-    if (!whenConnected) sent.end(content)
+  const sent = (url.protocol === 'https:' ? secureRequest : request)(url, { method, agent, headers })
+  sent.on('socket', (socket) => {
+    if (isBackground) socket.unref()
+    sent.once('close', () => lastUsedAt.set(socket, Date.now()))
+    const begin = () => {
+      connected()
+      void whenConnected?.().then(() => sent.end(content))
+    }
+    // On a keep-alive connection the request is sent immediately.
+    if (socket.connecting) socket.once('connect', begin)
+    else begin()
   })
+  if (!whenConnected) sent.end(content)
+  return sent
+}
+
+function read(response: IncomingMessage, options: CallOptions): Promise<unknown> {
+  const status = response.statusCode ?? 0
+  const contentType = response.headers['content-type']
+  return readResponse({ status, statusText: STATUS_CODES[status], contentType, body: response }, options)
 }
 
 function asFailure(error: unknown, url: URL, mayHaveArrived: boolean, wasStale = false): Error {

@@ -1,0 +1,69 @@
+/** Requests wait for a connection, also while TLS handshakes are in progress. */
+import { once } from 'node:events'
+import { createServer as createHttpsServer } from 'node:https'
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { createAgents, send } from '../../src/lib/client/platform/node-http.js'
+import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
+import { tlsOptionsFor } from '../../src/lib/crypto/link-agent.js'
+import { until } from '../until.js'
+
+const SECRET = new Uint8Array(32).fill(1)
+const stops: (() => void)[] = []
+test.after.each(() => {
+  for (const stop of stops.splice(0)) stop()
+})
+
+async function connectTo(server: Server, connections: number) {
+  const sockets: Socket[] = []
+  server.on('connection', (socket) => sockets.push(socket.on('error', () => {})))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = new URL(`https://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  const { agent } = createAgents({ url, name: 'signer 0', linkKey: nodeEd25519.publicKey(SECRET), connections })
+  stops.push(() => {
+    agent.destroy()
+    server.close()
+  })
+  /** Makes 100 calls at once, and returns their different outcomes. */
+  const burst = async (timeoutMs = 600_000) => {
+    const call = () =>
+      send({ url, agent, method: 'GET', timeoutMs }).then(
+        () => 'ok',
+        ({ code, mayHaveArrived }) => code ?? (mayHaveArrived ? 'lost' : 'unsent'),
+      )
+    return [...new Set(await Promise.all(Array.from({ length: 100 }, call)))]
+  }
+  return { sockets, agent, burst }
+}
+
+test('a burst of requests stays within the limit of connections', async () => {
+  const server = createHttpsServer(tlsOptionsFor(SECRET), (_, response) => response.end('{}'))
+  const { sockets, burst } = await connectTo(server, 4)
+  assert.equal(await burst(), ['ok'])
+  assert.ok(sockets.length <= 4, `${sockets.length} connections`)
+})
+
+test('waiting requests fail together if no connection can be made', async () => {
+  const { sockets, burst } = await connectTo(
+    createServer((socket) => socket.destroy()),
+    64,
+  )
+  assert.equal(await burst(), ['unsent'])
+  assert.ok(sockets.length <= 8, `${sockets.length} connections`)
+})
+
+test('requests behind stalled handshakes end with their timeout, or with the agent', async () => {
+  const { sockets, agent, burst } = await connectTo(
+    createServer((socket) => socket.resume()),
+    64,
+  )
+  assert.equal(await burst(20), ['TIMED_OUT'])
+  const waiting = burst()
+  agent.destroy()
+  assert.equal(await waiting, ['unsent'])
+  await until('no connection is left', () => sockets.every(({ destroyed }) => destroyed))
+  assert.ok(sockets.length <= 8, `${sockets.length} connections`)
+})
+
+test.run()
