@@ -12,6 +12,10 @@ const error = untypedComponent('ApiError', 'What failed.', {
   txId: optional(id, 'The submitted transaction that the error is about.'),
   afterMs: optional(count, 'With `BUSY`: how long to wait before the next attempt.'),
   keys: optional(list(text), 'With the status 403: the keys or the path that the user may not read.'),
+  rejection: optional(
+    oneOf('expiry', 'pruned', 'invalid'),
+    'With `REJECTED`: the [kind of the rejection](docs/reference/errors.md#rejections).',
+  ),
   reason: optional(oneOf('pruned', 'diverged'), 'With the status 410: why the subscription cannot resume.'),
 })
 

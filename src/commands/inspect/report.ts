@@ -58,16 +58,18 @@ export default class InspectReport extends MusigCommand {
     const clusterLocation = { home: this.home(flags), cluster }
     const data = await withCluster(clusterLocation, async (connection) => {
       const view = new ClusterInspector(clusterLocation, connection, loadCrypto())
-      const results =
+      const { transactions, isCutByPruning } =
         id === undefined
-          ? await connection.client.list({ limit: last ?? MAX_TRANSACTIONS, from })
-          : await this.resultsOf(view, id, from)
+          ? await connection.client.listPage({ limit: last ?? MAX_TRANSACTIONS, from })
+          : { transactions: await this.resultsOf(view, id, from), isCutByPruning: false }
+      const results = id === undefined ? transactions.map((result) => ({ ...result, verified: false })) : transactions
       const explained = await view.explain(results, from)
       const poll = await view.poll()
       return {
         madeAt: new Date().toISOString(),
         version: this.config.version,
         ...explained,
+        isCutByPruning,
         faults: poll.faults,
         status: poll.status,
         health: healthOf(poll),
@@ -77,7 +79,13 @@ export default class InspectReport extends MusigCommand {
     writeOutput(output, page)
     const txIds = data.transactions.map(({ data: { txId } }) => txId)
     if (!this.jsonEnabled() && output !== '-') this.note(`The report is in ${output}`)
-    return { file: output, bytes: Buffer.byteLength(page), txIds, batchIds: data.batches.map(({ batchId }) => batchId) }
+    return {
+      file: output,
+      bytes: Buffer.byteLength(page),
+      txIds,
+      batchIds: data.batches.map(({ batchId }) => batchId),
+      ...(data.isCutByPruning && { isCutByPruning: true }),
+    }
   }
 
   /**

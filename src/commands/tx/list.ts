@@ -8,7 +8,12 @@ import type { Cell } from '../../lib/cli/render-table.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import type { TransactionResult } from '../../lib/contract/transactions.js'
-import { NARROW, TRANSACTION_COLUMNS, transactionRow } from '../../lib/inspect/report/format-transaction.js'
+import {
+  NARROW,
+  PRUNED_NOTE,
+  TRANSACTION_COLUMNS,
+  transactionRow,
+} from '../../lib/inspect/report/format-transaction.js'
 
 /** How many digits of an id are shown. */
 const SHORT_ID_DIGITS = 8
@@ -47,12 +52,15 @@ export default class TxList extends MusigCommand {
     const { flags } = await this.parse(TxList)
     const { cluster, from, limit, key } = flags
     const before = flags.before === undefined ? undefined : idPrefix(flags.before, 'transaction')
-    const transactions = await withCluster({ home: this.home(flags), cluster }, ({ client }) =>
-      client.list({ limit, before, key, from }),
+    const page = await withCluster({ home: this.home(flags), cluster }, ({ client }) =>
+      client.listPage({ limit, before, key, from }),
     )
+    const { isCutByPruning = false } = page
+    const transactions = page.transactions.map((result) => ({ ...result, verified: false }))
     if (transactions.length > 0) this.table(COLUMNS, transactions.map(rowOf), NARROW)
-    else if (!this.jsonEnabled()) this.log(emptyListText(key, before))
-    return { transactions }
+    else if (!this.jsonEnabled()) this.log(emptyListText(key, before, isCutByPruning))
+    if (isCutByPruning && !this.jsonEnabled()) this.log(PRUNED_NOTE)
+    return { transactions, ...(isCutByPruning && { isCutByPruning }) }
   }
 }
 
@@ -60,9 +68,10 @@ export default class TxList extends MusigCommand {
  * Returns the message for an empty list. It names the filters that matched nothing, because the
  * cluster may have other transactions.
  */
-function emptyListText(key: string | undefined, before: string | undefined): string {
+function emptyListText(key: string | undefined, before: string | undefined, isCutByPruning: boolean): string {
   const earlier = before === undefined ? '' : ` before transaction ${before.slice(0, SHORT_ID_DIGITS)}`
-  if (key === undefined) return before === undefined ? 'No transactions yet.' : `No transactions found${earlier}.`
+  if (key === undefined)
+    return before === undefined && !isCutByPruning ? 'No transactions yet.' : `No transactions found${earlier}.`
   const hint = key.includes(':') ? '' : ' Give the whole key: an account has acct:NAME, a document has doc:ID.'
   return `No executed transactions found with the key “${key}”${earlier}.${hint}`
 }

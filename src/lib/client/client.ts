@@ -334,18 +334,19 @@ export class Client extends InspectionClient {
 
   /**
    * Lists like `list`, and also returns `next`: the value of `before` for the next page, or null
-   * after the last page. A page of a search may be empty although it is not the last.
+   * after the last page. A page of a search may be empty although it is not the last. Unlike
+   * `list`, the last page says whether older transactions were pruned.
    */
   async listPage({ limit = 20, before, key, prefix, client, ...options }: ListOptions = {}): Promise<TransactionPage> {
     const given = Object.entries({ limit, before, key, prefix, client }).filter(([, value]) => value !== undefined)
     const path = `/api/transactions?${given.map(([name, value = '']) => `${name}=${encodeURIComponent(value)}`).join('&')}`
     const needs = (prefix ?? client) !== undefined ? 'list-search' : key === undefined ? undefined : 'list-by-key'
-    const { transactions, next } = (await this.#readState({ path, needs }, options)) as TransactionPage
+    const { transactions, next, isCutByPruning } = (await this.#readState({ path, needs }, options)) as TransactionPage
     if (!Array.isArray(transactions))
       throw new MusigError('BAD_ENCODING', 'the response is not a list of transactions; name another node with from')
     // Older nodes do not say whether more transactions follow.
     const guess = transactions[limit - 1]?.txId ?? null
-    return { transactions, next: next === undefined ? guess : next }
+    return { transactions, next: next === undefined ? guess : next, ...(isCutByPruning === true && { isCutByPruning }) }
   }
 
   /**

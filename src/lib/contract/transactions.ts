@@ -68,4 +68,9 @@ export interface TransactionPage {
   transactions: TransactionResult[]
   /** The value of `before` for the next page, or null if this page is the last. */
   next: Id | null
+  /**
+   * True on the last page if this node has pruned older transactions, which may have belonged in the
+   * list. Otherwise absent, and always at nodes up to 0.5.0.
+   */
+  isCutByPruning?: boolean
 }

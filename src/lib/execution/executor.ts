@@ -272,6 +272,11 @@ export class Executor {
     return discarded.transactions + this.#outcomes.countBefore(Math.max(0, batches - discarded.batches))
   }
 
+  /** Whether this node has forgotten some executed transactions, or has never had them. */
+  get hasDiscardedOutcomes(): boolean {
+    return this.#outcomes.discarded.transactions > 0
+  }
+
   get executedTransactions(): number {
     return this.#outcomes.discarded.transactions + this.#outcomes.size
   }

@@ -299,7 +299,7 @@ export class Explorer {
     if (found) return SEARCH_RESULT_PATHS[found[0]] + encoded(found[1])
     throw new MusigError(
       'NOT_FOUND',
-      `Nothing matches “${typed}”. Senders and key prefixes are searched among the latest ${API_LIMITS.searched.toLocaleString('en-US')} transactions.`,
+      `Nothing matches “${typed}”. Senders and key prefixes are searched among the latest ${API_LIMITS.searched.toLocaleString('en-US')} transactions. Pruned transactions cannot be found.`,
     )
   }
 }

@@ -49,7 +49,12 @@ export function overviewPage(overview: Overview, load: readonly LoadSample[]): s
         <Notice tone="bad">No node is responding.</Notice>
       ) : (
         <>
-          <TransactionList title="Latest transactions" transactions={latest.slice(0, LISTED)} next={next} />
+          <TransactionList
+            title="Latest transactions"
+            transactions={latest.slice(0, LISTED)}
+            next={next}
+            isCutByPruning={!next && overview.isCutByPruning}
+          />
           <FaultsCard faults={faults} />
         </>
       )}

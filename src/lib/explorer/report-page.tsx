@@ -2,12 +2,14 @@
  * Renders a report as a single shareable HTML page. The page needs no scripts and no network,
  * embeds its diagrams as SVG, and is also well-formed XML.
  */
+
 import { timeText } from '../base/time.js'
 import { Card, Header, Icon, Table } from '../design/components.js'
 import { renderDocument } from '../design/render-document.js'
 import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
 import { stateName } from '../inspect/faults/state-names.js'
 import { boundsText } from '../inspect/manifest/format-fault-bounds.js'
+import { PRUNED_NOTE } from '../inspect/report/format-transaction.js'
 import type { ReportData, ReportPeer, ReportSigner, ReportStatus } from '../inspect/report/report-data.js'
 import { FaultsCard } from './faults-card.js'
 import { PAGE_STYLE } from './page-style.js'
@@ -26,7 +28,8 @@ import { IsReport } from './values.js'
 const POLICY = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'"
 
 /** Renders the report as a complete HTML document. */
-export function reportHtml({ transactions, batches, faults, status, health, madeAt, version }: ReportData): string {
+export function reportHtml(report: ReportData): string {
+  const { transactions, isCutByPruning, batches, faults, status, health, madeAt, version } = report
   const title = `${count(transactions.length, 'transaction')} of cluster ${status.cluster}`
   const contents = transactions.map(({ data }) => [
     <a href={`#tx-${data.txId}`}>{shortId(data.txId)}</a>,
@@ -59,6 +62,7 @@ export function reportHtml({ transactions, batches, faults, status, health, made
         <Card>
           <small>{`Cluster ${status.id} · generated ${timeText(madeAt)} by musig ${version} from the signers’ responses; signatures and proofs were verified on the machine that generated this report.`}</small>
           <Table class="transactions" head={['transaction', 'batch', 'operation', 'status']} rows={contents} />
+          {isCutByPruning && <p class="empty faint">{PRUNED_NOTE}</p>}
         </Card>
         {transactions.map((one) => (
           <>

@@ -2,7 +2,7 @@
 
 import type { TransactionPage } from '../contract/transactions.js'
 import { Card, Preformatted, Table } from '../design/components.js'
-import type { TransactionData } from '../inspect/report/format-transaction.js'
+import { PRUNED_NOTE, type TransactionData } from '../inspect/report/format-transaction.js'
 import { explorerPage } from './page-layout.js'
 import { Operation, Sender, Status, timeOf } from './transaction-cards.js'
 import { ageText, dateText, encoded, Fields, Id } from './values.js'
@@ -15,6 +15,7 @@ interface ListProps {
   /** The ids before which this page and the next one begin. */
   before?: string | undefined
   next?: string | null | undefined
+  isCutByPruning?: boolean | undefined
   /** The key whose positions are shown. */
   onKey?: string
   /** What to say if the whole list is empty. */
@@ -28,6 +29,7 @@ export function TransactionList({
   first = '/transactions',
   before,
   next,
+  isCutByPruning,
   onKey,
   empty,
 }: ListProps) {
@@ -71,7 +73,8 @@ export function TransactionList({
   )
   return (
     <Card id="transactions" title={title} aside={paging}>
-      {rows.length === 0 ? <p class="empty faint">{none}</p> : <Table class="transactions" head={head} rows={rows} />}
+      {rows.length > 0 && <Table class="transactions" head={head} rows={rows} />}
+      {(isCutByPruning || rows.length === 0) && <p class="empty faint">{isCutByPruning ? PRUNED_NOTE : none}</p>}
     </Card>
   )
 }

@@ -1,8 +1,10 @@
 /** Reads the response to an HTTP call, and defines the errors with which a call fails. */
+
 import { concatAll } from '../../base/bytes.js'
 import { type ErrorCode, MusigError } from '../../base/errors.js'
 import { parseJson } from '../../base/json-depth.js'
 import { HTTP_STATUS, PARTS_TYPE } from '../../contract/api-constants.js'
+import { kindOfReason, REJECTION_KINDS, REJECTION_PREFIX, Rejection } from '../../contract/rejection.js'
 import type { CallOptions } from '../platform/platform.js'
 
 /** The size limit of a response. The largest responses are certificates of large clusters. */
@@ -149,16 +151,23 @@ function parseDocument(chunks: Uint8Array[]): object {
 /** Returns the error that a node reports in a response document, or undefined if there is none. */
 export function errorIn(document: unknown): MusigError | undefined {
   if (typeof document !== 'object' || document === null || !('error' in document)) return undefined
-  const { code, message, definite, afterMs } = (document.error ?? {}) as {
+  const { code, message, definite, afterMs, rejection } = (document.error ?? {}) as {
     code?: unknown
     message?: unknown
     definite?: unknown
     afterMs?: unknown
+    rejection?: unknown
   }
   const known = typeof code === 'string' && Object.hasOwn(HTTP_STATUS, code) ? (code as ErrorCode) : 'INTERNAL'
   const text = typeof message === 'string' ? message : 'the node reported an error without a message'
+  if (known === 'REJECTED') {
+    const kind = REJECTION_KINDS.find((one) => one === rejection) ?? kindOfReason(text.replace(REJECTION_PREFIX, ''))
+    return new Rejection(kind, text, definite === false)
+  }
   // Signers of version 0.1.0 report an unknown outcome only through this phrase in the message.
-  if (text.includes('it may have happened')) return new MusigError(known, text, { isMaybe: true })
+  // With other codes, the message may quote an application.
+  if ((known === 'UNREACHABLE' || definite === undefined) && text.includes('it may have happened'))
+    return new MusigError(known, text, { isMaybe: true })
   return new MusigError(known, text, {
     ...(typeof definite === 'boolean' && { isMaybe: !definite }),
     ...(typeof afterMs === 'number' && afterMs >= 0 && { afterMs }),

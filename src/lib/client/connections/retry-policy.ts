@@ -2,9 +2,11 @@
  * Decides what a client does after a request to a node fails: whether to try another node, which
  * error to report, and whether the request may have taken effect.
  */
+
 import { MusigError } from '../../base/errors.js'
 import { listOf } from '../../base/normalize-user-input.js'
 import { Unsupported } from '../../contract/capabilities.js'
+import { rejectionIn } from '../../contract/rejection.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import { Unproved } from '../verifying/culprits.js'
@@ -50,14 +52,20 @@ export function errorForCaller(error: Error, mayBeSubmitted: boolean, isTimeDepe
   if (!mayBeSubmitted || !(error instanceof MusigError) || !error.definite) return error
   const code = error.code === 'REJECTED' && !isTimeDependent ? 'REJECTED' : 'TIMED_OUT'
   const message = `${error.message}; the transaction may have happened at a signer that was tried earlier`
-  return new MusigError(code, message, { isMaybe: true })
+  return new MusigError(code, message, { cause: error, isMaybe: true })
 }
 
 /**
  * Whether a rejection may only mean that the time or the epoch of a valid transaction has passed.
  */
 export function mayHaveLapsed({ deps, expiry }: Transaction, rejection: Error): boolean {
-  return isReconfiguration(deps) || (expiry !== null && rejection.message.includes('expiry'))
+  return isReconfiguration(deps) || (expiry !== null && isAboutExpiry(rejection))
+}
+
+/** Whether a signer with another clock or retention period might not share a rejection. */
+export function isAboutExpiry(error: Error): boolean {
+  const kind = rejectionIn(error)?.kind
+  return kind === 'expiry' || kind === 'pruned'
 }
 
 /**
@@ -68,6 +76,7 @@ export function withWholeTimeout<T>(error: T, timeoutMs: number, startedAt: numb
   // Calls whose deadlines are up to a tenth apart share a request.
   if (!(error instanceof MusigError) || error.exitCode !== 3 || performance.now() - startedAt < 0.9 * timeoutMs)
     return error
+  if (rejectionIn(error)) return error
   const message = error.message.replace(/\bwithin \d+ ms/g, `within ${Math.round(timeoutMs)} ms`)
   if (message === error.message) return error
   return new MusigError(error.code, message, { cause: error, isMaybe: !error.definite, afterMs: error.afterMs })

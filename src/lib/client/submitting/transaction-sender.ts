@@ -41,7 +41,7 @@ import {
   takeNextRequest,
 } from './pending-transaction.js'
 import type { SignerSelector } from './signer-selection.js'
-import { explainUnknownOutcome } from './unknown-outcome.js'
+import { explainUnknownOutcome, isSettled } from './unknown-outcome.js'
 
 type Outcomes = [PendingTransaction, Outcome][]
 
@@ -177,7 +177,7 @@ export class TransactionSender {
     this.start(transaction, options, (outcome, hasResponse, signer) => {
       if (!(outcome instanceof MusigError)) return onSettled(outcome, hasResponse, signer)
       const error = withWholeTimeout(outcome, options.timeoutMs, startedAt)
-      onSettled(error.definite ? error : explainUnknownOutcome(error, this.idOf(transaction)), hasResponse, signer)
+      onSettled(isSettled(error) ? error : explainUnknownOutcome(error, this.idOf(transaction)), hasResponse, signer)
     })
   }
 

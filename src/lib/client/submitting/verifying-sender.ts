@@ -3,15 +3,17 @@
  * other outcome, and a wait that takes too long, leads to a poll that submits the same transaction
  * to further signers; it is still executed only once.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { renewIfEmpty } from '../../base/collections.js'
-import { invariant, MusigError } from '../../base/errors.js'
+import { invariant } from '../../base/errors.js'
 import { type PagedResults, type StreamedResults, unpackResults } from '../../contract/packed-results.js'
+import { kindOfReason, REJECTION_PREFIX, Rejection } from '../../contract/rejection.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { type Transaction, transactionId, transactionIdsIn } from '../../core/model/transaction.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import { ConnectionFailed, errorIn, Unauthorized } from '../connections/http-call.js'
-import { mayHaveTakenEffect } from '../connections/retry-policy.js'
+import { isAboutExpiry, mayHaveTakenEffect } from '../connections/retry-policy.js'
 import { platform } from '../platform/node.js'
 import { hasCode, isExecuted, isRejection, type Reply, SignerPoll } from '../verifying/signer-poll.js'
 import { type ClientResult, readResult, type Verification, verifyResults } from '../verifying/verify-results.js'
@@ -136,7 +138,7 @@ export class VerifyingSender extends TransactionSender {
         if (error) return [pending, error]
         const result = readResult(verification, sender, json, txIds[place] as string) as SubmittedTransaction
         if (result.status === 'rejected')
-          return [pending, new MusigError('REJECTED', `the transaction was rejected: ${result.reason}`)]
+          return [pending, new Rejection(kindOfReason(result.reason ?? ''), REJECTION_PREFIX + result.reason)]
         if (result.status !== 'executed' && pending.wait === 'executed')
           throw nodes.culprits.report(sender, `the status “${result.status}” instead of a receipt`)
         result.via = at
@@ -239,7 +241,7 @@ export class VerifyingSender extends TransactionSender {
    */
   #reportRejections({ replies }: SignerPoll, { deps }: Transaction): void {
     for (const [signer, reply] of isReconfiguration(deps) ? [] : replies)
-      if (reply instanceof Error && isRejection(reply) && !/expiry|retention/.test(reply.message))
+      if (reply instanceof Error && isRejection(reply) && !isAboutExpiry(reply))
         this.verification.nodes.culprits.report(signer, 'the rejection of a transaction that was executed')
   }
 

@@ -4,9 +4,11 @@
  * Once results stop arriving, nothing more is sent, and each transaction without a result is
  * reported with its last error.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import { explainUnknownOutcome } from '../../client/submitting/unknown-outcome.js'
+import { rejectionIn } from '../../contract/rejection.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from './find-current-machine.js'
@@ -178,6 +180,8 @@ class RetryingSubmitter {
       } catch (error) {
         last = asClusterError(error)
       }
+      // No retry can tell more, and waiting for one would keep the other items from being sent.
+      if (rejectionIn(last)?.kind === 'pruned') break
       if (isLast && performance.now() - this.#lastResultAt >= timeoutMs)
         this.#stopReason ??= new MusigError(
           'UNREACHABLE',

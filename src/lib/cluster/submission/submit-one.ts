@@ -12,6 +12,7 @@ import { canFindDeps, type Submission, SubmissionError } from '../../client/subm
 import { rejectionReason, withoutAdvice } from '../../client/submitting/unknown-outcome.js'
 import type { ClientResult } from '../../client/verifying/verify-results.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
+import { rejectionIn } from '../../contract/rejection.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
 import { nodeEd25519 } from '../../crypto/ed25519.js'
@@ -214,7 +215,8 @@ function rejectionOrThrow(
  * name and folder.
  */
 export function withLookupHint(error: MusigError, txId: string, { name }: { name: string }): MusigError {
-  const what = withoutAdvice(error.message)
+  if (rejectionIn(error)?.kind === 'pruned') return error
+  const what = withoutAdvice(error)
   if (error.definite && what === error.message) return error
   return new MusigError(
     error.code,

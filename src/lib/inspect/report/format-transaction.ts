@@ -49,6 +49,9 @@ export interface TransactionData {
   readonly timeMs?: number
 }
 
+/** What follows a list that `isCutByPruning`. */
+export const PRUNED_NOTE = 'Older transactions were pruned, so this list may be incomplete. An archive node keeps them.'
+
 /** The columns of `transactionRow`. */
 export const TRANSACTION_COLUMNS = ['transaction', 'position', 'path', 'score', 'phases', 'ms', 'outcome'] as const
 

@@ -88,6 +88,8 @@ export interface ReportData {
   readonly madeAt: string
   readonly version: string
   readonly transactions: readonly ReportTransaction[]
+  /** Whether older transactions were asked for, but the node has pruned them. */
+  readonly isCutByPruning?: boolean | undefined
   readonly batches: readonly ReportBatch[]
   readonly faults: FaultsData
   readonly status: ReportStatus

@@ -3,12 +3,14 @@
  * transactions while its execution is halted or lags too far, and those that the application's
  * `check` rejects. Reconfigurations always pass, because they may be what ends a halt.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { ExecutionQueue } from '../../execution/execution-queue.js'
 import { describeHalt } from '../../execution/halt.js'
+import { recordRejection } from './pruned-transactions.js'
 import type { NodeState } from './response-builders.js'
 import type { User } from './users/user.js'
 import { chargeTransactions } from './users/user-transactions.js'
@@ -55,23 +57,24 @@ export async function refusalsOf(
   const indexes = [...transactions.keys()].filter(
     (index) => !refusals.has(index) && !isReconfiguration(transactions[index]?.deps ?? []),
   )
-  const refuse = (index: number, error: MusigError) => {
+  const refuse = (index: number, errorOf: (txId: Id) => MusigError) => {
     const txId = txIds[index] ?? ''
     // A transaction that is queued or in a batch may be executed, so its client needs the result.
-    const isKnown = journal.hasExecuted(txId) || waiting.batchOf(txId) !== undefined
-    if (!isKnown) refusals.set(index, error)
-    return !isKnown
+    const isKnown = journal.hasExecuted(txId) || executor.isExecuted(txId) || waiting.batchOf(txId) !== undefined
+    if (!isKnown) refusals.set(index, errorOf(txId))
   }
   const checked = indexes.map((index) => transactions[index] as Transaction)
   const reasons = whyClosed(queue) ?? (await runtime.check(checked, signal).catch(refusalIn(signal)))
   if (reasons instanceof MusigError) {
-    for (const index of indexes) refuse(index, reasons)
+    for (const index of indexes) refuse(index, () => reasons)
     return refusals
   }
   reasons.forEach((reason, at) => {
     const index = indexes[at] ?? 0
-    if (reason !== undefined && refuse(index, new MusigError('REJECTED', `the transaction was rejected: ${reason}`)))
-      waiting.reject(txIds[index] ?? '', reason)
+    if (reason === undefined) return
+    refuse(index, (txId) =>
+      recordRejection({ executor, journal }, { txId, reason, kind: 'invalid' }, checked[at]?.expiry),
+    )
   })
   return refusals
 }

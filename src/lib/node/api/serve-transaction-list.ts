@@ -8,15 +8,9 @@ import { keyFilter } from '../../contract/key-filter.js'
 import type { TransactionPage, TransactionResult } from '../../contract/transactions.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import { createSerialQueue, type SerialQueue } from '../../system/serial-queue.js'
+import { findTransactionId } from './pruned-transactions.js'
 import { API_LIMITS } from './request-validation.js'
-import {
-  findId,
-  findTransaction,
-  latestOnKey,
-  type NodeState,
-  transactionResponse,
-  withContent,
-} from './response-builders.js'
+import { findTransaction, latestOnKey, type NodeState, transactionResponse, withContent } from './response-builders.js'
 import { wholeNumber } from './url-parameters.js'
 
 /** How many ids are taken from the history at once. */
@@ -44,7 +38,7 @@ export async function listTransactions(
     )
   const typed = url.searchParams.get('before')
   const prefix = typed === null ? undefined : idPrefix(typed, 'transaction')
-  const before = prefix && findId(state.executor.idsWithPrefix(prefix), prefix, 'transaction')
+  const before = prefix && findTransactionId(state, prefix)
   const key = url.searchParams.get('key')
   const latest = (count: number, end: Id | undefined) => latestIds(state, key, count, end)
   const describe = (txId: Id) => {
@@ -52,9 +46,20 @@ export async function listTransactions(
     return url.searchParams.has('brief') ? result : withContent(state, result, API_LIMITS.listedPayloadBytes)
   }
   const isWanted = searchOf(url)
-  if (isWanted) return inTurn(state, () => search(state, { limit, before, latest, isWanted, describe, isAbandoned }))
-  const txIds = latest(limit + 1, before)
-  return { transactions: txIds.slice(0, limit).map(describe), next: (txIds.length > limit && txIds[limit - 1]) || null }
+  const list = (): TransactionPage => {
+    const txIds = latest(limit + 1, before)
+    return {
+      transactions: txIds.slice(0, limit).map(describe),
+      next: (txIds.length > limit && txIds[limit - 1]) || null,
+    }
+  }
+  const page = isWanted
+    ? await inTurn(state, () => search(state, { limit, before, latest, isWanted, describe, isAbandoned }))
+    : list()
+  // A receipt outlives its batch, but only the batch has the keys and the sender.
+  const needsBatches = key !== null || isWanted !== undefined
+  const hasPruned = state.executor.hasDiscardedOutcomes || (needsBatches && state.journal.pruned > 0)
+  return page.next === null && hasPruned ? { ...page, isCutByPruning: true } : page
 }
 
 function latestIds(state: NodeState, key: string | null, limit: number, before: Id | undefined): Id[] {
