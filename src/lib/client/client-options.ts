@@ -13,7 +13,7 @@ import type { Culprit } from './verifying/culprits.js'
  *
  * - `addresses`, `peers`: the API addresses of the signers and of the peers, by index.
  * - `clusterFile`: the path of a cluster's `cluster.json`. The client reloads the file when it
- *   changes, and so follows reconfigurations, and nodes that move to another address.
+ *   changes, and so follows reconfigurations, nodes that move to another address, and a new token.
  * - `token`: the API token, which is needed for writes and for all requests to remote signers. With
  *   `clusterFile`, it defaults to the content of the file `token` in the cluster's folder. Of a
  *   token from `musig access add`, a remote signer gets only a credential that no other accepts.
@@ -69,7 +69,13 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const manifest = options.manifest && withThresholds(options.manifest)
   const file = 'clusterFile' in options ? platform.watchCluster(options.clusterFile) : undefined
   const nodes = file
-    ? { ...file.content, connections, onCulprit, ...(token !== undefined && { token }), latest: () => file.content }
+    ? {
+        ...file.content,
+        connections,
+        onCulprit,
+        ...(token !== undefined && { token, isTokenFixed: true }),
+        latest: () => file.content,
+      }
     : {
         addresses: [],
         ...options,

@@ -8,6 +8,7 @@ export class WatchedFile<T> {
   readonly #file: string
   readonly #read: (file: string) => T
   readonly #failed: (error: unknown, last: T) => T
+  readonly #related: (content: T) => string | undefined
   #content: T
   #version: string
   #hasFailed = false
@@ -15,12 +16,20 @@ export class WatchedFile<T> {
 
   /**
    * `failed` returns the content to use if the changed file cannot be read, and is called once for
-   * each change. The constructor throws the errors of `read`.
+   * each change. The constructor throws the errors of `read`. `related` names a second file that
+   * `read` reads, whose changes count too.
    */
-  constructor(file: string, read: (file: string) => T, failed: (error: unknown, last: T) => T) {
+  constructor(
+    file: string,
+    read: (file: string) => T,
+    failed: (error: unknown, last: T) => T,
+    related: (content: T) => string | undefined = () => undefined,
+  ) {
+    this.#related = related
     this.#file = file
     this.#read = read
     this.#failed = failed
+    // The related file is not known yet, so the first check reads both files again.
     this.#version = versionOf(file)
     this.#content = read(file)
   }
@@ -28,7 +37,8 @@ export class WatchedFile<T> {
   get content(): T {
     if (performance.now() - this.#checkedAt < CHECK_INTERVAL_MS) return this.#content
     this.#checkedAt = performance.now()
-    const version = versionOf(this.#file)
+    const related = this.#related(this.#content)
+    const version = versionOf(this.#file) + (related === undefined ? '' : versionOf(related))
     const isChanged = version !== this.#version
     // A failed read is repeated, because its cause may lie outside the file.
     if (!isChanged && !this.#hasFailed) return this.#content

@@ -10,12 +10,19 @@ import { readLimitedSync } from '../../system/size-limited-read.js'
 import { WatchedFile } from '../../system/watched-file.js'
 import type { KnownCluster } from '../platform/platform.js'
 
+type ClusterFile = KnownCluster & { tokenPath: string }
+
 /**
- * Reads a cluster file, and reloads it when it changes, so that a client follows reconfigurations.
- * Only the first read throws the errors of `readCluster`.
+ * Reads a cluster file, and reloads it when it or its token changes, so that a client follows
+ * reconfigurations and rotations. Only the first read throws the errors of `readCluster`.
  */
-export function watchCluster(file: string): WatchedFile<KnownCluster> {
-  return new WatchedFile(resolve(file), readCluster, (_error, last) => last)
+export function watchCluster(file: string): WatchedFile<ClusterFile> {
+  return new WatchedFile(
+    resolve(file),
+    readCluster,
+    (_error, last) => last,
+    ({ tokenPath }) => tokenPath,
+  )
 }
 
 /**
@@ -23,7 +30,7 @@ export function watchCluster(file: string): WatchedFile<KnownCluster> {
  * it. Throws `NOT_FOUND` if the file is missing, and `BAD_INPUT` or `BAD_ENCODING` if a file is
  * unreadable or malformed.
  */
-function readCluster(file: string): KnownCluster {
+function readCluster(file: string): ClusterFile {
   const path = resolve(file)
   let content: Uint8Array
   try {
@@ -36,7 +43,8 @@ function readCluster(file: string): KnownCluster {
   }
   const json = readJsonText(readText(content, path), path)
   const { addresses, peers, tokenFile = 'token' } = addressesIn(json, path)
-  const known: KnownCluster = {
+  const known: ClusterFile = {
+    tokenPath: resolve(dirname(path), tokenFile),
     addresses,
     peers,
     evicted: evictedIn(json),
@@ -45,7 +53,7 @@ function readCluster(file: string): KnownCluster {
   }
   if (addresses.some((address) => address.startsWith('https:'))) known.linkKeys = linkKeysIn(json, dirname(path))
   try {
-    return { ...known, token: readToken(resolve(dirname(path), tokenFile)) }
+    return { ...known, token: readToken(known.tokenPath) }
   } catch {
     // Without a token, the client can still read from nodes on this machine.
     return known

@@ -73,7 +73,7 @@ export function createEndpoints(
 }
 
 /**
- * Appends new nodes to `known`, and follows those that have moved. A moved endpoint is changed in
+ * Appends new nodes to `known`, and follows moves and new tokens. A moved endpoint is changed in
  * place, because sessions and subscriptions hold on to it, and would go on sending requests and
  * the token to whatever program has taken the old port.
  */
@@ -84,6 +84,10 @@ export function updateEndpoints(known: Endpoint[], listed: readonly Endpoint[]):
     else if (old.url.href !== endpoint.url.href) {
       for (const agent of [old.agent, old.copyAgent]) agent.destroy()
       Object.assign(old, endpoint)
+    } else if (String(old.linkKey) === String(endpoint.linkKey)) {
+      // A credential is made for one link key, and the old agents accept only the old key.
+      old.writeToken = endpoint.writeToken
+      old.readToken = endpoint.readToken
     }
   }
 }

@@ -98,11 +98,13 @@ interface SignerList {
   linkKeys?: readonly (Uint8Array | undefined)[] | undefined
   /** The signers' BLS public keys in hex, by index. */
   publicKeys?: readonly (string | undefined)[] | undefined
+  token?: string | undefined
 }
 
 export interface NodeConnectionsOptions extends SignerList {
+  /** Whether the caller has given the token, so that the one of `latest` does not replace it. */
+  isTokenFixed?: boolean
   user?: UserIdentity | undefined
-  token?: string | undefined
   /** The maximum number of concurrent requests to one node. */
   connections?: number | undefined
   onCulprit?: ((culprit: Culprit) => void) | undefined
@@ -117,7 +119,7 @@ export class NodeConnections {
   #active: readonly number[] = []
   #list: SignerList | undefined
   readonly #peers: Endpoint[] = []
-  readonly #token: string | undefined
+  #token: string | undefined
   readonly #closing = new AbortController()
   readonly #failureDetector = new FailureDetector<Endpoint>((endpoint, timeoutMs) =>
     this.#responds(endpoint, timeoutMs),
@@ -198,8 +200,8 @@ export class NodeConnections {
   close(): void {
     this.#closing.abort()
     this.#failureDetector.close()
-    for (const { agent, copyAgent } of [...this.#signers, ...this.#peers])
-      for (const one of [agent, copyAgent]) one.destroy()
+    for (const { agent, copyAgent, oneShotAgent } of [...this.#signers, ...this.#peers])
+      for (const one of [agent, copyAgent, oneShotAgent]) if (one) one.destroy()
   }
 
   /** Resolves after a delay, or when the client is closed. */
@@ -384,21 +386,19 @@ export class NodeConnections {
     }
   }
 
-  /** Follows new, moved and evicted nodes. Throws `BAD_INPUT` if an address is malformed. */
-  #adopt({ addresses, peers = [], evicted = [], linkKeys, publicKeys }: SignerList): void {
-    const { connections = DEFAULT_CONNECTIONS, user } = this.#options
-    const endpoints = createEndpoints(addresses, 'signer', {
-      linkKeys,
-      publicKeys,
-      token: this.#token,
-      user,
-      connections,
-    })
+  /** Follows new, moved and evicted nodes, and a new token. Throws `BAD_INPUT` if one is malformed. */
+  #adopt({ addresses, peers = [], evicted = [], linkKeys, publicKeys, token: listedToken }: SignerList): void {
+    const { connections = DEFAULT_CONNECTIONS, isTokenFixed, user } = this.#options
+    // The token of another cluster at the same addresses must not reach the signers of this one.
+    const hasSameKeys = this.#signers.every(({ publicKey }, signer) => publicKey === publicKeys?.[signer])
+    const token = isTokenFixed || !hasSameKeys ? this.#token : (listedToken?.trim() ?? this.#token)
+    const endpoints = createEndpoints(addresses, 'signer', { linkKeys, publicKeys, token, user, connections })
     // A reconfiguration only appends signers, and a restart only moves them. Any other list may
     // belong to a different cluster.
     const isSame = ({ url, publicKey }: Endpoint, listed: Endpoint | undefined) =>
       url.href === listed?.url.href || (publicKey !== undefined && publicKey === listed?.publicKey)
     if (!this.#signers.every((known, signer) => isSame(known, endpoints[signer]))) return
+    this.#token = token
     updateEndpoints(this.#peers, createEndpoints(peers, 'peer', { connections }))
     updateEndpoints(this.#signers, endpoints)
     this.#active = [...endpoints.keys()].filter((signer) => !evicted.includes(signer))
