@@ -94,8 +94,9 @@ export default class Query extends MusigCommand {
       else this.draw(() => jsonText(value))
     }
     const warning = ({ message }: MusigError) => this.warn(message)
+    const recovered = () => this.note('The watch is current again.')
     await this.interruptible((signal) =>
-      Promise.race([watchQuery(connection, path, print, { from, warning }), once(signal, 'abort')]),
+      Promise.race([watchQuery(connection, path, print, { from, warning, recovered }), once(signal, 'abort')]),
     )
   }
 

@@ -41,7 +41,7 @@ import { type SubscribeFilter, SubscriptionFilter } from './subscribing/subscrip
 import { type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
 import { ResultVerifier, UnconfirmedManifest } from './verifying/result-verifier.js'
 import type { ClientResult } from './verifying/verify-results.js'
-import { Watch, type WatchOptions } from './watching/watch.js'
+import { Watch, type WatchContext, type WatchOptions } from './watching/watch.js'
 import type { WatchedValue } from './watching/watched-values.js'
 
 export type { ClientOptions, NodeRef, ReadOptions, ReadResponse }
@@ -129,6 +129,7 @@ export class Client extends InspectionClient {
   readonly #nodes: NodeConnections
   /** The functions that end the running subscriptions and watches. */
   readonly #subscriptions = new Set<() => void>()
+  readonly #multiplexers: WatchContext['multiplexers'] = new Map()
   readonly #selector: SignerSelector
   readonly #sender: TransactionSender
   readonly #failover: ReadFailover
@@ -490,7 +491,8 @@ export class Client extends InspectionClient {
   ): Promise<() => void> {
     if (this.#nodes.isClosed) throw clientClosedError(false)
     checkWatchedKeys(keys)
-    const watch = new Watch(this.#nodes, this.#verifier, [...keys], onValue as (value: WatchedValue) => void, options)
+    const context = { nodes: this.#nodes, verifier: this.#verifier, multiplexers: this.#multiplexers }
+    const watch = new Watch(context, [...keys], onValue as (value: WatchedValue) => void, options)
     const end = () => {
       this.#subscriptions.delete(end)
       watch.close()

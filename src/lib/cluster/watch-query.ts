@@ -17,7 +17,7 @@ export async function watchQuery(
   { client, manifest }: ClusterConnection,
   path: string,
   onValue: (answer: WatchedValue) => void,
-  { from, warning }: WatchOptions,
+  { from, warning, recovered }: WatchOptions,
 ): Promise<never> {
   const queries = keyedBuiltIn(manifest.machine) ? manifest.machine : 'default'
   const key = keyOfPath(queries, path)
@@ -32,7 +32,7 @@ export async function watchQuery(
       onValue({ ...stored, value: answerOf(queries, path, stored.text, Date.now()) })
     }
     const warn = (problem: MusigError) => (problem.code === 'BAD_INPUT' ? reject(problem) : warning?.(problem))
-    client.watch([key], deliver, { from, warning: warn }).catch(reject)
+    client.watch([key], deliver, { from, warning: warn, recovered }).catch(reject)
   })
 }
 

@@ -20,7 +20,7 @@ const PING_MS = 5_000
 /** The size limit of a message. It exceeds the largest result, with its receipt and heights. */
 const MAX_LINE_BYTES = 16 * 1024 * 1024
 /** The most bytes that are read from the body of a rejection. */
-const MAX_REJECTION_BYTES = 4096
+const MAX_REJECTION_BYTES = 16 * 1024
 
 /** Why a connection ended. */
 export interface Disconnection {
@@ -126,10 +126,17 @@ export class SubscriptionSocket {
 }
 
 /** Reads why a handshake was rejected. Older nodes and proxies send only a status. */
-export async function readRejection(status: number, body: AsyncIterable<Uint8Array>): Promise<Disconnection> {
-  const { message, reason } = await readError(body)
+export async function readRejection(
+  status: number,
+  body: AsyncIterable<Uint8Array>,
+): Promise<Disconnection & { keys?: unknown }> {
+  const { message, reason, keys } = await readError(body)
   const text = typeof message === 'string' ? message : (STATUS_REASONS[status] ?? 'the subscription was rejected')
-  const rejection = (type: Disconnection['type']) => ({ type, reason: `${text} (HTTP ${status})` })
+  const rejection = (type: Disconnection['type']) => ({
+    type,
+    reason: `${text} (HTTP ${status})`,
+    ...(keys !== undefined && { keys }),
+  })
   if (status === 410) return rejection(reason === 'diverged' ? 'diverged' : 'pruned')
   // The cursor is too long for a request, so it can never be served either.
   if (status === 414) return rejection('diverged')
@@ -144,7 +151,9 @@ const STATUS_REASONS: Readonly<Record<number, string>> = {
   503: 'this node is not ready, or has too many subscribers',
 }
 
-async function readError(chunks: AsyncIterable<Uint8Array>): Promise<{ message?: unknown; reason?: unknown }> {
+async function readError(
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<{ message?: unknown; reason?: unknown; keys?: unknown }> {
   try {
     let body = ''
     const decoder = new TextDecoder()

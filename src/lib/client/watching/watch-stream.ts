@@ -1,24 +1,19 @@
-/** One connection of a watch: reads a node's messages, and remembers what that node has sent. */
+/** What one node sends to one watch: passes the values on in turn, and remembers them. */
 import { MusigError } from '../../base/errors.js'
-import { parseJson } from '../../base/json-depth.js'
 import { safeReason } from '../../base/sanitize-output.js'
 import type { KeyValue } from '../../contract/proofs.js'
-import { type ProvedValue, WATCH_PATH } from '../../contract/watch.js'
-import { MAX_VALUE_BYTES } from '../../machines/stored-values.js'
+import type { ProvedValue } from '../../contract/watch.js'
 import type { Endpoint } from '../connections/endpoints.js'
-import { platform } from '../platform/node.js'
-import type { Socket } from '../platform/platform.js'
-import { readKeyValue } from '../reading/request-key.js'
-import { readRejection } from '../subscribing/subscription-socket.js'
-import type { Culprits } from '../verifying/culprits.js'
 import { isBefore } from '../verifying/seen-heights.js'
-
-/** Escaping can double the text of a value. */
-const MAX_MESSAGE_BYTES = 3 * MAX_VALUE_BYTES
+import type { WatchMultiplexer } from './watch-multiplexer.js'
 
 export interface WatchStreamOptions {
   keys: readonly string[]
-  culprits: Culprits
+  multiplexer: WatchMultiplexer
+  /** Whether the node has refused these keys before. */
+  wasRefused: boolean
+  /** Returns the latest values of the watch. */
+  latest(): readonly KeyValue[]
   /** Gets one value at a time, whose proof may be any JSON. A rejection ends the stream. */
   accept(value: ProvedValue): Promise<void>
   /** Called when a value of every key has been accepted. */
@@ -31,26 +26,38 @@ export class WatchStream {
   /** Times of `performance.now()`. */
   readonly startedAt = performance.now()
   heardAt = this.startedAt
-  readonly #accepted = new Map<string, KeyValue>()
+  #accepted = new Map<string, KeyValue>()
   /** Only the latest value of a key waits, so a fast node cannot fill the client's memory. */
   readonly #waiting = new Map<string, ProvedValue>()
   #isAccepting = false
   #isClosed = false
-  readonly #socket: Socket
+  /** The values that the watch had before the node ran its read barrier. */
+  #earlier: readonly KeyValue[]
+  readonly #remove: () => void
 
   constructor(
     readonly endpoint: Endpoint,
     private readonly options: WatchStreamOptions,
   ) {
-    const query = options.keys.map((key) => `key=${encodeURIComponent(key)}`).join('&')
-    const url = new URL(`${WATCH_PATH}?${query}`, endpoint.url)
-    const target = { url, agent: endpoint.oneShotAgent, token: endpoint.readToken, maxMessageBytes: MAX_MESSAGE_BYTES }
-    this.#socket = platform.openSocket(target, {
-      opened() {},
-      ponged() {},
-      received: (message) => this.#receive(message),
-      rejected: (status, body) => void rejectionError(status, body).then((error) => this.fail(error)),
-      closed: (reason) => this.fail(new MusigError('UNREACHABLE', safeReason(reason || 'the connection was closed'))),
+    this.#earlier = options.latest()
+    this.#remove = options.multiplexer.add({
+      keys: options.keys,
+      wasRefused: options.wasRefused,
+      receive: (value) => this.#receive(value),
+      interrupt: () => {
+        this.#earlier = options.latest()
+        this.#accepted = new Map()
+        this.#waiting.clear()
+      },
+      fail: (error) => this.fail(error),
+    })
+  }
+
+  /** Whether the node's current state lacks a change that was proved before it was asked. */
+  get hasGoneBack(): boolean {
+    return this.#earlier.some((earlier) => {
+      const own = this.#accepted.get(earlier.key)
+      return own && own.text !== earlier.text && (isBefore(own, earlier) || !isBefore(earlier, own))
     })
   }
 
@@ -69,7 +76,7 @@ export class WatchStream {
   close(): void {
     this.#isClosed = true
     this.#waiting.clear()
-    this.#socket.terminate()
+    this.#remove()
   }
 
   fail(error: MusigError): void {
@@ -78,17 +85,10 @@ export class WatchStream {
     this.options.failed(error)
   }
 
-  #receive(message: string): void {
-    if (this.#isClosed) return
-    const { keys, culprits } = this.options
-    const json = parseMessage(message)
+  #receive(value: ProvedValue | undefined): void {
     this.heardAt = performance.now()
-    if (json?.current === true) return
-    const key = keys.find((one) => one === json?.key)
-    const value = key !== undefined && readKeyValue(json, key)
-    if (!value || !json?.proof)
-      return this.fail(culprits.report(this.endpoint, 'it is no proved value of a watched key'))
-    this.#waiting.set(value.key, { ...value, proof: json.proof })
+    if (!value) return
+    this.#waiting.set(value.key, value)
     if (!this.#isAccepting) void this.#acceptWaiting()
   }
 
@@ -97,9 +97,11 @@ export class WatchStream {
     try {
       for (const [key, value] of this.#waiting) {
         this.#waiting.delete(key)
+        // After an interruption, this value must not count for the new connection.
+        const accepted = this.#accepted
         await this.options.accept(value)
         const wasComplete = this.isComplete
-        this.#accepted.set(key, { key, epoch: value.epoch, height: value.height, text: value.text })
+        accepted.set(key, { key, epoch: value.epoch, height: value.height, text: value.text })
         if (!wasComplete && this.isComplete && !this.#isClosed) this.options.completed()
       }
     } catch (cause) {
@@ -109,19 +111,4 @@ export class WatchStream {
     }
     this.#isAccepting = false
   }
-}
-
-function parseMessage(message: string): Partial<ProvedValue & { current: unknown }> | null {
-  try {
-    return parseJson(message)
-  } catch {
-    return null
-  }
-}
-
-async function rejectionError(status: number, body: AsyncIterable<Uint8Array>): Promise<MusigError> {
-  if (status === 404) return new MusigError('UNSUPPORTED', 'it does not support watches; upgrade it to a newer musig')
-  const { type, reason } = await readRejection(status, body)
-  const code = status === 501 ? 'UNSUPPORTED' : type === 'denied' ? 'BAD_INPUT' : 'UNREACHABLE'
-  return new MusigError(code, safeReason(reason))
 }

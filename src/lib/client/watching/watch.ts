@@ -3,7 +3,9 @@
  * Whichever proves a change first delivers it, so withholding one delays nothing, and the client
  * never has to poll.
  */
+import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
+import { excerpt } from '../../base/normalize-user-input.js'
 import { API_LIMITS } from '../../contract/api-constants.js'
 import type { KeyValue } from '../../contract/proofs.js'
 import { DEFAULT_TIMEOUT_MS } from '../client-options.js'
@@ -14,6 +16,8 @@ import { platform } from '../platform/node.js'
 import type { Timer } from '../platform/platform.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import { ADDRESSES_ADVICE } from '../verifying/signer-finder.js'
+import { mayBeAboutKeys, WatchRefused } from './watch-connection.js'
+import { WatchMultiplexer } from './watch-multiplexer.js'
 import { WatchStream } from './watch-stream.js'
 import { type WatchedValue, WatchedValues } from './watched-values.js'
 
@@ -30,6 +34,9 @@ const RETRY_MS = 4_000
 /** How long too few nodes may serve the watch before the caller is warned. */
 const WARN_MS = 5_000
 
+const LAGGING = 'it is silent, or has not sent the latest values'
+const GONE_BACK = 'its state has gone back (if the cluster was restored from a backup, open a new client)'
+
 /** Options of `Client.watch`. */
 export interface WatchOptions {
   /** The only node to ask. Its values are verified, but it could withhold newer ones. */
@@ -37,11 +44,36 @@ export interface WatchOptions {
   /** How long to wait for the first values, in milliseconds; 10,000 by default. */
   timeoutMs?: number | undefined
   /**
-   * Called once each time too few nodes have served the watch for some seconds, so that its values
-   * may be out of date. The watch keeps trying. The code is `BAD_INPUT` if the nodes refuse the
-   * token. By default, the client prints a warning.
+   * Called when too few nodes have served the watch for some seconds, so that its values may be out
+   * of date, and again for each new cause. The watch keeps trying. The code is `BAD_INPUT` if the
+   * nodes refuse the token or a key, and `CHECK_FAILED` if their state has gone back, as after a
+   * restore. By default, the client prints a warning.
    */
   warning?: ((problem: MusigError) => void) | undefined
+  /** Called when the watch is current again after a warning, and has delivered the latest values. */
+  recovered?: (() => void) | undefined
+}
+
+/** What the watches of one client share. */
+export interface WatchContext {
+  nodes: NodeConnections
+  verifier: ResultVerifier | undefined
+  multiplexers: Map<Endpoint, WatchMultiplexer>
+}
+
+/** Why one node does not serve a watch. Problems with the same `cause` need only one warning. */
+interface NodeProblem {
+  code: MusigError['code']
+  cause: string
+  text: string
+}
+
+/** A time in which too few nodes serve a watch. */
+interface Shortage {
+  since: number
+  /** The causes at the last check, and those of the last warning. */
+  checked?: readonly string[]
+  reported?: readonly string[]
 }
 
 export class Watch {
@@ -54,19 +86,24 @@ export class Watch {
   /** The latest values at the last check, and those at the one before, which every node owes. */
   #checked: readonly KeyValue[] = []
   #owed: readonly KeyValue[] = []
-  #shortage: { since: number; isReported: boolean } | undefined
+  #shortage: Shortage | undefined
   #timer: Timer | undefined
   #isClosed = false
 
   constructor(
-    private readonly nodes: NodeConnections,
-    private readonly verifier: ResultVerifier | undefined,
+    private readonly context: WatchContext,
     private readonly keys: readonly string[],
     private readonly onValue: (value: WatchedValue) => void,
     private readonly options: WatchOptions,
   ) {
     const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
-    this.#values = new WatchedValues(verifier, nodes.session)
+    this.#values = new WatchedValues(context.verifier, context.nodes.session)
+    const pattern = keys.find((key) => key.endsWith('*'))
+    // This is no case for `warning`, which tells a program that its values may be out of date.
+    if (pattern !== undefined)
+      platform.warn(
+        `a watch has no patterns, so it follows only the one key “${excerpt(pattern)}”; list the keys, or subscribe to a prefix`,
+      )
     this.started = new Promise((resolve, reject) => {
       const timeOut = () => this.close(this.#problem(`cannot start the watch within ${timeoutMs} ms`, 'TIMED_OUT'))
       this.#starting = { resolve, reject, timer: setTimeout(timeOut, timeoutMs) }
@@ -85,7 +122,7 @@ export class Watch {
 
   /** Undefined if the caller relies on one node to send every change. */
   get #trust(): ResultVerifier | undefined {
-    return this.options.from === undefined ? this.verifier : undefined
+    return this.options.from === undefined ? this.context.verifier : undefined
   }
 
   get #needed(): number {
@@ -93,7 +130,7 @@ export class Watch {
   }
 
   #candidates(): Endpoint[] {
-    return this.#trust?.signers.list() ?? this.nodes.order(this.options.from)
+    return this.#trust?.signers.list() ?? this.context.nodes.order(this.options.from)
   }
 
   async #start(): Promise<void> {
@@ -118,8 +155,17 @@ export class Watch {
     this.#adjust()
     if (!this.#shortage || this.#starting) return
     this.#trust?.signers.find().catch(ignoreFailure)
-    if (this.#shortage.isReported || performance.now() - this.#shortage.since < WARN_MS) return
-    this.#shortage.isReported = true
+    this.#warnOfNewCause(this.#shortage)
+  }
+
+  #warnOfNewCause(shortage: Shortage): void {
+    const { since, checked, reported } = shortage
+    const causes = this.#commonProblems(this.#nodeProblems(true)).map(({ cause }) => cause)
+    shortage.checked = causes
+    // A cause must last for two checks, because nodes pass through several while they restart.
+    const isNew = !reported || causes.some((cause) => checked?.includes(cause) && !reported.includes(cause))
+    if (!isNew || performance.now() - since < WARN_MS) return
+    shortage.reported = causes
     const { warning = ({ message }) => platform.warn(message) } = this.options
     warning(this.#problem('the watch may be out of date'))
   }
@@ -136,10 +182,11 @@ export class Watch {
     const serving = streams.filter((stream) => this.#serves(stream)).slice(0, needed)
     if (serving.length === needed) {
       for (const stream of streams) if (!serving.includes(stream)) this.#leave(stream)
+      if (this.#shortage?.reported) queueMicrotask(() => this.#reportRecovery())
       this.#shortage = undefined
       return this.#deliverFirstValues()
     }
-    this.#shortage ??= { since: now, isReported: false }
+    this.#shortage ??= { since: now }
     if (this.#starting && candidates.filter((endpoint) => !this.#failures.has(endpoint)).length < needed)
       return this.close(this.#problem('cannot start the watch'))
     const opening = streams.filter(({ isComplete, startedAt }) => !isComplete && now - startedAt < CHECK_MS / 2)
@@ -149,9 +196,15 @@ export class Watch {
     for (const endpoint of unused.sort((a, b) => retryAt(a) - retryAt(b)).slice(0, missing)) this.#connect(endpoint)
   }
 
+  #reportRecovery(): void {
+    if (this.#isClosed) return
+    if (this.options.recovered) this.options.recovered()
+    else if (!this.options.warning) platform.warn('the watch is current again')
+  }
+
   #serves(stream: WatchStream): boolean {
     const isHeard = performance.now() - stream.heardAt < SILENT_MS
-    return stream.isComplete && isHeard && !this.#owed.some((value) => stream.lacks(value))
+    return stream.isComplete && isHeard && !stream.hasGoneBack && !this.#owed.some((value) => stream.lacks(value))
   }
 
   /**
@@ -167,9 +220,12 @@ export class Watch {
   }
 
   #connect(endpoint: Endpoint): void {
+    const { nodes, multiplexers } = this.context
     const stream = new WatchStream(endpoint, {
       keys: this.keys,
-      culprits: this.nodes.culprits,
+      multiplexer: getOrAdd(multiplexers, endpoint, () => new WatchMultiplexer(endpoint, nodes.culprits)),
+      wasRefused: mayBeAboutKeys(this.#failures.get(endpoint)?.error),
+      latest: () => this.#values.latest,
       accept: (value) => this.#values.accept(endpoint, value),
       completed: () => {
         this.#failures.delete(endpoint)
@@ -189,22 +245,39 @@ export class Watch {
     this.#streams.delete(stream.endpoint)
   }
 
+  #nodeProblems(hasWaited: boolean): NodeProblem[] {
+    return this.#candidates().flatMap((endpoint): NodeProblem[] => {
+      const stream = this.#streams.get(endpoint)
+      const error = this.#failures.get(endpoint)?.error
+      if (error) {
+        // A node that is down and one that is not ready yet are parts of the same outage.
+        const cause = error instanceof WatchRefused && error.status < 500 ? `HTTP ${error.status}` : error.code
+        return [{ code: error.code, cause, text: `${endpoint.name}: ${error.message}` }]
+      }
+      if (!hasWaited || !stream || this.#serves(stream)) return []
+      return stream.hasGoneBack
+        ? [{ code: 'CHECK_FAILED', cause: GONE_BACK, text: `${endpoint.name}: ${GONE_BACK}` }]
+        : [{ code: 'UNREACHABLE', cause: 'UNREACHABLE', text: `${endpoint.name}: ${LAGGING}` }]
+    })
+  }
+
+  /** Leaves out what Byzantine signers alone could claim, in order to cause warnings without end. */
+  #commonProblems(problems: readonly NodeProblem[]): NodeProblem[] {
+    const enough = Math.min(this.#needed, problems.length)
+    return problems.filter(({ cause }) => problems.filter((other) => other.cause === cause).length >= enough)
+  }
+
   /** Describes the nodes that do not serve the watch. If they all fail alike, it has their code. */
   #problem(summary: string, code?: 'TIMED_OUT'): MusigError {
-    const lagging = new MusigError('UNREACHABLE', 'it is silent, or has not sent the latest values')
-    const hasWaited = !this.#starting || code === 'TIMED_OUT'
-    const problems = this.#candidates().flatMap((endpoint) => {
-      const stream = this.#streams.get(endpoint)
-      const error = this.#failures.get(endpoint)?.error ?? (hasWaited && stream && !this.#serves(stream) && lagging)
-      return error ? [{ code: error.code, text: `${endpoint.name}: ${error.message}` }] : []
-    })
+    const problems = this.#nodeProblems(!this.#starting || code === 'TIMED_OUT')
     const [shared = 'UNREACHABLE', ...others] = new Set(problems.map((problem) => problem.code))
     const need = this.#needed === 1 ? 'no node serves it' : `fewer than ${this.#needed} signers serve it`
     const message = [`${summary}, because ${need}`, ...problems.map(({ text }) => text)].join('; ')
     // A node that has dropped its connection may not have been asked again yet. It must not hide
-    // that enough others refuse the token, because the caller is warned only once.
+    // that enough others refuse the token, or were restored.
     const isRefused = problems.filter((problem) => problem.code === 'BAD_INPUT').length >= this.#needed
-    const mixed = isRefused ? 'BAD_INPUT' : 'UNREACHABLE'
+    const isRestored = this.#commonProblems(problems).some(({ cause }) => cause === GONE_BACK)
+    const mixed = isRefused ? 'BAD_INPUT' : isRestored ? 'CHECK_FAILED' : 'UNREACHABLE'
     return new MusigError(code ?? (others.length === 0 ? shared : mixed), message, { isMaybe: false })
   }
 }

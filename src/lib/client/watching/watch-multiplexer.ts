@@ -1,0 +1,222 @@
+/**
+ * Lets the watches of one client share their connections to one node (WATCH-7). A browser opens one
+ * WebSocket at a time, and a node admits only so many.
+ *
+ * The keys of a connection are fixed, and only a new one runs the read barrier that makes first
+ * values current. So a watch never joins an open connection. It gets a new one, together with the
+ * watches that start at about the same time, and running watches move there once it is open.
+ */
+import type { MusigError } from '../../base/errors.js'
+import { MAX_KEYS_PER_READ } from '../../contract/proofs.js'
+import type { ProvedValue } from '../../contract/watch.js'
+import type { Endpoint } from '../connections/endpoints.js'
+import type { Timer } from '../platform/platform.js'
+import type { Culprits } from '../verifying/culprits.js'
+import { mayBeAboutKeys, queryOf, WatchConnection } from './watch-connection.js'
+
+/** The longest time for which new watches gather while an earlier connection starts. */
+const GATHER_MS = 1_000
+/** A watch reconnects at once only this often, or a node could keep the client busy by closing. */
+const RECONNECT_MS = 2_000
+/** Common proxies refuse a request line of more than 8 KiB. */
+const MAX_SHARED_QUERY_LENGTH = 7_000
+/** Values of more characters than this would delay other watches, and are costly to send again. */
+const LARGE_LENGTH = 256 * 1024
+
+/** What one watch receives from the node. */
+export interface WatchReceiver {
+  readonly keys: readonly string[]
+  /** Whether the node has refused its keys before, so that it must not delay other watches. */
+  readonly wasRefused: boolean
+  /** Called for every message, with the value if that is of one of the keys. */
+  receive(value: ProvedValue | undefined): void
+  /** The connection has ended, and another one is being opened. */
+  interrupt(): void
+  /** Must remove the receiver. */
+  fail(error: MusigError): void
+}
+
+interface Member {
+  readonly receiver: WatchReceiver
+  /** The open connection that serves the watch, and the one that is being opened for it. */
+  current?: Group | undefined
+  next?: Group | undefined
+  /** Whether it has tried to leave `current`. If that has failed, it stays. */
+  hasTriedToMove?: boolean
+  reconnectedAt?: number
+}
+
+interface Group {
+  readonly connection: WatchConnection
+  readonly members: Set<Member>
+  /** Until when later watches wait for the first values of this connection. */
+  readonly gathersUntil: number
+}
+
+export class WatchMultiplexer {
+  readonly #groups = new Set<Group>()
+  readonly #waiting = new Set<Member>()
+  #timer: Timer | undefined
+
+  constructor(
+    private readonly endpoint: Endpoint,
+    private readonly culprits: Culprits,
+  ) {}
+
+  /** Returns the function that removes the receiver. */
+  add(receiver: WatchReceiver): () => void {
+    const member: Member = { receiver }
+    this.#waiting.add(member)
+    if (this.#waiting.size === 1) this.#schedule()
+    return () => {
+      this.#waiting.delete(member)
+      this.#leave(member, 'current')
+      this.#leave(member, 'next')
+      if (this.#waiting.size === 0) clearTimeout(this.#timer)
+    }
+  }
+
+  #leave(member: Member, which: 'current' | 'next'): void {
+    const group = member[which]
+    member[which] = undefined
+    if (!group?.members.delete(member) || group.members.size > 0) return
+    group.connection.close()
+    this.#groups.delete(group)
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    clearTimeout(this.#timer)
+    if (this.#waiting.size === 0) return
+    const starting = [...this.#groups].filter(({ connection }) => !connection.isComplete)
+    const delayMs = Math.max(0, ...starting.map(({ gathersUntil }) => gathersUntil - performance.now()))
+    this.#timer = setTimeout(() => this.#openWaiting(), delayMs)
+  }
+
+  #openWaiting(): void {
+    // The node sends first values in the order of the keys, so small watches start first.
+    const waiting = [...this.#waiting].sort((a, b) => a.receiver.keys.length - b.receiver.keys.length)
+    for (const members of pack(waiting.filter((member) => kindOf(member) === 'ordinary')))
+      this.#open(this.#withRunning(members), GATHER_MS)
+    for (const kind of ['large', 'refused'])
+      for (const members of pack(waiting.filter((member) => kindOf(member) === kind))) this.#open(members, 0)
+    this.#waiting.clear()
+  }
+
+  /**
+   * Adds the watches of connections that are not much larger. If every new watch replaced the
+   * largest connection, the node would send all its values again each time.
+   */
+  #withRunning(starting: Member[]): Member[] {
+    const all = [...starting]
+    const bySize = [...this.#groups].sort((a, b) => a.connection.keys.length - b.connection.keys.length)
+    for (const { connection, members } of bySize) {
+      if (!connection.isComplete || connection.lengthOf(connection.keys) > LARGE_LENGTH) continue
+      const running = [...members].filter((member) => !member.next && !this.#waiting.has(member))
+      if (keysOf(running).length <= 4 * keysOf(all).length && fits(keysOf([...all, ...running]))) all.push(...running)
+    }
+    return all
+  }
+
+  #open(members: readonly Member[], gatherMs: number): void {
+    if (members.length === 0) return
+    let wasComplete = false
+    const connection: WatchConnection = new WatchConnection(this.endpoint, keysOf(members), this.culprits, {
+      opened: () => {
+        for (const member of group.members) {
+          this.#leave(member, 'current')
+          member.current = group
+          member.next = undefined
+          member.hasTriedToMove = false
+        }
+      },
+      received: (value) => {
+        for (const { receiver } of group.members)
+          receiver.receive(value && receiver.keys.includes(value.key) ? value : undefined)
+        if (value) this.#regroup(group, value)
+        if (connection.isComplete && !wasComplete) this.#schedule()
+        wasComplete = connection.isComplete
+      },
+      failed: (error) => this.#onFailure(group, error, members.length > 1),
+    })
+    const group: Group = { connection, members: new Set(members), gathersUntil: performance.now() + gatherMs }
+    this.#groups.add(group)
+    for (const member of members) member.next = group
+  }
+
+  /** Moves watches away from the values of a watch that has ended, or that has large ones. */
+  #regroup({ connection, members }: Group, { key }: ProvedValue): void {
+    const owners = [...members].filter(({ receiver }) => receiver.keys.includes(key))
+    if (owners.some((owner) => kindOf(owner) !== 'large')) return
+    const mayLargeMove = owners.length === 0 && connection.lengthOf([key]) > LARGE_LENGTH / MAX_KEYS_PER_READ
+    for (const member of members) {
+      const isSmall = connection.lengthOf(member.receiver.keys) <= LARGE_LENGTH
+      if (member.next || member.hasTriedToMove || !(isSmall || mayLargeMove)) continue
+      member.hasTriedToMove = true
+      this.#waiting.add(member)
+      if (this.#waiting.size === 1) this.#schedule()
+    }
+  }
+
+  #onFailure(group: Group, error: MusigError, isShared: boolean): void {
+    const members = [...group.members]
+    const wasOpen = members.some(({ current }) => current === group)
+    for (const member of members) this.#leave(member, wasOpen ? 'current' : 'next')
+    // Watches that were only to move stay where they are.
+    const unserved = members.filter(({ current }) => !current)
+    if (isShared && mayBeAboutKeys(error)) {
+      const refused = unserved.filter(({ receiver }) => receiver.keys.some((key) => error.keys.includes(key)))
+      const others = unserved.filter((member) => !refused.includes(member))
+      // If the node names no key, halving finds the watches that it refuses.
+      const half = refused.length > 0 ? 0 : Math.floor(others.length / 2)
+      for (const part of [others.slice(0, half), others.slice(half)]) this.#open(part, 0)
+      for (const { receiver } of refused) receiver.fail(error)
+    } else if (isShared && wasOpen && error.code === 'UNREACHABLE') this.#reconnect(unserved, error)
+    else for (const { receiver } of unserved) receiver.fail(error)
+  }
+
+  /** A node ends the whole connection if it may no longer send one of the keys. */
+  #reconnect(members: readonly Member[], error: MusigError): void {
+    const now = performance.now()
+    for (const member of members) {
+      if (member.reconnectedAt !== undefined && now - member.reconnectedAt < RECONNECT_MS) {
+        member.receiver.fail(error)
+        continue
+      }
+      member.reconnectedAt = now
+      if (!member.next) this.#waiting.add(member)
+      member.receiver.interrupt()
+    }
+    this.#schedule()
+  }
+}
+
+/** Only watches of one kind are put on a connection together. */
+function kindOf({ receiver, current }: Member): 'ordinary' | 'large' | 'refused' {
+  if (!current) return receiver.wasRefused ? 'refused' : 'ordinary'
+  return current.connection.lengthOf(receiver.keys) > LARGE_LENGTH ? 'large' : 'ordinary'
+}
+
+function keysOf(members: readonly Member[]): string[] {
+  return [...new Set(members.flatMap(({ receiver }) => receiver.keys))]
+}
+
+function fits(keys: readonly string[]): boolean {
+  return keys.length <= MAX_KEYS_PER_READ && queryOf(keys).length <= MAX_SHARED_QUERY_LENGTH
+}
+
+/** Divides watches among connections. All keys of a watch stay together. */
+function pack(members: readonly Member[]): Member[][] {
+  const packs: Member[][] = []
+  let keys: readonly string[] = []
+  for (const member of members) {
+    const last = packs.at(-1)
+    keys = [...new Set([...keys, ...member.receiver.keys])]
+    if (last && fits(keys)) last.push(member)
+    else {
+      packs.push([member])
+      keys = member.receiver.keys
+    }
+  }
+  return packs
+}
