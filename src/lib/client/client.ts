@@ -12,9 +12,10 @@ import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
 import type { ProofFile } from '../protocols/results/proof-file.js'
 import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
+import { withDeadline } from './connections/deadline.js'
 import { FailureDetector } from './connections/failure-detector.js'
 import { NodeConnections, type NodeRef } from './connections/node-connections.js'
-import { clientClosedError, reportWholeTimeout, shouldTryAnotherNode } from './connections/retry-policy.js'
+import { clientClosedError, shouldTryAnotherNode } from './connections/retry-policy.js'
 import { InspectionClient } from './inspection-client.js'
 import { collectPages } from './reading/collect-pages.js'
 import { ProofFileFetcher } from './reading/fetch-proof-file.js'
@@ -206,7 +207,8 @@ export class Client extends InspectionClient {
    */
   async submitNew(content: Submission, options: Omit<SubmitOptions, 'again'> = {}): Promise<SubmissionResult> {
     const submit = (transaction: Transaction) => this.submit(transaction, options)
-    return submitNew({ ...(await this.#submitter(options)), submit }, this.#withSender(content))
+    const pause = (delayMs: number) => this.#nodes.pause(delayMs)
+    return submitNew({ ...(await this.#submitter(options)), submit, pause }, this.#withSender(content))
   }
 
   /**
@@ -372,9 +374,9 @@ export class Client extends InspectionClient {
     { from, timeoutMs = DEFAULT_TIMEOUT_MS, fresh = false, verifyAge = false }: QueryOptions = {},
   ): Promise<ReadResponse> {
     const query = { path, from, timeoutMs }
-    if (this.#reads) return reportWholeTimeout(timeoutMs, this.#reads.read({ ...query, fresh, verifyAge }))
+    if (this.#reads) return withDeadline(timeoutMs, this.#reads.read({ ...query, fresh, verifyAge }))
     const read = fresh ? linearizableRead(this.#nodes, query) : plainRead(this.#nodes, this.#failover, query)
-    return reportWholeTimeout(timeoutMs, read)
+    return withDeadline(timeoutMs, read)
   }
 
   /**
@@ -524,7 +526,7 @@ export class Client extends InspectionClient {
     const path = `/api/transactions/${encodeURIComponent(id)}${waits ? `?timeoutMs=${Math.round(timeoutMs)}` : ''}`
     try {
       if (verifier)
-        return await reportWholeTimeout(timeoutMs, lookUpVerified({ nodes, verifier }, { id, waits, from, timeoutMs }))
+        return await withDeadline(timeoutMs, lookUpVerified({ nodes, verifier }, { id, waits, from, timeoutMs }))
       const result = (await this.#readState({ path, ...TRANSACTION_READ }, { from, timeoutMs })) as TransactionResult
       return { ...result, verified: false }
     } catch (error) {
@@ -538,6 +540,6 @@ export class Client extends InspectionClient {
     read: Omit<StateRead, 'order' | 'timeoutMs'>,
     { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
   ): Promise<unknown> {
-    return reportWholeTimeout(timeoutMs, this.#failover.read({ ...read, timeoutMs, order: this.#nodes.order(from) }))
+    return withDeadline(timeoutMs, this.#failover.read({ ...read, timeoutMs, order: this.#nodes.order(from) }))
   }
 }

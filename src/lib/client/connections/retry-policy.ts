@@ -82,12 +82,6 @@ export function withWholeTimeout<T>(error: T, timeoutMs: number, startedAt: numb
   return new MusigError(error.code, message, { cause: error, isMaybe: !error.definite, afterMs: error.afterMs })
 }
 
-/** Applies `withWholeTimeout` to the error of a call that has just started. */
-export function reportWholeTimeout<T>(timeoutMs: number, call: Promise<T>): Promise<T> {
-  const startedAt = performance.now()
-  return call.catch((error: unknown) => Promise.reject(withWholeTimeout(error, timeoutMs, startedAt)))
-}
-
 /** The maximum number of different reasons that one error lists. */
 const MAX_REASONS = 5
 

@@ -59,6 +59,7 @@ export class PendingTransaction {
   readonly transaction: Transaction
   readonly to: SendOptions['to']
   readonly wait: SendOptions['wait']
+  readonly timeoutMs: number
   readonly deadline: number
   readonly #onSettled: OnSettled
   #hasUnknownOutcome: boolean
@@ -86,6 +87,7 @@ export class PendingTransaction {
     this.transaction = transaction
     this.to = to
     this.wait = wait
+    this.timeoutMs = timeoutMs
     this.deadline = performance.now() + timeoutMs
     this.#hasUnknownOutcome = again
     this.isPinned = isPinned
@@ -94,7 +96,7 @@ export class PendingTransaction {
 
   /** Whether a signer may have admitted the transaction, even if every refusal was true. */
   get mayBeAdmitted(): boolean {
-    return this.#hasUnknownOutcome || this.#copies > 0
+    return this.#hasUnknownOutcome || this.#copies > 0 || this.request !== undefined
   }
 
   /** Whether a signer may hold the transaction. A Byzantine one keeps what it refuses (CLIENT-9). */

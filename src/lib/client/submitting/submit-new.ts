@@ -79,6 +79,7 @@ interface Submitter {
   finder: DepsFinder
   timeoutMs: number
   submit(transaction: Transaction): Promise<SubmittedTransaction>
+  pause(delayMs: number): Promise<void>
 }
 
 export async function submitNew(submitter: Submitter, content: Submission): Promise<SubmissionResult> {
@@ -94,7 +95,7 @@ export async function submitNew(submitter: Submitter, content: Submission): Prom
       return result
     // Clients that race for the same keys spread out, or all but one would lose again.
     const pauseMs = Math.random() * Math.min(MAX_PAUSE_MS, (performance.now() - sentAt) * 2 ** (attempts - 1))
-    await new Promise((resolve) => setTimeout(resolve, pauseMs))
+    await submitter.pause(pauseMs)
     const next = await prepareTransaction(submitter, content).catch(ignoreFailure)
     if (!next) return result
     transaction = next
@@ -111,7 +112,7 @@ async function send({ submit }: Submitter, transaction: Transaction): Promise<Su
 
 /** Returns a new, signed transaction. The signer that finds its keys sees the same nonce. */
 export async function prepareTransaction(
-  { manifest, finder, timeoutMs }: Omit<Submitter, 'submit'>,
+  { manifest, finder, timeoutMs }: Omit<Submitter, 'submit' | 'pause'>,
   content: Submission,
 ): Promise<Transaction> {
   const { deps, depsIfNone = isKeyedFile(manifest.machine) ? [PLACEHOLDER_KEY] : [], secretKey } = content

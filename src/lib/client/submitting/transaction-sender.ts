@@ -11,6 +11,7 @@ import { renewIfEmpty } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { type PackedResults, unpackResults } from '../../contract/packed-results.js'
 import { assertDecoded, type Transaction } from '../../core/model/transaction.js'
+import { LAST_WAIT_MS, OVERDUE_MS, overdueError } from '../connections/deadline.js'
 import type { FailureDetector } from '../connections/failure-detector.js'
 import { ConnectionFailed, errorIn, NO_RESPONSE } from '../connections/http-call.js'
 import type { SubmitRequest } from '../connections/node-connections.js'
@@ -125,6 +126,7 @@ export class TransactionSender {
   /** The moving average of the response latency, in milliseconds. */
   #averageLatencyMs = 0
   #isClosed = false
+  #isWatchingDeadlines = false
   protected readonly verifies: boolean = false
 
   constructor(options: TransactionSenderOptions) {
@@ -193,7 +195,20 @@ export class TransactionSender {
 
   protected dispatch(pending: PendingTransaction): void {
     this.#pending.add(pending)
+    if (!this.#isWatchingDeadlines) this.#watchDeadlines()
     this.#tryNextSigner(pending)
+  }
+
+  /** Ends overdue transactions (CLIENT-21). A timer for each one would slow a busy client down. */
+  #watchDeadlines(): void {
+    this.#isWatchingDeadlines = this.#pending.size > 0
+    if (!this.#isWatchingDeadlines) return
+    const overdue = performance.now() - OVERDUE_MS
+    platform.setBackgroundTimeout(() => {
+      for (const pending of this.#pending)
+        if (pending.deadline <= overdue) this.#settle(pending, overdueError(pending.timeoutMs, pending.mayBeAdmitted))
+      this.#watchDeadlines()
+    }, LAST_WAIT_MS)
   }
 
   /** Stops retrying a transaction, without reporting an outcome. */
@@ -206,8 +221,7 @@ export class TransactionSender {
   /** Ends every pending transaction with an error. The transactions may still be executed. */
   close(): void {
     this.#isClosed = true
-    for (const pending of this.#pending)
-      this.#settle(pending, clientClosedError(pending.mayBeAdmitted || pending.request !== undefined))
+    for (const pending of this.#pending) this.#settle(pending, clientClosedError(pending.mayBeAdmitted))
     for (const queue of this.#queues) clearTimeout(queue?.timer)
   }
 
@@ -258,7 +272,7 @@ export class TransactionSender {
    */
   #flush(at: number, isLate = false): void {
     const queue = this.#queues[at]
-    if (!queue) return
+    if (!queue || this.#isClosed) return
     queue.isDue = false
     const threshold = SPLIT_THRESHOLD[queue.transactions[0]?.transaction.signature ? 'signed' : 'unsigned']
     const limit = Math.min(MAX_TRANSACTIONS_PER_REQUEST, Math.max(threshold, Math.ceil(this.#pending.size / 2)))

@@ -49,7 +49,6 @@ const SKIPPED = new ConnectionFailed('it cannot commit', false)
 /** A transaction whose first attempt is in flight or has ended without a final result. */
 interface Write {
   first: PendingTransaction
-  timeoutMs: number
   /** Whether the caller has submitted the transaction before. */
   isRepeat: boolean
   onSettled: OnSettled
@@ -92,7 +91,6 @@ export class VerifyingSender extends TransactionSender {
     })
     const write: Write = {
       first,
-      timeoutMs: options.timeoutMs,
       isRepeat: options.again,
       onSettled,
       toPoll: undefined,
@@ -152,8 +150,8 @@ export class VerifyingSender extends TransactionSender {
   #pollOverdue(): void {
     const now = performance.now()
     for (const write of this.#unpolled) {
-      const { first, timeoutMs } = write
-      const sentAt = first.deadline - timeoutMs
+      const { deadline, timeoutMs } = write.first
+      const sentAt = deadline - timeoutMs
       const quietMs = now - Math.max(sentAt, this.#lastResultAt)
       if (quietMs >= patienceFor(timeoutMs) || now - sentAt >= timeoutMs / 2) this.#startPoll(write)
     }
@@ -174,8 +172,8 @@ export class VerifyingSender extends TransactionSender {
 
   async #poll(write: Write, firstReply: Promise<[Reply, Endpoint | undefined]>): Promise<Outcome> {
     const { nodes, verifier } = this.verification
-    const { first, timeoutMs } = write
-    const { transaction, deadline, wait } = first
+    const { first } = write
+    const { transaction, timeoutMs, deadline, wait } = first
     if (write.outcome instanceof Error && first.wasReceived) {
       const objection = ownObjection(await verifier.crypto(), verifier.manifest, transaction, write.isRepeat)
       if (objection) return objection
