@@ -1,9 +1,9 @@
 /** The bugs that `npm run sweep:bugs` plants. */
 
 /**
- * A bug replaces an expression in a file of `src/lib`. Neither expression may have side effects.
- * The wrong one may call `rebaseView`, and `validateCertificate` as `problemOf`, without an import.
- * Rows with the same name are one bug. `sweep` should find it, and is `general` by default.
+ * A bug replaces an expression in a file of `src/lib`. Both are evaluated, so the wrong one must
+ * have no side effects. It may call `rebaseView`, and `validateCertificate` as `problemOf`, without
+ * an import. Rows with the same name are one bug. `sweep`, by default `general`, should find it.
  */
 export type Bug = [name: string, file: string, right: string, wrong: string, sweep?: string]
 
@@ -389,5 +389,40 @@ export const BUGS: readonly Bug[] = [
     'core/sync/batch-fetcher.ts',
     'this.isUnneeded(batchId)',
     'this.isUnneeded(batchId) || this.isFetching(batchId)',
+  ],
+  [
+    'client: a refusal by enough signers is definite',
+    'client/submitting/unverified-write-errors.ts',
+    'wasReceived && reported instanceof MusigError',
+    'false',
+    'replicas',
+  ],
+  [
+    'client: a refusal by enough signers is definite',
+    'client/submitting/verifying-sender.ts',
+    'one.mayBeHeld',
+    'false',
+    'replicas',
+  ],
+  [
+    'client: a read from a majority may miss a proved value',
+    'client/reading/verified-reads.ts',
+    '[...this.#unconfirmed.values()]',
+    '[]',
+    'replicas',
+  ],
+  [
+    'client: a key search starts over after a success',
+    'client/submitting/submit-new.ts',
+    'await finder.lackedKey(result, timeoutMs)',
+    'true',
+    'replicas',
+  ],
+  [
+    'client: a watch delivers an older value',
+    'client/watching/watched-values.ts',
+    'isBefore(latest, value) && !isBefore(value, latest)',
+    'true',
+    'replicas',
   ],
 ]

@@ -4,13 +4,14 @@
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
+import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { InlineKeyedRuntime } from '../../../src/lib/execution/keyed/inline-keyed-runtime.js'
-import type { BatchTasks } from '../../../src/lib/execution/machine-runtime.js'
+import type { BatchTasks, DryRunResult, Task } from '../../../src/lib/execution/machine-runtime.js'
 import type { RuntimeOptions } from '../../../src/lib/execution/open-runtime.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
 import type { RunningVersion, StepPosition } from '../../../src/lib/execution/versions/running-version.js'
 import { defaultKeysOf, startDefaultQuery } from '../../../src/lib/machines/default-keyed-queries.js'
-import type { KeyedApplication } from '../../../src/lib/machines/keyed-application.js'
+import { failedResult, type KeyedApplication } from '../../../src/lib/machines/keyed-application.js'
 import type { StoredEntry, StoredValue } from '../../../src/lib/machines/keyed-state-machine.js'
 import type { DurableValueStore } from '../../../src/lib/storage/value-store.js'
 import { addTimers, belongsToTimers } from './timer-application.js'
@@ -29,14 +30,30 @@ export function encodeList(ids: readonly string[], version: number): StoredValue
   return ids.length > 0 ? JSON.stringify({ ids, version }) : undefined
 }
 
+/** A payload of nine bytes that starts with this one needs `hot`, and a key that `hot` selects. */
+export const INDIRECT = 2
+
+export function missingKeyOf({ deps, payload }: Transaction, listOf: (key: string) => string[]): string | undefined {
+  if (payload.length !== 9 || payload[0] !== INDIRECT) return undefined
+  const needed = deps.includes('hot') ? `slot:${listOf('hot').length % 2}` : 'hot'
+  return deps.includes(needed) ? undefined : needed
+}
+
+const decodeList = (text: StoredValue): string[] => JSON.parse(text ?? '{"ids":[]}').ids
+
 /** A receipt holds the version of the code, and the values that the transaction found. */
-function applicationOf(version: number): KeyedApplication {
+function applicationOf(version: number, missingKeys: Map<Id, string | undefined>): KeyedApplication {
   return {
     check: () => undefined,
     keysOf: defaultKeysOf,
     startQuery: startDefaultQuery,
-    apply({ deps }, { txId }, read) {
-      const next = (key: string) => encodeList(listAfter(key, JSON.parse(read(key) ?? '{"ids":[]}').ids, txId), version)
+    apply(transaction, { txId }, read) {
+      const { deps } = transaction
+      const missing = missingKeyOf(transaction, (key) => decodeList(read(key)))
+      missingKeys.set(txId, missing)
+      if (missing)
+        return failedResult(`the transaction uses the key “${missing}”, which is not among its dependency keys`)
+      const next = (key: string) => encodeList(listAfter(key, decodeList(read(key)), txId), version)
       return {
         receipt: { ok: true, result: [version, ...deps.map((key) => read(key) ?? null)] },
         writes: new Map(deps.map((key) => [key, next(key)])),
@@ -52,6 +69,16 @@ type DelayCommit = (commit: () => void) => void
 class OverlappingRuntime extends InlineKeyedRuntime {
   delayCommit: DelayCommit | undefined
   hasTimers = false
+  readonly hasDefaultQueries = true
+  missingKeys = new Map<Id, string | undefined>()
+
+  usedUndeclaredKey(txId: Id): boolean {
+    return this.missingKeys.get(txId) !== undefined
+  }
+
+  override async dryRun(task: Task): Promise<DryRunResult> {
+    return { ...(await super.dryRun(task)), undeclaredKey: this.missingKeys.get(task.position.txId) }
+  }
 
   protected override run(batch: BatchTasks): void {
     if (this.delayCommit && !batch.isReplay && batch.tasks.length > 0) {
@@ -121,12 +148,14 @@ export class InlineVersion implements RunningVersion {
 
   #newRuntime(): InlineKeyedRuntime {
     const failed = (error: unknown) => this.options.failed(error as MusigError)
+    const missingKeys = new Map<Id, string | undefined>()
     const runtime = new OverlappingRuntime(
-      addTimers(applicationOf(versionOf(this.name))),
+      addTimers(applicationOf(versionOf(this.name), missingKeys)),
       this.values,
       this.#monitor,
       failed,
     )
+    runtime.missingKeys = missingKeys
     runtime.delayCommit = this.delayCommit
     runtime.hasTimers = this.handlerMs !== undefined
     return runtime

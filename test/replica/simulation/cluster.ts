@@ -18,6 +18,7 @@ import type { Clock } from '../../../src/lib/system/clock.js'
 import { mkdirSync, writeFileSync } from '../../../src/lib/system/disk.js'
 import { syncFolderBlocking } from '../../../src/lib/system/fsync-folder.js'
 import { machineName } from './application.js'
+import { ApiServer } from './clients/api-server.js'
 import { History } from './history.js'
 import { HonestVotes } from './honest-votes.js'
 import { FAKE, Host, type Identity, type World } from './host.js'
@@ -52,6 +53,8 @@ export class Cluster implements World {
   readonly signers: Host<Voting>[]
   readonly keys: SecretKeys[]
   readonly peers: Host[]
+  /** The latest API of each signer, in a run with real clients. */
+  readonly apiServers = new Map<Host, ApiServer>()
   readonly totals = {
     'state syncs': 0,
     'verified receipts': 0,
@@ -59,6 +62,10 @@ export class Cluster implements World {
     'refused forgeries': 0,
     'streamed transactions': 0,
     mutations: 0,
+    'successful calls': 0,
+    'failed calls': 0,
+    'watched values': 0,
+    'false responses': 0,
   }
   /** What has happened in this run, for the summary of a sweep. */
   readonly traits: Record<string, boolean> = {}
@@ -118,6 +125,12 @@ export class Cluster implements World {
     peer.fromSnapshot = true
     peer.start()
     return peer
+  }
+
+  serve(host: Host): ApiServer | undefined {
+    const signer = this.signers.find((one) => one === host)
+    if (!this.variation.hasRealClients || !signer?.replica) return undefined
+    return this.apiServers.set(host, new ApiServer(this, signer, signer.replica)).get(host)
   }
 
   /** Returns what a host sends a client in place of a true response, or undefined for nothing. */

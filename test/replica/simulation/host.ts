@@ -42,6 +42,15 @@ export interface World {
   onAccused(host: Host, effect: Extract<Effect, { type: 'accuse' }>): void
   log(host: Host, text: string, fields?: object): void
   fail(error: unknown): void
+  /** Opens the API of a replica, if it has one in this run. */
+  serve?(host: Host): Service | undefined
+}
+
+/** What a process runs beside its replica. */
+export interface Service {
+  close(): void
+  /** Ends all connections. After a power loss, their other ends are not told. */
+  disconnect(losesPower: boolean): void
 }
 
 export interface Identity<R extends Role> {
@@ -75,6 +84,7 @@ export class Host<R extends Role = Role> {
   starts = 0
   #content = new Folder()
   #isCopy = false
+  #service: Service | undefined
   #process: { supervisor: NodeSupervisor; network: Plug; freezer: Freezer; unmount(): void } | undefined
   readonly #endings: Promise<unknown>[] = []
   readonly #durability: Durability
@@ -185,6 +195,11 @@ export class Host<R extends Role = Role> {
     this.#process?.freezer.thaw()
   }
 
+  whenThawed(action: () => void): void {
+    if (this.#process) this.#process.freezer.run(action)
+    else action()
+  }
+
   #newLog(isChecked: () => boolean): Logger {
     const write = (first: string | object, text = String(first)) => {
       if (!isChecked()) return
@@ -209,15 +224,19 @@ export class Host<R extends Role = Role> {
     const replica = await Replica.open(options, { ...role, create })
     if (this.identity.isByzantine && this.world.variation.moves.hasDeceiver) forgeSnapshots(replica)
     if (isChecked()) this.#watch(replica)
+    let service: Service | undefined
     if (isAlive()) {
       this.replica = replica
+      service = this.#service = this.world.serve?.(this)
       this.acceptsLoss = false
     }
     if (!this.#isCopy) await replica.start()
     return {
       removePidFile: () => {},
       stop: async () => {
+        service?.close()
         await replica.stop()
+        service?.disconnect(false)
         if (this.replica === replica) this.#releaseReplica()
         await replica.close()
       },
@@ -276,6 +295,8 @@ export class Host<R extends Role = Role> {
     this.findings = {}
     this.#content = losesPower ? this.#content.afterPowerLoss(() => this.#dice.chance(0.7)) : this.#content.copy()
     dead.network.unplug(losesPower)
+    this.#service?.disconnect(losesPower)
+    this.#service?.close()
     dead.freezer.thaw()
     this.#endings.push(Promise.allSettled([dead.supervisor.end()]).then(dead.unmount))
   }

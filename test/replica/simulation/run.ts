@@ -1,5 +1,6 @@
 /** One seeded run of real replicas (docs/simulator.md, *Real replicas*). */
 import { inspect } from 'node:util'
+import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { drawsOneThird } from '../../../scripts/fault-tests/one-third.js'
 import {
   BYZANTINE,
@@ -12,7 +13,10 @@ import {
 } from '../../../scripts/fault-tests/sweep-runner.js'
 import { treeTraitsOf, treeVariationOf } from '../../../scripts/fault-tests/tree-variation.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
+import { loadWebSockets } from '../../../src/lib/client/platform/node-websocket.js'
 import { Client } from './client.js'
+import { Program } from './clients/program.js'
+import { Users } from './clients/users.js'
 import { Cluster } from './cluster.js'
 import { runComingsAndGoings } from './comings-and-goings.js'
 import { Faults } from './faults.js'
@@ -26,9 +30,11 @@ import { Subscriber } from './subscriber.js'
 import { watchTrials } from './trials.js'
 import {
   applyOverrides,
+  drawsClientFocus,
   drawsLostStore,
   type Variation,
   variationOf,
+  withClientFocus,
   withFocus,
   withLostStore,
   withMoves,
@@ -37,30 +43,55 @@ import {
   withSecondThoughts,
   withTrees,
 } from './variation.js'
+import { virtualizeProcess } from './virtual-globals.js'
 
 const RUN_LIMIT_MS = 3_600_000
+const CALM_MS = 5_000
 
 export const replicaSweep: Sweep = {
-  description: 'Real replicas and a verifying client, with power losses and only a quorum healed',
+  description: 'Real replicas and real clients, with power losses and only a quorum healed',
   goal: 'executed transactions',
-  run(seed, { trace, without, isOneThird = drawsOneThird(seed) }) {
+  run(seed, { trace, without, isOneThird }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
-    const losesStore = drawsLostStore(seed)
-    let variation = withMutations(withMoves(withTrees(variationOf(seed))))
-    if (!losesStore) variation = withFocus(variation)
-    if (isOneThird) variation = withOneThird(variation)
-    return simulateReplicas(withSecondThoughts(losesStore ? withLostStore(variation) : variation), { trace })
+    return simulateReplicas(sweptVariation(seed, isOneThird), { trace })
   },
 }
 
+export function sweptVariation(seed: number, isOneThird = drawsOneThird(seed)): Variation {
+  const withTolerance = (variation: Variation) => (isOneThird ? withOneThird(variation) : variation)
+  if (drawsClientFocus(seed)) return withClientFocus(withTolerance(variationOf(seed)))
+  const broad = { ...withMutations(withMoves(withTrees(variationOf(seed)))), hasRealClients: true }
+  return withSecondThoughts(
+    drawsLostStore(seed) ? withLostStore(withTolerance(broad)) : withTolerance(withFocus(broad)),
+  )
+}
+
+/** Clients call before, during and after one round of faults, after which every node is healed. */
+async function clientCourse(cluster: Cluster, client: Client): Promise<void> {
+  const [users, operator] = [new Users(cluster), new Operator(cluster)]
+  const faults = new Faults(cluster, operator)
+  cluster.spawn(operator.attend())
+  cluster.spawn(client.load())
+  users.start(() => client.isLoading)
+  await cluster.sleep(CALM_MS)
+  await faults.run()
+  faults.heal([])
+  await cluster.sleep(CALM_MS / 2)
+  client.isLoading = false
+  await users.check()
+}
+
 export async function generalCourse(cluster: Cluster, client: Client): Promise<void> {
+  if (cluster.variation.hasClientFocus) return clientCourse(cluster, client)
   const { isSynchronous, isFocused, hasSubscriber, hasLastChecks, attack } = cluster.variation
   const subscriber = hasSubscriber ? new Subscriber(cluster, client) : undefined
+  const users = cluster.variation.hasRealClients ? new Users(cluster) : undefined
   const operator = new Operator(cluster)
   const faults = new Faults(cluster, operator)
   cluster.spawn(operator.attend())
   if (cluster.variation.hasSecondThoughts) await haveSecondThoughts(cluster, operator)
   cluster.spawn(client.load())
+  users?.start(() => client.isLoading)
   const lastVictim = await (isFocused
     ? runComingsAndGoings(cluster, client, operator, subscriber)
     : isSynchronous
@@ -73,6 +104,7 @@ export async function generalCourse(cluster: Cluster, client: Client): Promise<v
   })
   await new Liveness(cluster, client, operator, faults).check(lastVictim)
   await client.checkCommitted()
+  await users?.check()
   await subscriber?.check()
   cluster.votes.check()
   if (hasLastChecks) await checkStores(cluster)
@@ -83,12 +115,17 @@ export async function simulateReplicas(
   variation: Variation,
   { course = generalCourse, trace }: { course?: typeof generalCourse; trace?: SweepOptions['trace'] } = {},
 ): Promise<Outcome> {
+  // Loading a module takes real time, in which virtual time would pass.
+  if (variation.hasRealClients) await loadWebSockets()
   const cluster = new Cluster(variation, trace)
   const { time, exceptions } = cluster
   const restore = applyOverrides(variation)
+  const restoreProcess = variation.hasRealClients
+    ? virtualizeProcess(time, new Dice(`process/${variation.seed}`))
+    : undefined
   cluster.cleanUps.push(watchTrials(cluster))
   // This would end a node's process.
-  process.on('unhandledRejection', cluster.fail)
+  process.on('unhandledRejection', cluster.fail).on('uncaughtException', cluster.fail)
   try {
     cluster.log(
       { name: 'variation' },
@@ -119,8 +156,10 @@ export async function simulateReplicas(
     for (const cleanUp of cluster.cleanUps) cleanUp()
     for (const host of hosts) host.crash(false)
     await time.run(Promise.all(hosts.map((host) => host.stop())), RUN_LIMIT_MS).finally(() => {
-      process.off('unhandledRejection', cluster.fail)
+      process.off('unhandledRejection', cluster.fail).off('uncaughtException', cluster.fail)
       restore()
+      restoreProcess?.()
+      Program.stopTracking()
     })
   }
 }
@@ -147,6 +186,7 @@ function summarize({
       [MUTATING]: variation.attack === 'mutate',
       'more than f_a Byzantine signers': variation.isSynchronous,
       'a focus': variation.isFocused,
+      'a focus on clients': variation.hasClientFocus,
       'a subscriber': variation.hasSubscriber,
       // A run without an honest quorum is inconclusive.
       [PROGRESS_REQUIRED]: true,

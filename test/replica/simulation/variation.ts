@@ -71,6 +71,10 @@ export function variationOf(seed: number) {
     handlerMs: undefined as number | undefined,
     /** `withSecondThoughts` chooses this. */
     hasSecondThoughts: false,
+    /** Whether the signers serve the library's `Client`, as in every run of the sweep. */
+    hasRealClients: false,
+    /** `withClientFocus` chooses this. */
+    hasClientFocus: false,
     /** Tables of the product, each with the entries that this run replaces. */
     overrides: [
       shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
@@ -181,6 +185,26 @@ export function withSecondThoughts(variation: Variation): Variation {
   // With the guard, one attacker stays far below the bound of every signer set.
   const deltaMs = isSynchronous || dice.chance(0.3) ? variation.deltaMs : 0
   return { ...variation, deltaMs, hasSecondThoughts: true, spareSigners: spareSigners + 1 }
+}
+
+/** Every second random seed has a focus on clients. */
+export function drawsClientFocus(seed: number): boolean {
+  return seed >= FIRST_RANDOM_SEED && seed % 2 === 1
+}
+
+/** Leaves the time to the real clients: the cluster is small, and its signers follow the protocol. */
+export function withClientFocus(variation: Variation): Variation {
+  const dice = new Dice(`client focus/${variation.seed}`)
+  return {
+    ...variation,
+    ...{ hasRealClients: true, hasClientFocus: true, n: variation.tolerance === '1/3' ? dice.pick([4, 4, 5]) : 5 },
+    ...{ attack: undefined, peers: 0, rounds: 1, deltaMs: 0, fanout: 8, hasSigningThread: false, batchSize: 100 },
+    ...{ retentionSeconds: dice.pick([0, 4, 3600, 3600]), snapshotEvery: 0, checkpointWork: [undefined] },
+    overrides: [
+      ...variation.overrides.filter(([table]) => table === platform || table === RECENT_CHANGES),
+      [CACHE_PAGES, { min: 256, max: 256 }],
+    ],
+  }
 }
 
 /** Applies the overrides, and returns a function that undoes this. */

@@ -4,6 +4,14 @@ import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { nodeAgent } from './node-http.js'
 import type { ResponseHeaders, Socket, SocketEvents, SocketTarget } from './platform.js'
 
+let loading: Promise<{ WebSocket: typeof WebSocket }> | undefined
+
+/** The package is loaded only when needed, so that other commands start faster. */
+export function loadWebSockets(): NonNullable<typeof loading> {
+  loading ??= import('ws')
+  return loading
+}
+
 /** Implements `Platform.openSocket`. */
 export function openSocket({ url, agent, token, maxMessageBytes }: SocketTarget, events: SocketEvents): Socket {
   let socket: WebSocket | undefined
@@ -18,8 +26,7 @@ export function openSocket({ url, agent, token, maxMessageBytes }: SocketTarget,
     socket?.terminate()
   }
   const connect = async () => {
-    // Loaded only when needed, so that other commands start faster.
-    const { WebSocket } = await import('ws')
+    const { WebSocket } = await loadWebSockets()
     if (isTerminated) return
     socket = new WebSocket(url.href.replace(/^http/, 'ws'), {
       ...(agent && { agent: nodeAgent(agent) }),

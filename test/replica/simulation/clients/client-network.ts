@@ -1,0 +1,75 @@
+/** The connections of one client to the signers. They can be slow, stall, break, or go silent. */
+
+import type { Dice } from '../../../../scripts/fault-tests/general/dice.js'
+import { present } from '../../../../src/lib/base/errors.js'
+import { createAgents, nodeAgent } from '../../../../src/lib/client/platform/node-http.js'
+import type { Agents, AgentsOptions } from '../../../../src/lib/client/platform/platform.js'
+import type { Cluster } from '../cluster.js'
+import type { Host } from '../host.js'
+import { addressOf } from './api-server.js'
+import type { Liar } from './liar.js'
+import { type Carry, VirtualSocket } from './virtual-socket.js'
+
+const LATE_MS = [100, 600, 2_500, 8_000]
+
+export interface NetworkHabits {
+  /** The share of packets that are late, or with which a connection is lost. */
+  faultShare: number
+  /** The client is as far from each signer as this node is, and is cut off together with it. */
+  beside: Host | undefined
+}
+
+export class ClientNetwork {
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly dice: Dice,
+    private readonly habits: NetworkHabits,
+    private readonly liar: Liar | undefined,
+  ) {}
+
+  createAgents(options: AgentsOptions): Agents {
+    const { url } = options
+    const host = present(
+      this.cluster.signers.find((one) => addressOf(one).host === url.host),
+      url.host,
+    )
+    const agents = createAgents(options)
+    for (const agent of Object.values(agents))
+      Object.assign(nodeAgent(agent), { createConnection: () => this.#connect(host) })
+    return agents
+  }
+
+  #connect(host: Host): VirtualSocket {
+    const reset = () => {
+      for (const end of [socket, socket.other]) end?.fail('ECONNRESET')
+    }
+    const toHost = this.#newDirection(host, reset)
+    const socket: VirtualSocket = new VirtualSocket(`a connection to ${host.name}`, toHost)
+    socket.connecting = true
+    toHost(() => {
+      const server = this.cluster.apiServers.get(host)
+      if (!server?.isOpen || socket.destroyed) return socket.fail('ECONNREFUSED')
+      const accepted = new VirtualSocket('a client', this.#newDirection(host, reset))
+      server.sockets.add(accepted.once('close', () => server.sockets.delete(accepted)))
+      const http = host === this.liar?.host ? this.liar.inFrontOf(server) : server.http
+      http.emit('connection', accepted)
+      socket.connectTo(accepted)
+    })
+    return socket
+  }
+
+  #newDirection(host: Host, reset: () => void): Carry {
+    const { cluster, dice, habits } = this
+    const { time, network } = cluster
+    const beside = host === this.liar?.host ? undefined : habits.beside?.identity
+    let [busyUntil, isLost] = [0, false]
+    return (arrive) => {
+      const fault = dice.chance(habits.faultShare) && dice.pick(['late', 'late', 'reset', 'silence'])
+      isLost ||= fault === 'silence' || (beside !== undefined && network.isCut(beside, host.identity))
+      if (isLost) return
+      const delayMs = fault === 'late' ? dice.pick(LATE_MS) : 1 + dice.upTo(8)
+      busyUntil = Math.max(busyUntil, time.now + delayMs + (beside ? network.lagMs(host.identity, beside) : 0))
+      time.at(busyUntil, () => host.whenThawed(fault === 'reset' ? reset : arrive))
+    }
+  }
+}
