@@ -115,6 +115,11 @@ test('a new signer without a quorum of links is awaited for as long as it execut
   assert.match(await answersUntilReady(joining.slice(0, 4), options).then(String, String), /has made no progress/)
 })
 
+test('after a garbage-collection epoch, the links are awaited as in the first epoch', async () => {
+  const renewed = { ...ready, epoch: 1, n: 2 }
+  assert.is(await answersUntilReady([renewed, renewed, { ...renewed, connected: [1] }], { n: 2 }), 4)
+})
+
 test('a signer is awaited for as long as it loads the genesis state, and its progress is reported', async () => {
   const percents: (number | undefined)[] = []
   await answersUntilReady([ready], { stallMs: 500, loadingPolls: 20, percents })

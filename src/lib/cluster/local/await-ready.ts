@@ -233,8 +233,9 @@ function commits(
 
 /**
  * Whether a signer is ready in a later epoch than cluster.json has. It then has fewer links,
- * because some signers were evicted.
+ * because some signers were evicted. After a garbage-collection epoch, it has as many as before.
  */
-function isReadyInLaterEpoch({ epoch, health }: Brief<SignerStatusResponse>, { epochs }: ClusterRecord): boolean {
-  return epoch > (epochs.at(-1)?.epoch ?? 0) && ['ready', 'halted', 'diverged', 'evicted'].includes(health)
+function isReadyInLaterEpoch({ epoch, health, n }: Brief<SignerStatusResponse>, record: ClusterRecord): boolean {
+  if (health === 'ready' && n === activeSigners(record).length) return false
+  return epoch > (record.epochs.at(-1)?.epoch ?? 0) && ['ready', 'halted', 'diverged', 'evicted'].includes(health)
 }
