@@ -5,6 +5,9 @@ import 'musig:sandbox'
 //   feePercent   the administrator's share of each sale
 //   user:NAME    { owner, balance, news }; `user:admin` comes from the initial values
 //   lot:NAME     { seller, closesAtMs, feePercent, bid, isSettled }
+//   open:NAME    true until the lot is settled, so that `open-lots` reads no settled lots
+//
+// The initial values let every user read the lots. Only its owner may read an account.
 
 const STARTING_BALANCE = 100
 
@@ -18,11 +21,12 @@ export function check(transaction) {
   try {
     const { op, user, lot, amount, seconds, percent } = parse(transaction)
     if (!isName(user)) return 'a user’s name has 1 to 20 lower-case letters'
+    if (op === 'join') return undefined
     if (op === 'setFee' && isBetween(percent, 0, 50)) return undefined
     if (op === 'offer' && isName(lot) && isBetween(seconds, 1, 30 * 86_400)) return undefined
     if (op === 'bid' && isName(lot) && isBetween(amount, 1, 1e9)) return undefined
   } catch {}
-  return 'expected setFee with a percent, offer with a lot and seconds, or bid with a lot and an amount'
+  return 'expected join, setFee with a percent, offer with a lot and seconds, or bid with a lot and an amount'
 }
 
 export function apply(transaction, state, { timeMs }) {
@@ -32,8 +36,11 @@ export function apply(transaction, state, { timeMs }) {
   const account = state.get(key)
   if (!account) state.set(key, { owner: sender, balance: STARTING_BALANCE })
   else if (account.owner !== sender) return fail(`the name ${request.user} belongs to someone else`)
-  return { setFee, offer, bid }[request.op](request, state, timeMs)
+  state.grant(sender, key)
+  return { join, setFee, offer, bid }[request.op](request, state, timeMs)
 }
+
+const join = () => ({ ok: true, result: null })
 
 function setFee({ user, percent }, state) {
   if (user !== 'admin') return fail('only the administrator may set the fee')
@@ -45,7 +52,8 @@ function offer({ user, lot: name, seconds }, state, timeMs) {
   if (state.get(`lot:${name}`)) return fail(`there already is a lot ${name}`)
   const closesAtMs = timeMs + 1000 * seconds
   state.set(`lot:${name}`, { seller: user, closesAtMs, feePercent: state.get('feePercent'), isSettled: false })
-  state.setTimer(name, { atMs: closesAtMs, deps: [`lot:${name}`, `user:${user}`, 'user:admin'] })
+  state.set(`open:${name}`, true)
+  state.setTimer(name, { atMs: closesAtMs, deps: [`lot:${name}`, `open:${name}`, `user:${user}`, 'user:admin'] })
   return { ok: true, result: { closesAtMs } }
 }
 
@@ -68,11 +76,12 @@ function bid({ user, lot: name, amount }, state, timeMs) {
 export function onTimer({ name }, state) {
   const lot = state.get(`lot:${name}`)
   state.set(`lot:${name}`, { ...lot, isSettled: true })
-  if (!lot.bid) return { ok: true, result: { winner: null } }
+  state.delete(`open:${name}`)
+  if (!lot.bid) return { ok: true, result: null }
   const fee = Math.floor((lot.bid.amount * lot.feePercent) / 100)
   pay(state, 'admin', fee, `The fee for ${name} was ${fee}.`)
   pay(state, lot.seller, lot.bid.amount - fee, `You sold ${name} for ${lot.bid.amount}, less a fee of ${fee}.`)
-  return { ok: true, result: { winner: lot.bid.user, fee } }
+  return { ok: true, result: null }
 }
 
 function pay(state, user, amount, news) {
@@ -81,5 +90,5 @@ function pay(state, user, amount, news) {
   return account.balance + amount
 }
 
-export const keysOf = (path) => (path === 'open-lots' ? { prefix: 'lot:' } : undefined)
-export const query = (_path, lots) => [...lots].flatMap(([key, lot]) => (lot.isSettled ? [] : key.slice('lot:'.length)))
+export const keysOf = (path) => (path === 'open-lots' ? { prefix: 'open:' } : undefined)
+export const query = (_path, lots) => [...lots].map(([key]) => key.slice('open:'.length))

@@ -8,10 +8,12 @@ import { join } from 'node:path'
 import type { BrowserContext, Page } from 'playwright-core'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { TestKit } from '../../src/lib/test-kit/test-kit.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { freePorts } from '../free-ports.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
 import { examplePath } from '../library/documents.js'
+import { longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
 
@@ -20,8 +22,36 @@ test('the tests of the example pass', () => {
     encoding: 'utf8',
   })
   assert.is(status, 0, stdout)
-  assert.match(stdout, /pass 3\n/)
+  assert.match(stdout, /pass 4\n/)
 })
+
+longTest('open-lots still works after 10,001 lots have been settled', async () => {
+  const initialValues = examplePath('auction/initial-values.yaml')
+  const kit = await TestKit.open(examplePath('auction/auction.mjs'), { initialValues })
+  const offer = (lot: string) => kit.submit({ op: 'offer', user: 'sam', lot, seconds: 1 }, { as: 'sam' })
+  for (let i = 0; i <= 10_000; i++) {
+    offer(String(i).replace(/\d/g, (digit) => 'abcdefghij'.charAt(Number(digit))))
+    assert.is(kit.advance(1000)[0]?.receipt.ok, true)
+  }
+  offer('vase')
+  assert.equal(kit.query('open-lots'), ['vase'])
+})
+
+test('open-lots reads none of 10,001 settled lots', async () => {
+  const lots = Array.from({ length: 10_001 }, (_, i) => [`lot:${i}`, { isSettled: true }])
+  const kit = await TestKit.open(examplePath('auction/auction.mjs'), {
+    initialValues: { ...Object.fromEntries(lots), feePercent: 5 },
+  })
+  kit.submit({ op: 'offer', user: 'sam', lot: 'vase', seconds: 1 }, { as: 'sam' })
+  assert.equal(kit.query('open-lots'), ['vase'])
+})
+
+/** Reads with the page's own client. Returns whether the value is verified, or the error. */
+function read(page: Page, path: string): Promise<boolean | string> {
+  return page.evaluate(
+    `import('./page.js').then(({ client }) => client.read('${path}', { timeoutMs: 60000 })).then((read) => read.verified, String)`,
+  )
+}
 
 async function send(page: Page, field: string, value: number, outcome: string): Promise<void> {
   await page.getByLabel(field).fill(String(value))
@@ -50,6 +80,11 @@ async function holdAuction(browser: BrowserContext, origin: string): Promise<voi
   await ann.getByText('You were outbid on vase: bob bid 40.').waitFor()
   await ann.getByText('Your balance is 100.').waitFor()
   await send(ann, 'Amount', 35, 'Refused: the highest bid is 40.')
+  await ann.getByText('Open lots: vase.').waitFor()
+  for (const path of ['user:ann', 'lot:vase', 'lot:*', 'open-lots']) assert.is(await read(ann, path), true, path)
+  for (const path of ['user:bob', 'user:*']) assert.match(String(await read(ann, path)), 'this user may not read')
+  await enter(other, 'admin', 'vase')
+  await other.getByText('Refused: the name admin belongs to someone else.').waitFor()
   await enter(other, 'sam', 'lamp')
   await send(other, 'Seconds', 1, 'Closed without a bid.')
   assert.equal(errors, [])
@@ -57,7 +92,7 @@ async function holdAuction(browser: BrowserContext, origin: string): Promise<voi
 
 if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)')
 else
-  test('the page tells a bidder who was outbid, and shows a lot that its timer has settled', async () => {
+  test('the page tells a bidder who was outbid, gets no other account, and shows a lot that its timer has settled', async () => {
     const cluster = new LiveCluster()
     const [folder, token] = [join(cluster.home, 'clusters', 'default'), join(cluster.folder, 'page.token')]
     const [port] = await freePorts(1)
@@ -70,13 +105,19 @@ else
         ...['--machine', examplePath('auction/auction.mjs')],
         ...['--initial-values', examplePath('auction/initial-values.yaml')],
       ])
-      const access = ['--origin', origin, '--file', join(folder, 'access.json'), '--out', token]
+      const access = ['--role', 'user', '--origin', origin, '--file', join(folder, 'access.json'), '--out', token]
       await cluster.good(['access', 'add', 'page', ...access])
       const args = [examplePath('web-client/serve.mjs'), folder, token, String(port), examplePath('auction')]
       server = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
       if (server.stdout) await once(server.stdout, 'data')
       for (const { url } of JSON.parse(readFileSync(join(folder, 'cluster.json'), 'utf8')).signers)
         await until('the origin is known', async () => (await fetch(`${url}/healthz`, { headers: { origin } })).ok)
+      await cluster.good(['access', 'credentials', '--token-file', token, '--as', 'admin'])
+      const authorization = `Bearer ${readFileSync(join(cluster.folder, 'page.0.credential'), 'utf8').trim()}`
+      const [{ url }] = JSON.parse(readFileSync(join(folder, 'cluster.json'), 'utf8')).signers
+      const statusOf = async (path: string) =>
+        (await fetch(`${url}/api/query?path=${path}`, { headers: { authorization } })).status
+      assert.equal([await statusOf('open-lots'), await statusOf('user:*')], [200, 403])
       await withChromium((browser) => holdAuction(browser, origin), { offline: false })
     } finally {
       server?.kill()
