@@ -1,8 +1,12 @@
 /** `musig access credentials`: derives a token's credential for each signer. */
+import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { passphraseFlag } from '../../lib/cli/keyring-flag.js'
+import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { type CredentialFile, writeCredentials } from '../../lib/cluster/deployment/write-credentials.js'
+import { namedClientKey } from '../../lib/cluster/submission/client-key.js'
 
 export default class AccessCredentials extends MusigCommand {
   static override summary = 'Write a token’s credential for each signer, for curl or Prometheus.'
@@ -15,13 +19,22 @@ export default class AccessCredentials extends MusigCommand {
       description: 'Write or replace PREFIX.0.credential and so on (default: the token file’s path without “.token”).',
       helpValue: 'PREFIX',
     }),
+    as: Flags.string({
+      description: 'For a token with the role “user”: the name of the client key that the credentials prove.',
+      helpValue: 'CLIENT',
+    }),
+    ...passphraseFlag,
     ...clusterFlag,
   }
 
   async run(): Promise<{ cluster: string; signers: CredentialFile[] }> {
     const { flags } = await this.parse(AccessCredentials)
     const folder = new ClusterFolder(this.home(flags), flags.cluster)
-    const signers = await writeCredentials(folder, flags['token-file'], flags.out)
+    const user =
+      flags.as === undefined
+        ? undefined
+        : await namedClientKey(this.home(flags), flags.as, (key) => readPassphrase(flags['passphrase-file'], key))
+    const signers = await writeCredentials(folder, flags['token-file'], flags.out, user?.secretKey)
     this.table(
       ['signer', 'name', 'address', 'credential'],
       signers.map(({ index, name, url, file }) => [index, name, url, file]),
