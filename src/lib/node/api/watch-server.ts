@@ -18,6 +18,7 @@ import { StreamPlaces } from './stream-places.js'
 import type { StartStream, SubscriberChannel } from './subscriber-channel.js'
 import type { Revocations } from './token-revocation.js'
 import { urlOf } from './url-parameters.js'
+import { withoutDiagnostics } from './users/hide-diagnostics.js'
 import type { User } from './users/user.js'
 import { ValueFeed } from './value-feed.js'
 import { WatcherConnection } from './watcher-connection.js'
@@ -69,7 +70,7 @@ export class WatchServer {
   end(reason: string): void {
     for (const watcher of this.#watchers) {
       this.#feed.remove(watcher)
-      watcher.channel.close('unavailable', reason)
+      watcher.channel.close('unavailable', watcher.isUser ? withoutDiagnostics(reason) : reason)
     }
   }
 

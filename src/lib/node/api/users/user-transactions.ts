@@ -10,6 +10,7 @@ import { type Certifier, isExecuted } from '../add-proofs.js'
 import type { NodeStatusSource } from '../node-status.js'
 import { HttpError } from '../request-validation.js'
 import type { NodeState } from '../response-builders.js'
+import { hideDiagnostics } from './hide-diagnostics.js'
 import { USER_LIMITS, type User } from './user.js'
 
 /**
@@ -54,9 +55,11 @@ export async function chargeRun(user: User, deadline: number, signal: AbortSigna
   }
 }
 
-/** A result from a pruned batch has no ballot, and its position names the keys of the whole batch. */
-export function withOwnKeysOnly(clusterId: Id, submitted: readonly Transaction[], document: object): object {
-  if (!isExecuted(document) || document.ballot !== null) return document
+/** Returns what a user may see of the result or the error of a transaction that it has submitted. */
+export function restrictResult(clusterId: Id, submitted: readonly Transaction[], document: object): object {
+  if (!isExecuted(document)) return hideDiagnostics(document)
+  // A result from a pruned batch has no ballot, and its position names the keys of the whole batch.
+  if (document.ballot !== null) return document
   const deps = submitted.find((one) => transactionId(clusterId, one) === document.txId)?.deps ?? []
   const position = Object.fromEntries(Object.entries(document.position).filter(([key]) => deps.includes(key)))
   return { ...document, position }
