@@ -97,7 +97,8 @@ function describeTransaction({ executed, outcomes }: StartedBatch, index: number
     txId: present(batch.txIds[index], 'the id of a transaction'),
     epoch: batch.epoch,
     batchId: batch.id,
-    timeMs: timesMs?.[index] ?? timeMs ?? 1000 * batch.time,
+    // The execution time is 0 until the cluster's first batch with keys.
+    timeMs: (timesMs?.[index] ?? timeMs) || 1000 * batch.time,
     ...contentOf(present(batch.transactions[index], 'a transaction')),
     receipt: JSON.parse(JSON.stringify(receipt)),
   }

@@ -18,6 +18,8 @@ export async function fetchHead(
   { clusterId }: Manifest,
   folders: readonly string[],
 ): Promise<string> {
+  // A mistyped folder must not cost the wait for the signers.
+  await HistoryFiles.list(folders)
   const folder = new ClusterFolder(home, cluster)
   if (folder.read().id !== clusterId)
     throw new MusigError('BAD_INPUT', `the manifest does not belong to the cluster “${cluster}”; name its own cluster`)

@@ -9,8 +9,9 @@ import { toHex, utf8 } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { sha256 } from '../../base/hash.js'
 import type { SinkState, SinkStatus } from '../../contract/status.js'
-import { GENESIS_FILE } from '../../execution/genesis-state.js'
+import { GENESIS_FILE, requireGenesisState } from '../../execution/genesis-state.js'
 import { findMachineFile } from '../../execution/machine-files.js'
+import { openExportFile } from '../../execution/state-export-file.js'
 import { sleep } from '../../system/clock.js'
 import { diskOf, existsSync, rename } from '../../system/disk.js'
 import { syncFolder } from '../../system/fsync-folder.js'
@@ -134,8 +135,13 @@ export class HistorySink {
 
   /** The store deletes its copy when it prunes, which waits for epoch 0 to be written. */
   async #addGenesisState(): Promise<void> {
-    const copy = join(this.options.config.store, GENESIS_FILE)
-    if (existsSync(copy)) await this.#addCopy(GENESIS_FILE, copy)
+    const { config, spec } = this.options
+    const [copy, target] = [join(config.store, GENESIS_FILE), join(spec.path, GENESIS_FILE)]
+    if (!existsSync(copy)) return
+    await this.#addCopy(GENESIS_FILE, copy)
+    // An earlier cluster may have left its genesis state here without closing an epoch.
+    const state = await openExportFile(target, { onHeader: (header) => requireGenesisState(config.manifest, header, target) })
+    await state.close()
   }
 
   async #addEpoch(epoch: number): Promise<void> {
