@@ -117,6 +117,10 @@ export class Host<R extends Role = Role> {
     return store
   }
 
+  get historyFolder(): Folder | undefined {
+    return this.#content.entries.get('history') as Folder | undefined
+  }
+
   /** Whether the signer presumes a loss only because it does not know of the retention period. */
   get hasMissedRetention(): boolean {
     const role = this.replica?.role
@@ -160,9 +164,12 @@ export class Host<R extends Role = Role> {
     const delayCommit = (commit: () => void) => clock.setTimer(this.#dice.upTo(maxCommitDelayMs), commit)
     const openVersion: typeof InlineVersion.open = (options) =>
       InlineVersion.open(options, maxCommitDelayMs > 0 ? delayCommit : undefined, world.variation.handlerMs)
+    const path = `${folder}/history`
+    const history = { type: 'history', name: 'history', target: path, path } as const
+    const sinks = world.variation.writesHistory && !identity.isByzantine ? [history] : []
     const config = {
       ...{ manifest: world.genesis, store: `${folder}/store`, openVersion },
-      ...{ machineFile: undefined, genesisFile: '', archive: this.isArchive, sinks: [] },
+      ...{ machineFile: undefined, genesisFile: '', archive: this.isArchive, sinks },
     }
     const checkpointWork = this.#dice.pick(world.variation.checkpointWork)
     const options = {

@@ -44,6 +44,7 @@ import {
   withTrees,
 } from './variation.js'
 import { virtualizeProcess } from './virtual-globals.js'
+import { drawsHistories, WrittenHistories } from './written-histories.js'
 
 const RUN_LIMIT_MS = 3_600_000
 const CALM_MS = 5_000
@@ -53,7 +54,8 @@ export const replicaSweep: Sweep = {
   goal: 'executed transactions',
   run(seed, { trace, without, isOneThird }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
-    return simulateReplicas(sweptVariation(seed, isOneThird), { trace })
+    const simulate = drawsHistories(seed) ? simulateWithHistories : simulateReplicas
+    return simulate(sweptVariation(seed, isOneThird), { trace })
   },
 }
 
@@ -162,6 +164,21 @@ export async function simulateReplicas(
       Program.stopTracking()
     })
   }
+}
+
+/** Like `simulateReplicas`, but the nodes write histories, which are verified afterwards. */
+export async function simulateWithHistories(
+  variation: Variation,
+  { trace }: { trace?: SweepOptions['trace'] } = {},
+): Promise<Outcome> {
+  let written: WrittenHistories | undefined
+  const course: typeof generalCourse = async (cluster, client) => {
+    written = new WrittenHistories(cluster)
+    await generalCourse(cluster, client)
+    await written.collect()
+  }
+  const outcome = await simulateReplicas({ ...variation, writesHistory: true }, { course, trace })
+  return written?.verify(outcome) ?? outcome
 }
 
 function summarize({

@@ -140,7 +140,9 @@ export class HistorySink {
     if (!existsSync(copy)) return
     await this.#addCopy(GENESIS_FILE, copy)
     // An earlier cluster may have left its genesis state here without closing an epoch.
-    const state = await openExportFile(target, { onHeader: (header) => requireGenesisState(config.manifest, header, target) })
+    const state = await openExportFile(target, {
+      onHeader: (header) => requireGenesisState(config.manifest, header, target),
+    })
     await state.close()
   }
 
