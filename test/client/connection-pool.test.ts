@@ -5,6 +5,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { createAgents, send } from '../../src/lib/client/platform/node-http.js'
+import { PARTS_TYPE } from '../../src/lib/contract/api-constants.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { tlsOptionsFor } from '../../src/lib/crypto/link-agent.js'
 import { until } from '../until.js'
@@ -34,7 +35,7 @@ async function connectTo(server: Server, connections: number) {
       )
     return [...new Set(await Promise.all(Array.from({ length: 100 }, call)))]
   }
-  return { sockets, agent, burst }
+  return { url, sockets, agent, burst }
 }
 
 test('a burst of requests stays within the limit of connections', async () => {
@@ -64,6 +65,17 @@ test('requests behind stalled handshakes end with their timeout, or with the age
   assert.equal(await waiting, ['unsent'])
   await until('no connection is left', () => sockets.every(({ destroyed }) => destroyed))
   assert.ok(sockets.length <= 8, `${sockets.length} connections`)
+})
+
+test('a call that is aborted at the last part of its response causes no unhandled error', async () => {
+  const server = createHttpsServer(tlsOptionsFor(SECRET), (_, response) =>
+    response.writeHead(200, { 'content-type': PARTS_TYPE }).end('{}\n'),
+  )
+  const { url, agent, burst } = await connectTo(server, 1)
+  const closing = new AbortController()
+  const onPart = () => closing.abort()
+  await send({ url, agent, method: 'GET', timeoutMs: 600_000, signal: closing.signal, onPart }).catch(() => {})
+  assert.equal(await burst(), ['ok'])
 })
 
 test.run()

@@ -73,7 +73,8 @@ export function send(options: CallOptions): Promise<unknown> {
     }
     // A request without a socket would report its end only after the handshake.
     const abandon = (error: Error) => {
-      sent?.destroy(error)
+      // A socket whose response is complete has no listener for the error, which would end the process.
+      sent?.destroy(sent.socket ? undefined : error)
       fail(error)
     }
     const abort = () => abandon(new DOMException(NO_RESPONSE, 'AbortError'))
