@@ -79,24 +79,27 @@ export function variationOf(seed: number) {
     writesHistory: false,
     /** Tables of the product, each with the entries that this run replaces. */
     overrides: [
-      shrink(LIMITS, idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] ),
-      [LIMITS, dice.chance(0.7) ? heightsBack: dice.pick([3, 6]), reachBackPerKey: 1 : ],
-      shrink(THRESHOLDS, 
+      shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
+      [LIMITS, dice.chance(0.7) ? { heightsBack: dice.pick([3, 6]), reachBackPerKey: 1 } : {}],
+      shrink(THRESHOLDS, {
         attestedBatches: [1, 3],
         batchesInFlight: [2, 8],
         farBehind: [2, 6],
-        recoveryWindow: [2, 4],),
+        recoveryWindow: [2, 4],
+      }),
       [
-        THRESHOLDS,maxMissingBatches: missingBatches, manyMissingBatches: Math.min(missingBatches, dice.pick([2, 256])) ,
+        THRESHOLDS,
+        { maxMissingBatches: missingBatches, manyMissingBatches: Math.min(missingBatches, dice.pick([2, 256])) },
       ],
-      shrink(BUFFER_SIZES, 
+      shrink(BUFFER_SIZES, {
         valueCacheHalf: [400],
         startupRecords: [2000],
         backgroundWrite: [200],
-        blockingWrite: [1000],),
-      shrink(RECENT_CHANGES, batches: [2, 8] ),
-      [CACHE_PAGES, min: pages, max: pages ],
-      [platform, nativeEd25519: fakeEd25519 ],
+        blockingWrite: [1000],
+      }),
+      shrink(RECENT_CHANGES, { batches: [2, 8] }),
+      [CACHE_PAGES, { min: pages, max: pages }],
+      [platform, { nativeEd25519: fakeEd25519 }],
     ] as [table: object, entries: object][],
   }
 }
