@@ -1,9 +1,13 @@
 // runs in CI
 /** `--initial-values` without a running cluster: the manifest, deployments, and what is refused. */
+
+import { rejects } from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { checkSameGenesis } from '../../src/lib/cluster/state-export/import-state.js'
+import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { readManifest } from '../../src/lib/core/model/manifest.js'
 import { Bench, jsonOf } from './musig.js'
 
@@ -64,6 +68,17 @@ test('text about a genesis state names the real engine, and JSON keeps the name 
   assert.match((await bench.here(verify)).stdout, engine)
   assert.is((await good(verify))['machine'], manifest.machine)
   await bench.refused([...verify, '--machine', bench.file('other.mjs', 'export {}')], 2, 'BAD_INPUT', engine)
+})
+
+test('a cluster that an earlier engine created from initial values accepts the same values again', async () => {
+  const { folder, manifest } = await create('o.yaml', 'a: 1', '--machine', machine)
+  const check = (changed: object) =>
+    checkSameGenesis(join(folder, 'genesis.jsonl'), {
+      name: 'old',
+      genesisState: { ...manifest.genesisState, ...changed },
+    } as Manifest)
+  await check({ checksum: 'ab'.repeat(32) })
+  await rejects(check({ digest: 'ab'.repeat(32) }), /was not created from/)
 })
 
 test('a public key can be a name, and what is written out is kept', async () => {

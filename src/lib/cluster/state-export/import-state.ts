@@ -15,6 +15,9 @@ import { settingDifferences } from './cluster-settings.js'
 import { unconfirmedWarnings } from './describe-export.js'
 import { type ExportSummary, verifyExportFile } from './verify-export.js'
 
+/** The cluster id in an export that was made from initial values. */
+export const NO_SOURCE_CLUSTER: Id = '00'.repeat(32)
+
 /** The state machine that the user chose: a built-in one by name, a file, or neither. */
 interface ChosenMachine {
   machine?: string | undefined
@@ -85,8 +88,9 @@ function timerWarnings({ timers }: Genesis, { timeBoundMs }: Manifest): string[]
 
 /** Throws `BAD_INPUT` unless an existing cluster was created from this export. */
 export async function checkSameGenesis(file: string, { name, genesisState }: Manifest): Promise<void> {
-  const { checksum } = await verifyExportFile(file, undefined)
-  if (checksum !== genesisState?.checksum)
+  const { checksum, digest, source } = await verifyExportFile(file, undefined)
+  // The checksum of initial values covers the newest engine, which an older cluster does not have.
+  if (source.clusterId === NO_SOURCE_CLUSTER ? digest !== genesisState?.digest : checksum !== genesisState?.checksum)
     throw new MusigError(
       'BAD_INPUT',
       `the cluster “${name}” already exists, and was not created from ${file}; give another --cluster, or remove this one with: musig cluster rm${clusterFlagSuffix(name)}`,

@@ -24,6 +24,7 @@ import { Keyring, readPublicKey } from '../../node/keys/keyring.js'
 import { readJsonFile } from '../../node/process/config-files.js'
 import { DEFAULTS } from '../local/start-cluster.js'
 import { timeBoundFields } from '../time-bound.js'
+import { NO_SOURCE_CLUSTER } from './import-state.js'
 
 /** A parsed file of initial values. */
 interface InitialValues {
@@ -43,7 +44,7 @@ interface Choices {
 const ORIGIN: Omit<ExportHeader, 'machine' | 'digest'> = {
   source: {
     cluster: 'initial values',
-    clusterId: '00'.repeat(32),
+    clusterId: NO_SOURCE_CLUSTER,
     epoch: 0,
     batches: 0,
     transactions: 0,
