@@ -1,14 +1,16 @@
 // runs in CI
 // time limit: 300 s
 /** A cluster passes through several engines, and a replay gives each transaction its own rules again. */
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import type { MachineChange } from '../../src/lib/cluster/reconfiguration/change-local-state-machine.js'
 import { withReconfiguration } from '../../src/lib/cluster/reconfiguration/local-reconfiguration.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { installMachineFile } from '../../src/lib/execution/machine-files.js'
 import { engineIn } from '../../src/lib/machines/state-machine-versions.js'
 import { type StoredCluster, unpackStoredCluster } from '../stored-clusters.js'
+import { until } from '../until.js'
 import { withCounters } from './reconfiguration/counter-cluster.js'
 import { bench } from './reconfiguration-fixture.js'
 
@@ -87,5 +89,22 @@ for (const [format, name, engine] of [
       assert.is(engineIn((await cluster.awaitOneState([...signers, ...peers])).machine.name), 'quickjs4')
     }))
 }
+
+test('a stored cluster in quickjs3 takes its pending timer along, and a migration can make it due', () =>
+  withCounters('timed', async (cluster) => {
+    unpackStoredCluster(6, 'timed', `${bench.home}/clusters`)
+    const file = cluster.path('machine/timed.mjs')
+    await cluster.musig('cluster', 'up')
+    const { machine, rehearsal } = await cluster.musig<MachineChange>('machine', 'upgrade', file)
+    assert.equal([engineIn(machine), rehearsal?.timers?.tried, rehearsal?.timers?.failed.count], ['quickjs4', 1, 0])
+    await cluster.count('tally:new')
+    await cluster.musig('cluster', 'kill', '0')
+    await cluster.musig('cluster', 'restart', '0')
+    const migration = 'export const dataVersion = 2, migrateTimer = (timer) => ({ ...timer, atMs: 0 })'
+    await cluster.musig('machine', 'upgrade', bench.file('due.mjs', `${readFileSync(file, 'utf8')}\n${migration}`))
+    const hasFired = async () => JSON.stringify(await cluster.client.query('tally:3000000000000')) === '{"count":101}'
+    await until('the timer fires', hasFired, 120_000, 300)
+    await cluster.awaitOneState([0, 1, 2, 3])
+  }))
 
 test.run()

@@ -1,6 +1,6 @@
 /**
- * The format of grants (protocol/grants.md). The grants of a *reader* are a stored list under a
- * reserved key. Each grant is a path, or a prefix followed by a star.
+ * The format of grants (protocol/grants.md). The grants of a *reader* are a stored list under
+ * a reserved key. Each grant is a path, or a prefix followed by a star.
  */
 import { compareText, shorten } from '../base/bytes.js'
 import { parseExactly } from '../base/json-depth.js'

@@ -127,7 +127,7 @@ function keyOf(reader: unknown): string {
 function grantOf(path: unknown, options: unknown): string {
   const { prefix = false, ...others }: { prefix?: unknown } = options ?? {}
   if (typeof (options ?? {}) !== 'object' || typeof prefix !== 'boolean' || Object.keys(others).length > 0)
-    throw new TypeError(`the options of a grant must be { prefix: true } or absent, not ${quote(options)}`)
+    throw new TypeError('the options of a grant must be { prefix: true }, { prefix: false } or absent')
   if (typeof path === 'string' && path.includes('*'))
     throw new TypeError(`the path ${quote(path)} has a star; to grant a prefix, pass it with { prefix: true } instead`)
   const grant = typeof path === 'string' && prefix ? `${path}*` : path
@@ -141,7 +141,9 @@ function describeReservedKey(key: string): string {
   return `the key ${quote(key)} is reserved for grants; use grant or revoke`
 }
 
-/** The cut can leave half of a surrogate pair, which a receipt cannot contain. */
 function quote(value: unknown): string {
+  // Writing out a deeply nested value could overflow the stack at some nodes and not at others.
+  if (typeof value === 'object' && value !== null) return 'an object'
+  // The cut can leave half of a surrogate pair, which a receipt cannot contain.
   return shorten(JSON.stringify(value ?? null), LIMITS.keyBytes).replace(LONE_SURROGATE, '')
 }
