@@ -69,11 +69,13 @@ export class ShareCollector {
 
   /**
    * Asks just enough signers, and f more with the tolerance 1/3 (RESULT-13). A faulty signer could
-   * otherwise delay every certificate, by responding just before the request is repeated.
+   * otherwise delay every certificate, by responding just before the request is repeated. Values
+   * need no spare shares, because a reader that waits too long asks a majority instead.
    */
   start(): void {
     const { manifest } = this.ctx
-    const spare = manifest.hasLockRound ? manifest.crashBound : 0
+    const isRead = this.subjects.every(({ type }) => type === 'value')
+    const spare = manifest.hasLockRound && !isRead ? manifest.crashBound : 0
     const needed = resultThreshold(manifest) + spare - (this.lacksOwnShare ? 1 : 0)
     this.#ask(this.#missingSigners().slice(0, needed))
   }
