@@ -123,7 +123,9 @@ async function runPages(pages, folder, source) {
     const started = performance.now()
     const empty = join(folder, 'work', page)
     mkdirSync(empty, { recursive: true })
-    const script = source ? scriptOf(page).replace(/^(npm install .*)"\$CLONE"/gm, '$1"$$SOURCE"') : scriptOf(page)
+    // The clone is built already, and another build would replace files that other tests are using.
+    const commands = page === README ? scriptOf(page).replace('npm run build\n', '') : scriptOf(page)
+    const script = source ? commands.replace(/^(npm install .*)"\$CLONE"/gm, '$1"$$SOURCE"') : commands
     // The README sets CLONE itself, to the folder in which it starts.
     const cwd = page === README && !source ? root : empty
     const code = await bash(`${STOP_JOBS_AT_EXIT}\n${script}`, cwd, {

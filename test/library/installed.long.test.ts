@@ -40,10 +40,10 @@ if (existsSync(join(ROOT, '.git'))) {
   test.before(() => run('git', ['clone', '--quiet', ROOT, clone], folder))
   test.after(() => rmSync(folder, { recursive: true, force: true }))
 
-  // The README asks for --install-links, because npm otherwise links a global install from git to
+  // The manual asks for --install-links, because npm otherwise links a global install from git to
   // a temporary clone, which it then deletes.
   test('the README works with the package from a git URL', () =>
-    followReadme(`git+file://${clone}`, { npm_config_install_links: 'true' }))
+    followReadme(`git+file://${clone}`, { npm_config_install_links: 'true', npm_config_allow_git: 'all' }))
 
   test('the README works with the archive and no install scripts, and npm ci in a clone builds nothing', async () => {
     run('npm', ['ci'], clone)
