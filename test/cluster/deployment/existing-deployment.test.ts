@@ -5,7 +5,7 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, wr
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { parse } from 'yaml'
+import { parse, parseAllDocuments } from 'yaml'
 import { DeployedApplication } from './deployed-application.js'
 
 const [app, compose] = [new DeployedApplication('kubernetes'), new DeployedApplication('compose')]
@@ -46,6 +46,18 @@ test('a new folder also gives a replacement the pod with its address', async () 
   await app.musig(...app.deployArgs(app.at('again')), `--machine-file=${app.versions[0]}`)
   assert.is(readFileSync(app.at('again/config/addresses.json'), 'utf8'), app.read('config/addresses.json'))
   assert.not.match(readFileSync(app.at('again/signers.yaml'), 'utf8'), 'LoadBalancer')
+})
+
+test('no two signers share a host, unless the operator allows it', async () => {
+  await app.musig(...app.deployArgs(app.at('sharing')), `--machine-file=${app.versions[0]}`, '--share-hosts')
+  const [apart, sharing] = ['again', 'sharing'].map((folder) => {
+    const objects = parseAllDocuments(readFileSync(app.at(`${folder}/signers.yaml`), 'utf8'))
+    return objects.map((object) => object.toJS()).find(({ kind }) => kind === 'StatefulSet').spec
+  })
+  assert.equal(apart.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution, [
+    { topologyKey: 'kubernetes.io/hostname', labelSelector: apart.selector },
+  ])
+  assert.is(sharing.template.spec.affinity, undefined)
 })
 
 test('a signer with a new address takes a vacant pod, and no pod has two signers or none', async () => {

@@ -70,6 +70,7 @@ async function generateObjects(work: DeploymentContext): Promise<Document[]> {
     mayBeAway: Math.min(deployed.length, manifest.n - manifest.quorum),
     linked: hasRemoteSigners ? [] : [{ podSelector: {} }],
   })
+  if (work.sharesHosts) findObject(objects, 'StatefulSet', name)?.deleteIn(['spec', 'template', 'spec', 'affinity'])
   const args = ['spec', 'template', 'spec', 'containers', 0, 'args']
   if (manifest.genesisState)
     findObject(objects, 'StatefulSet', name)?.addIn(args, `--genesis=/var/lib/musig/${GENESIS_FILE}`)

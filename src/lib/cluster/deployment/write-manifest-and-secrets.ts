@@ -72,6 +72,8 @@ export interface DeploymentContext {
   image: string
   /** The Kubernetes namespace; undefined if it is chosen when the folder is applied. */
   namespace: string | undefined
+  /** Whether Kubernetes may put several signers on one host. */
+  sharesHosts?: boolean | undefined
   /** The key names of the deployed signers that keep their whole history. */
   archive?: readonly string[] | undefined
   /** Whether each deployed signer gets a history sink. */
