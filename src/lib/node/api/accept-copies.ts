@@ -4,12 +4,14 @@
  */
 import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
-import { type Transaction, transactionId } from '../../core/model/transaction.js'
+import type { Transaction } from '../../core/model/transaction.js'
 import type { Reply } from '../../replica/driver.js'
-import { refusalsOf } from './admit-transactions.js'
 import type { NodeState } from './response-builders.js'
 import type { JsonResponse } from './route-handlers.js'
-import type { User } from './users/user.js'
+import type { PacedClient, Pacing } from './shares/pacing.js'
+
+/** How long copies wait for their token's share. A client gives up on the request after 5 s. */
+const MAX_WAIT_MS = 2500
 
 /**
  * Responds with the indexes of the transactions that this signer does not hold. Throws `BAD_INPUT`
@@ -20,20 +22,21 @@ export async function acceptCopies(
   state: NodeState,
   transactions: readonly Transaction[],
   submit: (transactions: readonly Transaction[]) => Promise<Reply[]>,
-  signal: AbortSignal,
-  user?: User,
+  pacing: Pacing,
+  client: PacedClient,
 ): Promise<JsonResponse> {
-  const { clusterId, order } = state.manifest
-  if (order !== 'fair')
+  if (state.manifest.order !== 'fair')
     throw new MusigError('BAD_INPUT', 'the parameter “copy” needs a cluster with fair order; submit to one signer')
   if (transactions.some(({ deps }) => isReconfiguration(deps)))
     throw new MusigError('BAD_INPUT', 'a reconfiguration cannot be a copy; submit it to one signer')
-  const txIds = transactions.map((transaction) => transactionId(clusterId, transaction))
-  const refusals = await refusalsOf(state, transactions, txIds, signal, user)
-  const admitted = refusals.size === 0 ? transactions : transactions.filter((_, index) => !refusals.has(index))
-  const replies = (await submit(admitted)).values()
-  const refused = [...txIds.keys()].filter(
-    (index) => refusals.has(index) || 'reason' in (replies.next().value as Reply),
-  )
+  const refused: number[] = []
+  await pacing.submit(client, transactions, MAX_WAIT_MS, async (slice) => {
+    const refusals = await slice.refusals
+    const replies = (await submit(slice.transactions.filter((_, index) => !refusals.has(index)))).values()
+    refused.push(
+      ...slice.places.filter((_, index) => refusals.has(index) || 'reason' in (replies.next().value as Reply)),
+    )
+  })
+  refused.sort((a, b) => a - b)
   return { status: 202, document: { refused } }
 }

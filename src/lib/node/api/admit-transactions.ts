@@ -24,7 +24,7 @@ const RETRY_AFTER_MS = 250
 const MAX_SHARED_BACKLOG = 256
 
 /** Returns the error for all new transactions, or undefined if execution keeps up. */
-function whyClosed(queue: ExecutionQueue): MusigError | undefined {
+export function whyClosed(queue: ExecutionQueue): MusigError | undefined {
   if (queue.isHalted) {
     const { halt } = queue
     const message = `this signer accepts no transactions, because ${describeHalt(halt)}`
@@ -44,6 +44,11 @@ const refusalIn = (signal: AbortSignal | undefined) => (error: unknown) => {
   throw error
 }
 
+/** A transaction that is queued or in a batch may be executed, so its client needs the result. */
+export function isKnown({ executor, journal }: Pick<NodeState, 'executor' | 'journal'>, txId: Id): boolean {
+  return journal.hasExecuted(txId) || executor.isExecuted(txId) || executor.waiting.batchOf(txId) !== undefined
+}
+
 /** Returns the errors of the refused transactions, by their indexes. */
 export async function refusalsOf(
   { executor, journal }: Pick<NodeState, 'executor' | 'journal'>,
@@ -52,16 +57,14 @@ export async function refusalsOf(
   signal?: AbortSignal,
   user?: User,
 ): Promise<Map<number, MusigError>> {
-  const { queue, runtime, waiting } = executor
+  const { queue, runtime } = executor
   const refusals = user ? chargeTransactions(user, txIds) : new Map<number, MusigError>()
   const indexes = [...transactions.keys()].filter(
     (index) => !refusals.has(index) && !isReconfiguration(transactions[index]?.deps ?? []),
   )
   const refuse = (index: number, errorOf: (txId: Id) => MusigError) => {
     const txId = txIds[index] ?? ''
-    // A transaction that is queued or in a batch may be executed, so its client needs the result.
-    const isKnown = journal.hasExecuted(txId) || executor.isExecuted(txId) || waiting.batchOf(txId) !== undefined
-    if (!isKnown) refusals.set(index, errorOf(txId))
+    if (!isKnown({ executor, journal }, txId)) refusals.set(index, errorOf(txId))
   }
   const checked = indexes.map((index) => transactions[index] as Transaction)
   const reasons = whyClosed(queue) ?? (await runtime.check(checked, signal).catch(refusalIn(signal)))

@@ -31,6 +31,8 @@ export interface Authenticator {
   check(request: IncomingMessage): ProvedUser | undefined
   /** Absent if the node cannot tell its callers apart. */
   identify?: IdentifyCaller
+  /** Whether the caller gets only a share of the state machine, because others may need it too. */
+  mustShare?(request: IncomingMessage): boolean
   /** Authorizes a write request to a resource: `transactions` or `faults`. */
   checkWrite(request: IncomingMessage, resource: string): void
   /** Authorizes an export of the whole state. Absent if every reader may export. */
@@ -146,6 +148,7 @@ export function localAuthenticator(
     checkWrite: (request, resource) => checksFor(request).checkWrite(request, resource),
     checkExport: (request) => checksFor(request).checkExport?.(request),
     identify: (request) => checksFor(request).identify?.(request) ?? LOCAL_CALLER,
+    mustShare: (request) => checksFor(request) === pages,
     isPermanent,
     recheck(request) {
       if (isPermanent(request)) return
@@ -167,6 +170,8 @@ const WRITABLE_RESOURCES: Readonly<Record<Role, readonly string[]>> = {
 
 /** The rights of the cluster's token: every operation, with no rate limit. */
 const CLUSTER_TOKEN_RIGHTS: Omit<KnownToken, 'sha256'> = { name: '--token-file', role: 'operate' }
+/** For this long after a request with the cluster's token, the only listed token is not alone. */
+const CLUSTER_TOKEN_IN_USE_MS = 600_000
 
 /**
  * The CORS headers for an allowed origin: what a page may send and read, and how long the browser
@@ -191,6 +196,7 @@ export function remoteAuthenticator(
   users?: UserSettings,
 ): Authenticator {
   const clusterToken = new TokenCheck(token, linkKey)
+  let clusterTokenUsedAt = Number.NEGATIVE_INFINITY
   const rateLimiter = new TokenRateLimiter()
   const userCheck = users && new UserCredentialCheck(linkKey, access, users)
   const userOf = (given = '') => (isUserCredential(given) ? userCheck?.check(given) : undefined)
@@ -253,11 +259,15 @@ export function remoteAuthenticator(
   return {
     check(request) {
       const caller = admit(request)
+      if (caller === CLUSTER_TOKEN_RIGHTS) clusterTokenUsedAt = performance.now()
       if (caller?.role === 'user') return userOf(tokenOf(request))
       if (caller) rateLimiter.admitRequest(caller)
       return undefined
     },
     identify: (request) => [callerOf(request).name],
+    mustShare: (request) =>
+      callerOf(request) !== CLUSTER_TOKEN_RIGHTS &&
+      (access?.size !== 1 || performance.now() - clusterTokenUsedAt < CLUSTER_TOKEN_IN_USE_MS),
     checkWrite: (request, resource) => authorize(request, () => checkRole(request, resource)),
     checkExport: (request) => authorize(request, () => checkOperator(request)),
     recheck(request) {

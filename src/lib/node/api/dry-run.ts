@@ -1,6 +1,6 @@
 /** Shows what a transaction would do, without ordering it (api.md, *Dry runs*). */
 import { rejectValue } from '../../base/codec.js'
-import { invariant, MusigError } from '../../base/errors.js'
+import { MusigError, present } from '../../base/errors.js'
 import { parseLater } from '../../base/json-depth.js'
 import type { DryRunResponse } from '../../contract/dry-run.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
@@ -69,12 +69,18 @@ export async function runUnordered(
   try {
     held.add(transaction.payload.length)
     const { values } = await readStartedState(context.node, transaction.deps, deadline, held)
-    const { name = manifest.machine, pendingSteps } = executor.runtime
-    if (pendingSteps) throw new MusigError('BUSY', 'this signer is changing its state machine; try again later')
     const before = new Map(values.flatMap(({ key, text }) => (text === null ? [] : [[key, text]])))
-    const task = { transaction, position: nextPosition(context, transaction), isSearch }
-    const result = await executor.runtime.dryRun?.(task, [...before], context.caller().signal)
-    invariant(result, 'a keyed runtime has dry runs')
+    let name = manifest.machine
+    const run = async (signal?: AbortSignal) => {
+      const { runtime } = executor
+      if (runtime.pendingSteps)
+        throw new MusigError('BUSY', 'this signer is changing its state machine; try again later')
+      name = runtime.name ?? name
+      const task = { transaction, position: nextPosition(context, transaction), isSearch }
+      return present(await runtime.dryRun?.(task, [...before], signal), 'the dry run of a keyed runtime')
+    }
+    const client = { request: context.request, user: context.user, signal: context.caller().signal }
+    const result = await (context.node.writes.pacing?.dryRun(client, deadline, run) ?? run(client.signal))
     return { result, before, name }
   } catch (error) {
     if (!(error instanceof MachineEnded)) throw error

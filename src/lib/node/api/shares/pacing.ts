@@ -1,0 +1,85 @@
+/** Applies the pacers to a signer's requests: who must share, and when a wait ends. */
+
+import type { IncomingMessage } from 'node:http'
+import { MusigError } from '../../../base/errors.js'
+import type { Transaction } from '../../../core/model/transaction.js'
+import type { DryRunResult } from '../../../execution/machine-runtime.js'
+import { whyClosed } from '../admit-transactions.js'
+import type { Authenticator } from '../authentication.js'
+import type { Caller } from '../caller.js'
+import { ownHealthOf, type SignerStatusSource, staleReason } from '../signer-status.js'
+import type { User } from '../users/user.js'
+import { DryRunPacer, type DryRunRequest } from './dry-run-pacer.js'
+import { type Submission, SubmissionPacer } from './submission-pacer.js'
+import { RETRY_AFTER_MS } from './work-allowance.js'
+
+export interface PacedClient {
+  request: IncomingMessage
+  user: User | undefined
+  /** Aborts when the client disconnects. */
+  signal: AbortSignal
+}
+
+export class Pacing {
+  readonly #submissions: SubmissionPacer
+  readonly #dryRuns = new DryRunPacer()
+
+  constructor(
+    private readonly state: SignerStatusSource,
+    private readonly authenticator: Authenticator,
+  ) {
+    this.#submissions = new SubmissionPacer(state)
+  }
+
+  submit(
+    client: PacedClient,
+    transactions: readonly Transaction[],
+    maxWaitMs: number,
+    handle: Submission['handle'],
+  ): Promise<void> {
+    const { request, user, signal } = client
+    return this.#submissions.submit({
+      transactions,
+      caller: this.#callerOf(client),
+      user,
+      signal,
+      maxWaitMs,
+      handle,
+      lateError: (reason) => this.#lateError(reason),
+      findObstacle: () => this.#findObstacle(request),
+    })
+  }
+
+  dryRun(client: PacedClient, deadline: number, run: DryRunRequest['run']): Promise<DryRunResult> {
+    return this.#dryRuns.run(this.#callerOf(client), { deadline, signal: client.signal, run })
+  }
+
+  #callerOf({ request, user }: PacedClient): Caller | undefined {
+    const { authenticator } = this
+    return user?.caller ?? (authenticator.mustShare?.(request) ? authenticator.identify?.(request) : undefined)
+  }
+
+  /** Without a quorum, a share stays used up through no fault of its token. */
+  #lateError(reason: string): MusigError {
+    return ownHealthOf(this.state) === 'no quorum'
+      ? new MusigError(
+          'NO_QUORUM',
+          'no quorum: too few signers are reachable; this signer has dropped the transaction',
+          { isMaybe: false },
+        )
+      : new MusigError('BUSY', reason, { afterMs: RETRY_AFTER_MS })
+  }
+
+  #findObstacle(request: IncomingMessage): MusigError | undefined {
+    const { state, authenticator } = this
+    const { queue } = state.executor
+    if (queue.isHalted) return whyClosed(queue)
+    let reason = state.lifeCycle() === 'stopped' ? 'the node is stopping' : staleReason(ownHealthOf(state))
+    try {
+      authenticator.recheck?.(request)
+    } catch (error) {
+      reason = error instanceof MusigError ? error.message : 'this node can no longer check the token'
+    }
+    return reason === undefined ? undefined : new MusigError('UNREACHABLE', reason, { isMaybe: false })
+  }
+}

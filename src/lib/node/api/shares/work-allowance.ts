@@ -1,0 +1,124 @@
+/**
+ * Bounds the calls of the state machine that one caller has in flight, by what its calls have
+ * recently cost (reference/limits.md, *Shares of tokens*). Further calls wait in a line of their own.
+ */
+import { MusigError } from '../../../base/errors.js'
+
+/** A caller that has been quiet has at most this many calls in flight. */
+const FIRST_WINDOW = 4
+const WINDOW_HALF_LIFE_MS = 10_000
+/** The average cost follows about this many calls. */
+const AVERAGED_CALLS = 64
+/** After a call of this length, the next ones are expected to be as slow, whatever the average. */
+const SLOW_MS = 50
+/** A longer call, or a pause of the process, would hold the caller back long after it. */
+const MAX_COUNTED_MS = 1000
+/** A waiting request holds a connection and its body, which other callers need too. */
+const MAX_WAITING = { requests: 512, bytes: 16 * 1024 * 1024 }
+export const RETRY_AFTER_MS = 250
+
+/** The calls of one request. */
+export interface WaitingWork {
+  /** The number of calls that have not started. */
+  left: number
+  readonly bytes: number
+  /** Starts the next calls. Each must lead to `WorkAllowance.finish`. */
+  start(count: number): void
+}
+
+export class WorkAllowance {
+  /** The average duration of the latest calls. */
+  #costMs = 0
+  #measured = 0
+  /** The duration of the latest call, if it was slow. A new caller begins with a single call. */
+  #slowMs = MAX_COUNTED_MS
+  #inFlight = 0
+  /**
+   * Grows only while it holds calls back. A caller could otherwise show a few cheap transactions,
+   * and then have a thousand endless loops admitted at their price.
+   */
+  readonly #window = new FadingSum(WINDOW_HALF_LIFE_MS)
+  readonly #waiting = new Set<WaitingWork>()
+  #waitingBytes = 0
+
+  /** `budgetMs` returns how long the calls in flight should take together. */
+  constructor(private readonly budgetMs: () => number) {}
+
+  get isIdle(): boolean {
+    return this.#inFlight === 0 && this.#waiting.size === 0
+  }
+
+  /** Whether this many calls would start at once. */
+  hasRoomFor(count: number): boolean {
+    return this.#waiting.size === 0 && count <= this.#room
+  }
+
+  /** Starts the calls in order, as they find room. Returns `BUSY` instead if too many are waiting. */
+  add(work: WaitingWork): MusigError | undefined {
+    if (this.#waiting.size >= MAX_WAITING.requests || this.#waitingBytes >= MAX_WAITING.bytes)
+      return new MusigError('BUSY', this.explainWait(), { afterMs: RETRY_AFTER_MS })
+    this.#waiting.add(work)
+    this.#waitingBytes += work.bytes
+    this.startWaiting()
+    return undefined
+  }
+
+  /** Starts no further call of a request. */
+  remove(work: WaitingWork): void {
+    if (this.#waiting.delete(work)) this.#waitingBytes -= work.bytes
+  }
+
+  /** Ends a call, which has no duration if it did not run. Call `startWaiting` soon afterwards. */
+  finish(durationMs?: number): void {
+    this.#inFlight--
+    if (durationMs !== undefined) {
+      this.#slowMs = durationMs >= SLOW_MS ? durationMs : 0
+      this.#measured = Math.min(this.#measured + 1, AVERAGED_CALLS)
+      this.#costMs += (Math.min(durationMs, MAX_COUNTED_MS) - this.#costMs) / this.#measured
+    }
+    if (this.#waiting.size > 0 && FIRST_WINDOW + this.#window.value < this.#affordable) this.#window.add(2)
+  }
+
+  startWaiting(): void {
+    for (const work of this.#waiting) {
+      const count = Math.min(work.left, this.#room)
+      if (count <= 0) return
+      this.#inFlight += count
+      work.left -= count
+      if (work.left === 0) this.remove(work)
+      work.start(count)
+    }
+  }
+
+  explainWait(): string {
+    const cost = this.#measured > 0 ? `, which have recently taken ${this.#costMs.toFixed(1)} ms each` : ''
+    return `this token has used its share of the state machine for earlier transactions${cost}; send fewer at a time, or try again later`
+  }
+
+  get #affordable(): number {
+    return Math.max(1, Math.floor(this.budgetMs() / Math.max(this.#costMs, this.#slowMs)))
+  }
+
+  get #room(): number {
+    return Math.min(FIRST_WINDOW + Math.round(this.#window.value), this.#affordable) - this.#inFlight
+  }
+}
+
+/** A sum in which older amounts count less. */
+export class FadingSum {
+  #sum = 0
+  #at = performance.now()
+
+  constructor(private readonly halfLifeMs: number) {}
+
+  get value(): number {
+    return this.add(0)
+  }
+
+  add(amount: number): number {
+    const now = performance.now()
+    this.#sum = this.#sum * 0.5 ** ((now - this.#at) / this.halfLifeMs) + amount
+    this.#at = now
+    return this.#sum
+  }
+}

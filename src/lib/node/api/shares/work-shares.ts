@@ -1,0 +1,66 @@
+/** Gives each caller a `WorkAllowance`, and divides a token's budget among its holders. */
+import { dropOldest, getOrAdd } from '../../../base/collections.js'
+import type { Caller } from '../caller.js'
+import { FadingSum, WorkAllowance } from './work-allowance.js'
+
+/**
+ * How long one token's calls in flight should take. A token may use every signer at once, so it
+ * gets more than `min` only in proportion to its part, through this signer, of all recent work.
+ */
+const BUDGET_MS = { min: 250, max: 1000 }
+const RECENT_HALF_LIFE_MS = 5000
+/** The number of idle holders of a token whose costs are remembered. */
+const MAX_IDLE_HOLDERS = 4096
+
+interface Token {
+  recentMs: FadingSum
+  active: Map<string, WorkAllowance>
+  idle: Map<string, WorkAllowance>
+}
+
+export class WorkShares {
+  readonly #tokens = new Map<string, Token>()
+  readonly #active = new Set<Token>()
+  readonly #recentMs = new FadingSum(RECENT_HALF_LIFE_MS)
+
+  get isIdle(): boolean {
+    return this.#active.size === 0
+  }
+
+  /** Add work to the result at once, because an idle allowance may be forgotten. */
+  allowanceOf([name, ...names]: Caller): WorkAllowance {
+    const token = getOrAdd(this.#tokens, name, () => ({
+      recentMs: new FadingSum(RECENT_HALF_LIFE_MS),
+      active: new Map(),
+      idle: new Map(),
+    }))
+    const holder = JSON.stringify(names)
+    const known = token.idle.get(holder)
+    token.idle.delete(holder)
+    this.#active.add(token)
+    return getOrAdd(token.active, holder, () => known ?? new WorkAllowance(() => this.#budgetOf(token)))
+  }
+
+  /** Counts a transaction that the node has executed. It has no caller if it came another way. */
+  countWork(durationMs: number, caller: Caller | undefined): void {
+    this.#recentMs.add(durationMs)
+    if (caller) this.#tokens.get(caller[0])?.recentMs.add(durationMs)
+  }
+
+  startWaiting(): void {
+    for (const token of this.#active) {
+      for (const [holder, allowance] of token.active) {
+        allowance.startWaiting()
+        if (!allowance.isIdle) continue
+        token.active.delete(holder)
+        dropOldest(token.idle.set(holder, allowance), MAX_IDLE_HOLDERS)
+      }
+      if (token.active.size === 0) this.#active.delete(token)
+    }
+  }
+
+  #budgetOf({ recentMs, active }: Token): number {
+    const part = recentMs.value / Math.max(this.#recentMs.value, BUDGET_MS.max)
+    return Math.max(BUDGET_MS.min, part * BUDGET_MS.max) / Math.max(1, active.size)
+  }
+}
