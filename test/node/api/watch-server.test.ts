@@ -109,6 +109,14 @@ test('a token that holds all watches loses its newest one to another token', asy
   assert.match(await node.watch('key=a').then(String, String), /reached its limit/)
 })
 
+test('the many keys of one token do not go before the key of another', async () => {
+  const node = startNode()
+  const queryOf = (_: unknown, i: number) => Array.from({ length: 64 }, (_, k) => `key=${i}.${k}`).join('&')
+  const many = Array.from({ length: 40 }, queryOf).map((query) => node.watch(query))
+  await sees(await node.watch('key=b', 'second'), 'b=null@0')
+  assert.equal((await many.at(-1))?.values, [])
+})
+
 test('a key is sent after a change that was undone, but not after a write of the same value', async () => {
   const node = startNode()
   for (const key of ['same', 'undone']) node.write(key, '1')

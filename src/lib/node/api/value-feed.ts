@@ -13,6 +13,7 @@ import { MAX_SUBJECTS } from '../../core/model/result-messages.js'
 import type { StartedBatch } from '../../execution/started-batch.js'
 import { MAX_SALTED_SUBJECTS } from '../../protocols/results/salts.js'
 import { awaitTurn } from '../../system/shared-turns.js'
+import type { Caller } from './caller.js'
 import type { NodeStatusSource } from './node-status.js'
 
 /** A message counts as one more for each this many characters. */
@@ -58,6 +59,7 @@ export class ValueFeed {
   readonly #deferred = new Map<Watcher, { message: Message; unpaid: number }[]>()
   /** How many messages the feed has yet to pause for. */
   #debt = 0
+  readonly #callers = new WeakMap<Watcher, Caller>()
   #isRunning = false
   readonly #unsubscribe: () => void
 
@@ -71,7 +73,8 @@ export class ValueFeed {
   }
 
   /** Sends a watcher the present values of its keys, and then their changes. */
-  add(watcher: Watcher): void {
+  add(watcher: Watcher, caller: Caller): void {
+    this.#callers.set(watcher, caller)
     for (const key of watcher.keys) {
       getOrAdd(this.#watchers, key, () => new Set()).add(watcher)
       this.#queue(key, watcher)
@@ -192,7 +195,7 @@ export class ValueFeed {
     const round: Delivery[] = []
     let room: number = API_LIMITS.watchMessagesPerSecond
     let maxKeys: number = MAX_SUBJECTS
-    for (const [key, due] of [...this.#due]) {
+    for (const { key, due } of this.#dueInTurns()) {
       const ready = [...due].filter(({ isBusy }) => !isBusy)
       if (ready.some(({ isUser }) => isUser)) maxKeys = MAX_SALTED_SUBJECTS
       if (round.length >= maxKeys || room <= 0) break
@@ -206,6 +209,22 @@ export class ValueFeed {
       room -= ready.length * weightOf(value.text ?? '')
     }
     return round
+  }
+
+  /** The tokens take turns, or the 65,536 keys of one token's watches would hold the others back. */
+  #dueInTurns(): { key: string; due: Set<Watcher> }[] {
+    const messagesOf = new Map<string | undefined, number>()
+    const ranked = [...this.#due].map(([key, due]) => {
+      let rank = Number.POSITIVE_INFINITY
+      for (const watcher of due) {
+        const token = this.#callers.get(watcher)?.[0]
+        const earlier = messagesOf.get(token) ?? 0
+        messagesOf.set(token, earlier + 1)
+        rank = Math.min(rank, earlier)
+      }
+      return { key, due, rank }
+    })
+    return ranked.sort((a, b) => a.rank - b.rank)
   }
 
   #retry(round: readonly Delivery[], reason: string): void {

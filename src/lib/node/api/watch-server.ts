@@ -118,7 +118,7 @@ export class WatchServer {
     const lease = this.#unsent.lease()
     const watcher = new WatcherConnection(keys, channel, lease, this.options.userOf?.(request)?.grants)
     this.#watchers.add(watcher)
-    this.#feed.add(watcher)
+    this.#feed.add(watcher, caller)
     const unwatch = this.options.revocations.watch(request, ({ message }) => channel.close('revoked', message))
     const leave = this.#places.occupy(caller, (reason) => channel.close('unavailable', reason))
     return () => {
