@@ -39,6 +39,15 @@ test('the worst fact decides the verdict, and is named first', () => {
   assert.equal(verdictOn(changed({ signers })), ['Degraded', 'warn', ''])
 })
 
+test('a signer that has waited long for a batch is not healthy, and the batch is named', () => {
+  const healthy = sampleOverview(5)
+  const overdueBatch = { batchId: 'ab'.repeat(32), isMissing: true, waitedMs: 20_000 }
+  const signers = healthy.status.signers.map((one) => (one.index === 2 ? { ...one, overdueBatch } : one))
+  const overview = { ...healthy, status: { ...healthy.status, signers } }
+  assert.equal(verdictOn(overview), ['Degraded', 'warn', 'signer 2 is waiting for a batch'])
+  assert.match(healthOf(overview).warnings.join(), 'signer 2 has waited 20 s for batch abababababababab, which no')
+})
+
 test('a stall names what waits for whom, and an eviction is advised only if it can succeed', () => {
   const adviceOn = (overview: Overview) => healthOf(overview).warnings.join('\n')
   assert.match(adviceOn(sampleOverview(7, { proved: [3] })), /musig cluster replace 3.*musig cluster evict 3/)

@@ -3,6 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Transaction } from '../../src/lib/core/model/transaction.js'
+import { longTest } from '../long-run.js'
 import { tellStories } from './simulation/false-source.js'
 import { approvedByAll } from './simulation/operator.js'
 import { type Scenario, scenario } from './simulation/scenario.js'
@@ -95,6 +96,20 @@ test('--confirm gives a new peer the bound of a cluster that has grown from four
     await s.expectCaughtUp('peer 0', 2)
     assert.ok(s.cluster.traits['an invented snapshot'])
   }))
+
+longTest('a grown cluster has its present bound once all but one of the earlier signers are replaced', () =>
+  scenario({ n: 4, tolerance: '1/3', spareSigners: 8 }, async (s) => {
+    await s.commit(0)
+    for (let n = 4; n < 6; n++) await s.reconfigure('admit')
+    const changes = await hideAdmission(s)
+    for (const leaving of [1, 2, 3, 4, 5]) await s.reconfigure('replace', leaving)
+    await s.commit(0)
+    tellStories(s.cluster, [0, 7], () => ({ changes, executed: 1000 }))
+    await startPeer(s)
+    await s.expectCaughtUp('peer 0', 6)
+    assert.ok(s.cluster.traits['an invented snapshot'])
+  }),
+)
 
 test('a snapshot of a later epoch cannot claim to have no batch', () =>
   scenario({ n: 4, tolerance: '1/3' }, async (s) => {

@@ -3,6 +3,7 @@ import type { Id } from '../base/bytes.js'
 import type { SuspicionKind } from '../core/events-and-effects.js'
 import type { EvidenceKind } from '../core/model/evidence.js'
 import type { StateRecoveryProgress } from '../core/state-loss/state-recovery.js'
+import type { AwaitedBatch } from '../core/sync/awaited-batches.js'
 import type { StateSyncProgress } from '../protocols/state-sync/state-sync.js'
 import type { MachineStatus } from './machine-status.js'
 import type { LinkFault } from './signer-set.js'
@@ -249,6 +250,11 @@ export interface SignerStatusResponse extends NodeStatus {
   undecided: number
   /** The work that has waited longest; null if nothing waits. Earlier releases omit it. */
   oldestWait?: Wait | null
+  /**
+   * The undecided or missing batch for which a committed one has waited longest; null if there is
+   * none, or the wait has just begun. Earlier releases omit it.
+   */
+  awaitedBatch?: AwaitedBatch | null
   /** The number of executed batches of which only the summary and the receipts are kept. */
   pruned: number
   /** The evidence against provably faulty signers that this signer has stored. */

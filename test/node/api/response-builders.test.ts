@@ -67,6 +67,7 @@ function setUp() {
     beyondReach: () => undefined,
     stateSyncProgress: () => undefined,
     oldestWait: () => null,
+    awaitedBatch: () => undefined,
     storeBytes: () => 0,
     machineFiles: () => [],
     limits: () => [],
@@ -268,6 +269,9 @@ test('a signer is ready if it reaches a quorum, including itself', () => {
   assert.is(healthOf({ ...subject, connected: new Set([1, 2]) }), 'no quorum')
   const connected = new Set([1, 2, 3])
   assert.is(healthOf({ ...subject, connected }), 'ready')
+  const awaiting = (isMissing: boolean, waitedMs: number) =>
+    healthOf({ ...subject, connected, awaitedBatch: () => ({ batchId: 'ab'.repeat(32), isMissing, waitedMs }) })
+  assert.equal([awaiting(true, 60_000), awaiting(true, 100), awaiting(false, 60_000)], ['behind', 'ready', 'ready'])
   assert.is(healthOf({ ...subject, connected, lifeCycle: () => 'verifying-log' }), 'compares')
   assert.is(healthOf({ ...subject, connected, lifeCycle: () => 'lost-records', lost: () => 'its store' }), 'follows')
 })

@@ -12,7 +12,7 @@ import { clockWarnings } from './clock-skew.js'
 import type { ClusterStatus, SignerStatus } from './collect-status.js'
 import type { NodeFaultReport } from './fault-reports.js'
 import { orderWarnings } from './order-divergence.js'
-import { overdueLines } from './stall.js'
+import { overdueBatchLines, overdueLines } from './stall.js'
 import { divergedWarnings, engineWarnings, machineWarnings } from './state-machine-warnings.js'
 import { nonVotingWarnings } from './warn-about-non-participating-nodes.js'
 
@@ -74,11 +74,12 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
   const groups = groupsOf(links)
   const counts = current.flatMap(({ executed }) => executed ?? []).sort((a, b) => a - b)
   const usual = counts[counts.length >> 1] ?? 0
-  const conditionOf = ({ index, state, lie: strategy, executed }: SignerStatus) => {
+  const conditionOf = ({ index, state, lie: strategy, executed, overdueBatch }: SignerStatus) => {
     if (faults.evidence.some((proof) => proof.signers.includes(index))) return 'provably faulty'
     // The largest group is only waiting for the signers that are cut off from it.
     if (['no quorum', 'partitioned'].includes(state) && groups.length > 1)
       return groups[0]?.includes(index) ? WAITING : 'partitioned'
+    if (overdueBatch && (state === 'ready' || state === 'behind')) return 'waiting for a batch'
     if (state !== 'ready') return state === 'no quorum' ? WAITING : stateName(state)
     return strategy !== null ? 'Byzantine' : usual - (executed ?? usual) > BEHIND_BATCHES ? 'behind' : 'ready'
   }
@@ -171,6 +172,7 @@ function warningsOf(status: ClusterStatus, signers: readonly SignerHealth[], vot
     ...orderWarnings(status.orders),
     ...machineWarnings(status),
     ...overdueLines(status, absent),
+    ...overdueBatchLines(signers),
     ...(down.length > 0
       ? [`To start the signers that are down, run: ${start}${clusterFlagSuffix(status.cluster)}`]
       : []),

@@ -22,7 +22,9 @@ import type {
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { StateRecoveryProgress } from '../../core/state-loss/state-recovery.js'
+import type { AwaitedBatch } from '../../core/sync/awaited-batches.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
+import { isLongWait } from '../../node/api/oldest-wait.js'
 import { parseHead } from '../../replica/history/history-head.js'
 import type { ClusterFolder, ClusterRecord, PeerRecord, SignerRecord } from '../cluster-folder.js'
 import { attackOf, processName } from '../local/configure-byzantine-signers.js'
@@ -77,6 +79,8 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
   returning: StateRecoveryProgress | null
   /** The work that has waited longest; null if there is none, or the signer does not say. */
   oldestWait: Wait | null
+  /** The batch for which the signer has waited too long; null if there is none. */
+  overdueBatch?: AwaitedBatch | null
   /** The attack strategy; null for an honest signer. */
   lie: string | null
   executed: number | null
@@ -232,6 +236,7 @@ async function collectStatus(
         evictedIn: signer.evictedIn,
         returning: status?.returning ?? null,
         oldestWait: status?.oldestWait ?? null,
+        overdueBatch: status?.awaitedBatch ?? null,
         lie: attackOf(signer.index, record)?.strategy ?? null,
         knowsClusterTime: status?.clock?.confirmed ?? null,
         executed: status?.executed ?? null,
@@ -252,7 +257,7 @@ async function collectStatus(
   // The measurements of another epoch may refer to other signer indexes.
   const measured = clocks.flatMap(({ epoch, clock }) => (epoch === manifest.epoch ? clock : []))
   const briefSigners = reported.map((signer): SignerStatus => {
-    const { returning, publicKey } = signer
+    const { returning, publicKey, overdueBatch } = signer
     const awaits = returning?.awaits.flatMap((manifestIndex) => indexes.get(manifestIndex) ?? []) ?? []
     // A signer that cannot link may still be in an earlier epoch, with other indexes.
     const known = signer.epoch === manifest.epoch ? indexes : indexesIn(folder, record, signer.epoch)
@@ -262,6 +267,7 @@ async function collectStatus(
       linkProblems,
       seat: manifestIndexes.get(publicKey) ?? null,
       clockSkewMs: medianSkewMs(measured, manifestIndexes.get(publicKey) ?? -1),
+      overdueBatch: overdueBatch && isLongWait(manifest, overdueBatch) ? overdueBatch : null,
       returning: returning && { ...returning, awaits },
     }
   })

@@ -3,6 +3,7 @@
 import type { LimitUsage, Wait } from '../../contract/status.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { defaultExpiry } from '../../core/model/retention.js'
+import type { AwaitedBatch } from '../../core/sync/awaited-batches.js'
 import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
 import { AWAITED, isOverdue, stallThresholdOf } from '../../node/api/oldest-wait.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
@@ -78,4 +79,17 @@ export function overdueLines(
       ? `The cluster gets no votes from ${named(absent)}, and makes no progress with the others alone.`
       : `Every signer claims to vote. To see which ones the others find late or missing, run: musig inspect faults${at}`,
   ]
+}
+
+/** Names the batches for which signers have waited too long, with one line for equal waits. */
+export function overdueBatchLines(signers: readonly { index: number; overdueBatch?: AwaitedBatch | null }[]): string[] {
+  const waits = signers.flatMap(({ index, overdueBatch }) => (overdueBatch ? { ...overdueBatch, index } : []))
+  return waits.flatMap(({ index, batchId, isMissing }) => {
+    const alike = waits.filter((other) => other.batchId === batchId && other.isMissing === isMissing)
+    if (alike[0]?.index !== index) return []
+    const who = alike.length > 1 ? `signers ${signerRanges(alike.map((one) => one.index))} have` : `signer ${index} has`
+    const seconds = Math.round(Math.min(...alike.map(({ waitedMs }) => waitedMs)) / 1000)
+    const why = isMissing ? 'which no signer has supplied' : 'which is not decided'
+    return `${who} waited ${seconds} s for batch ${batchId.slice(0, SHOWN_ID_DIGITS)}, ${why}; bring back the signers that are down or cut off`
+  })
 }

@@ -11,7 +11,17 @@ import { checkResponse } from './response-check.js'
 /** The version, capabilities, limits and link problems have tolerant readers of their own. */
 const NODE_FIELDS = ['quorum', 'executed', 'machine', 'machineFiles', 'suspicion', 'sinks'] as const
 const DIGESTS = ['orderDigest', 'epochOrderDigest', 'executedDigest', 'machineDigest'] as const
-const SIGNER_FIELDS = ['name', 'epoch', 'undecided', 'oldestWait', 'returning', 'evidence', 'faults', 'clock'] as const
+const SIGNER_FIELDS = [
+  'name',
+  'epoch',
+  'undecided',
+  'oldestWait',
+  'awaitedBatch',
+  'returning',
+  'evidence',
+  'faults',
+  'clock',
+] as const
 const REQUIRED = ['health', 'connected'] as const
 const OPTIONAL = [...NODE_FIELDS, ...DIGESTS]
 

@@ -23,9 +23,13 @@ export const AWAITED: Record<Wait['awaits'], string> = {
 /** A batch normally needs at most one recovery, so this many timeouts mean that recovery fails. */
 const OVERDUE_RECOVERY_TIMEOUTS = 3
 
+export function isLongWait({ timing }: Manifest, { waitedMs }: Pick<Wait, 'waitedMs'>): boolean {
+  return waitedMs >= OVERDUE_RECOVERY_TIMEOUTS * timing.recoveryTimeoutMs
+}
+
 /** Whether a signer that calls itself ready has let work wait too long. */
-export function isOverdue({ timing }: Manifest, state: string, wait: Wait | null): wait is Wait {
-  return state === 'ready' && wait !== null && wait.waitedMs >= OVERDUE_RECOVERY_TIMEOUTS * timing.recoveryTimeoutMs
+export function isOverdue(manifest: Manifest, state: string, wait: Wait | null): wait is Wait {
+  return state === 'ready' && wait !== null && isLongWait(manifest, wait)
 }
 
 /**
