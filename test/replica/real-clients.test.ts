@@ -3,12 +3,17 @@
 /** The library's client against the API of simulated replicas. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { MusigError } from '../../src/lib/base/errors.js'
+import { Client } from '../../src/lib/client/client.js'
 import { formatTraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import { simulateReplicas, sweptVariation } from './simulation/run.js'
+import { replaceProperties } from './simulation/virtual-globals.js'
+
+const SEED = 4_000_000_029
 
 async function tracedRun() {
   const lines: string[] = []
-  const outcome = await simulateReplicas(sweptVariation(4000000029), {
+  const outcome = await simulateReplicas(sweptVariation(SEED), {
     trace: (line) => lines.push(formatTraceLine(line)),
   })
   return { outcome, lines }
@@ -22,5 +27,28 @@ test('a seed gives the same run, with every request and outcome of its clients',
   for (const [i, line] of first.lines.entries()) assert.is(second.lines[i], line)
   assert.equal(second.outcome, first.outcome)
 })
+
+const { submit } = Client.prototype
+const FAULTS: [found: RegExp, methods: Partial<Client>][] = [
+  [/after close/, { close() {} }],
+  [
+    /took effect after the definite error/,
+    {
+      async submit(this: Client, transaction, options) {
+        const result = await submit.call(this, transaction, options)
+        // The last client of a run must be served, and gives only a timeout.
+        if (!options?.wait) return result
+        throw new MusigError('REJECTED', 'a false rejection')
+      },
+    },
+  ],
+]
+
+for (const [found, methods] of FAULTS)
+  test(`a run finds a faulty client: ${found.source}`, async () => {
+    const restore = replaceProperties(Client.prototype, methods)
+    const { violations } = await simulateReplicas(sweptVariation(SEED)).finally(restore)
+    assert.match(violations[0] ?? '', found)
+  })
 
 test.run()

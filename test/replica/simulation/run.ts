@@ -47,6 +47,7 @@ import { virtualizeProcess } from './virtual-globals.js'
 import { drawsHistories, WrittenHistories } from './written-histories.js'
 
 const RUN_LIMIT_MS = 3_600_000
+const START_MS = 1_000
 const CALM_MS = 5_000
 
 export const replicaSweep: Sweep = {
@@ -73,6 +74,7 @@ async function clientCourse(cluster: Cluster, client: Client): Promise<void> {
   const [users, operator] = [new Users(cluster), new Operator(cluster)]
   const faults = new Faults(cluster, operator)
   cluster.spawn(operator.attend())
+  await cluster.sleep(START_MS)
   cluster.spawn(client.load())
   users.start(() => client.isLoading)
   await cluster.sleep(CALM_MS)

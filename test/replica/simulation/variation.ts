@@ -202,6 +202,7 @@ export function withClientFocus(variation: Variation): Variation {
     ...{ hasRealClients: true, hasClientFocus: true, n: variation.tolerance === '1/3' ? dice.pick([4, 4, 5]) : 5 },
     ...{ attack: undefined, peers: 0, rounds: 1, deltaMs: 0, fanout: 8, hasSigningThread: false, batchSize: 100 },
     ...{ retentionSeconds: dice.pick([0, 4, 3600, 3600]), snapshotEvery: 0, checkpointWork: [undefined] },
+    hopTimeoutMs: 400,
     overrides: [
       ...variation.overrides.filter(([table]) => table === platform || table === RECENT_CHANGES),
       [CACHE_PAGES, { min: 256, max: 256 }],

@@ -64,7 +64,7 @@ const AT_ONCE_MS = 0.5
 /** Δ also covers the disk writes and signatures that a message waits for. */
 const LATE_MS = DELTA_MS - 10
 const MAX_STALL_MS = 3_000
-const LAG_MS = 200
+const LAG_MS = 700
 const REDIAL_MS = 250
 /** Longer than state sync waits for links before it chooses a source. */
 const HEAD_START_MS = 700
@@ -72,7 +72,7 @@ const HEAD_START_MS = 700
 export class VirtualNetwork {
   /** The share of frames that hold up their link for much longer than Δ. */
   stallShare: number
-  /** These nodes hear all others late. */
+  /** Certificates leave late for these nodes, so that they vote in time and yet lag. */
   lagging: readonly Node[] = []
   interceptor: Interceptor | undefined
   /** Lets a scenario replace a message between two named nodes, or drop it by returning undefined. */
@@ -122,8 +122,10 @@ export class VirtualNetwork {
           if (message) this.interceptor?.observe(message)
           if (message && node.isByzantine && own?.isSigner && this.interceptor?.intercept(to, message)) return
           const sent = message && this.tamper ? this.tamper(node.name, wire.to.node.name, message) : message
-          const delayMs = this.#delayOf(message, wire.to.node) + this.lagMs(node, wire.to.node)
-          if (sent === message) this.#send(wire, frame, delayMs)
+          const delayMs = this.#delayOf(message, wire.to.node)
+          if (sent?.type === 'certificate' && this.lagging.includes(wire.to.node))
+            this.time.after(LAG_MS, () => own?.wires.get(to) === wire && this.#send(wire, frame, delayMs))
+          else if (sent === message) this.#send(wire, frame, delayMs)
           else if (sent) this.#send(wire, encodeMessage(this.#codec, sent), delayMs)
           if (message) onSend(message, sender)
         },
@@ -140,10 +142,6 @@ export class VirtualNetwork {
         for (const endpoint of started) this.#close(endpoint, isAbrupt)
       },
     }
-  }
-
-  lagMs(from: Node, to: Node): number {
-    return this.lagging.includes(to) && !this.lagging.includes(from) ? LAG_MS : 0
   }
 
   /** The numbers of a signer's open links. */

@@ -11,11 +11,12 @@ import type { Liar } from './liar.js'
 import { type Carry, VirtualSocket } from './virtual-socket.js'
 
 const LATE_MS = [100, 600, 2_500, 8_000]
+const FAR_MS = 100
 
 export interface NetworkHabits {
   /** The share of packets that are late, or with which a connection is lost. */
   faultShare: number
-  /** The client is as far from each signer as this node is, and is cut off together with it. */
+  /** The client is cut off together with this node. If that lags, the current signers are far away. */
   beside: Host | undefined
 }
 
@@ -62,13 +63,14 @@ export class ClientNetwork {
     const { cluster, dice, habits } = this
     const { time, network } = cluster
     const beside = host === this.liar?.host ? undefined : habits.beside?.identity
+    const isFar = beside && network.lagging.includes(beside) && !network.lagging.includes(host.identity)
     let [busyUntil, isLost] = [0, false]
     return (arrive) => {
       const fault = dice.chance(habits.faultShare) && dice.pick(['late', 'late', 'reset', 'silence'])
       isLost ||= fault === 'silence' || (beside !== undefined && network.isCut(beside, host.identity))
       if (isLost) return
       const delayMs = fault === 'late' ? dice.pick(LATE_MS) : 1 + dice.upTo(8)
-      busyUntil = Math.max(busyUntil, time.now + delayMs + (beside ? network.lagMs(host.identity, beside) : 0))
+      busyUntil = Math.max(busyUntil, time.now + delayMs + (isFar ? FAR_MS : 0))
       time.at(busyUntil, () => host.whenThawed(fault === 'reset' ? reset : arrive))
     }
   }

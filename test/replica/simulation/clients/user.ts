@@ -28,6 +28,11 @@ export class User {
   readonly #seen = new Map<string, number>()
   readonly #uncertain: Transaction[] = []
   readonly #secretKey: Uint8Array
+  /**
+   * A plain user has ample timeouts, and only submits and reads. Failovers, watches and fresh reads
+   * all bring a session up to date, so a user that mixes them hides the faults of sessions.
+   */
+  readonly #isPlain: boolean
 
   constructor(
     private readonly cluster: Cluster,
@@ -35,11 +40,12 @@ export class User {
     readonly client: CheckedClient,
   ) {
     this.#secretKey = dice.bytes(32)
+    this.#isPlain = dice.chance(0.5)
   }
 
   act(mayWrite: boolean): Promise<unknown> {
     const { dice } = this
-    const [timeoutMs, key] = [dice.pick(TIMEOUTS_MS), dice.pick(KEYS)]
+    const [timeoutMs, key] = [this.#isPlain ? Math.max(...TIMEOUTS_MS) : dice.pick(TIMEOUTS_MS), dice.pick(KEYS)]
     if (mayWrite && dice.chance(0.5)) {
       if (dice.chance(0.25)) return this.submitIndirect(timeoutMs)
       const repeated = dice.chance(0.3) ? this.#uncertain.splice(0, 1) : []
@@ -47,9 +53,10 @@ export class User {
       const transactions = Array.from({ length: dice.pick([1, 1, 1, 3]) }, () => this.#newTransaction(key))
       return this.#submit(transactions, timeoutMs, false)
     }
-    if (dice.chance(0.06)) return this.watch([...new Set([key, dice.pick(KEYS)])], timeoutMs, dice.pick([300, 5_000]))
-    if (dice.chance(0.06)) return Promise.all(KEYS.slice(1).map((one) => this.read(one, dice.pick(TIMEOUTS_MS))))
-    return dice.chance(0.08) ? this.#lookUp(timeoutMs) : this.read(key, timeoutMs)
+    if (this.#isPlain) return this.read(key, timeoutMs)
+    if (dice.chance(0.1)) return this.watch([...new Set([key, dice.pick(KEYS)])], timeoutMs, dice.pick([300, 5_000]))
+    if (dice.chance(0.1)) return Promise.all(KEYS.slice(1).map((one) => this.read(one, dice.pick(TIMEOUTS_MS))))
+    return dice.chance(0.15) ? this.#lookUp(timeoutMs) : this.read(key, timeoutMs)
   }
 
   /** Some transactions expire too soon or too late, or have a wrong or a needless signature. */
@@ -140,7 +147,7 @@ export class User {
   /** Reads a key, or the range that holds only this key. */
   async read(key: string, timeoutMs: number): Promise<boolean> {
     const [{ history }, { dice }] = [this.cluster, this]
-    const [isRange, fresh, verifyAge] = [dice.chance(0.4), dice.chance(0.08), dice.chance(0.05)]
+    const [isRange, fresh, verifyAge] = [dice.chance(0.4), !this.#isPlain && dice.chance(0.15), dice.chance(0.05)]
     const path = isRange ? `${key}*` : key
     const least = Math.max(this.#seen.get(key) ?? 0, fresh ? history.listOf(key).length : 0)
     const what = `read ${path}${fresh ? ' fresh' : ''}`
@@ -153,6 +160,7 @@ export class User {
       ? (value as { entries: { key: string; value: List }[] }).entries
       : [{ key, value: value as List }]
     const ids = entries.find((entry) => entry.key === key)?.value?.ids ?? []
+    this.cluster.log(this.client.habits, `${what}: ${ids.length} of ${history.listOf(key).length} writes`)
     this.#see(key, ids.length)
     this.lastChecks.push(() => {
       assert.deepEqual(ids, history.listOf(key).slice(0, ids.length), `“${what}” returned a false value`)

@@ -49,7 +49,7 @@ export class Users {
   start(goesOn: () => boolean): void {
     const [{ cluster }, dice] = [this, this.#dice]
     // A stale answer needs honest signers that lag, and yet respond.
-    if (!cluster.variation.isSynchronous && dice.chance(0.5)) {
+    if (cluster.variation.hasClientFocus && dice.chance(0.5)) {
       const honest = dice.shuffled(cluster.members.filter((host) => host !== this.#liar))
       cluster.network.lagging = honest.slice(0, Math.floor(honest.length / 2)).map(({ identity }) => identity)
       cluster.traits['a lagging minority'] = true
