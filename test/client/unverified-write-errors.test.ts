@@ -16,11 +16,12 @@ import type { TransactionSenderOptions } from '../../src/lib/client/submitting/t
 import { VerifyingSender } from '../../src/lib/client/submitting/verifying-sender.js'
 import { Culprits } from '../../src/lib/client/verifying/culprits.js'
 import { MatchingReplies } from '../../src/lib/client/verifying/matching-replies.js'
+import { SeenHeights } from '../../src/lib/client/verifying/seen-heights.js'
 import type { Verification } from '../../src/lib/client/verifying/verify-results.js'
 import type { ClusterConnection } from '../../src/lib/cluster/open-cluster-client.js'
 import { submitSigned } from '../../src/lib/cluster/submission/submit-one.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
-import type { Transaction } from '../../src/lib/core/model/transaction.js'
+import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 
 const SIGNERS = [0, 1, 2, 3]
@@ -65,12 +66,13 @@ function answeredWith(...responses: [status: number, document: object][]): Post 
   }
 }
 
-/** Submits these transactions together to signer 0, and returns the error of the first. */
-async function errorOf(
+/** Submits these transactions together to signer 0, and returns the outcome of the first. */
+async function outcomeOf(
   transactions: Transaction[],
   post: TransactionSenderOptions['post'],
   changes = {},
-): Promise<MusigError> {
+  culprits = new Culprits(),
+): Promise<unknown> {
   const endpoints = SIGNERS.map(
     (node) => ({ node, name: `signer ${node}`, publicKey: `0${node}`, url: new URL(`mock:${node}`) }) as Endpoint,
   )
@@ -79,7 +81,7 @@ async function errorOf(
   const canCommit = async () => true
   const verification = {
     nodes: {
-      culprits: new Culprits(),
+      culprits,
       order: () => endpoints,
       endpointOf: (signer: number) => endpoints[signer],
       indexOf: ({ node }: Endpoint) => node,
@@ -87,6 +89,7 @@ async function errorOf(
     },
     verifier: {
       manifest,
+      heights: new SeenHeights(),
       followClusterFile: async () => {},
       crypto: async () => loadCrypto(),
       replies: () => new MatchingReplies(() => manifest),
@@ -103,11 +106,16 @@ async function errorOf(
     describeSigners: () => 'a signer',
   })
   const options = { to: 0, timeoutMs: 10_000, wait: 'executed', again: false, ...changes } as const
-  const [error] = await Promise.all(
+  const [outcome] = await Promise.all(
     transactions.map((one) => sender.submit(one, options).catch((thrown: unknown) => thrown)),
   )
   sender.close()
   selector.close()
+  return outcome
+}
+
+async function errorOf(...submission: Parameters<typeof outcomeOf>): Promise<MusigError> {
+  const error = await outcomeOf(...submission)
   assert.instance(error, MusigError)
   return error as MusigError
 }
@@ -215,6 +223,26 @@ test('a response that cannot be read is not definite', async () => {
   const request = { body: Uint8Array.of(0), wait: 'executed', timeoutMs: 60_000, prove: false, onPart() {} } as const
   const outcome = await answeredWith([500, []])(request).catch(({ code, definite }) => [code, definite])
   assert.equal(outcome, ['BAD_ENCODING', false])
+})
+
+test('a signer is not blamed for rejecting a signature that another has removed', async () => {
+  const txId = transactionId('00'.repeat(32), TRANSACTION)
+  const result = { txId, batchId: txId, position: { k: 1 }, index: 0, status: 'executed', receipt: { ok: true } }
+  const post = async (signer: number) => {
+    if (signer === 1) throw new MusigError('REJECTED', 'the transaction was rejected: its signature is wrong')
+    return { results: [result], shared: [], receipts: [] }
+  }
+  for (const signature of [null, new Uint8Array(64)]) {
+    const blamed: unknown[] = []
+    const outcome = await outcomeOf(
+      [{ ...TRANSACTION, signature }],
+      post,
+      {},
+      new Culprits(({ node }) => blamed.push(node)),
+    )
+    assert.not.instance(outcome, Error)
+    assert.equal(blamed, signature ? [] : [1])
+  }
 })
 
 test.run()

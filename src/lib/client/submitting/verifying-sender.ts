@@ -218,7 +218,7 @@ export class VerifyingSender extends TransactionSender {
       )
     if (result && write.outcome instanceof Error && !hasCode(write.outcome, 'BUSY'))
       nodes.culprits.avoid(nodes.endpointOf(first.signer))
-    if (result && isExecuted(result)) this.#reportRejections(poll, transaction)
+    if (result && isExecuted(result)) await this.#reportRejections(poll, transaction)
     return outcome
   }
 
@@ -235,12 +235,17 @@ export class VerifyingSender extends TransactionSender {
 
   /**
    * Reports the signers that rejected an executed transaction. An honest signer may do that if its
-   * clock is wrong, or if it is in another epoch than a reconfiguration needs.
+   * clock is wrong, or if it is in another epoch than a reconfiguration needs. It also rejects a
+   * wrong signature, although a copy with the right one, or with none, has the same id.
    */
-  #reportRejections({ replies }: SignerPoll, { deps }: Transaction): void {
-    for (const [signer, reply] of isReconfiguration(deps) ? [] : replies)
-      if (reply instanceof Error && isRejection(reply) && !isAboutExpiry(reply))
-        this.verification.nodes.culprits.report(signer, 'the rejection of a transaction that was executed')
+  async #reportRejections({ replies }: SignerPoll, transaction: Transaction): Promise<void> {
+    const { nodes, verifier } = this.verification
+    const rejections = [...replies].filter(
+      ([, reply]) => reply instanceof Error && isRejection(reply) && !isAboutExpiry(reply),
+    )
+    if (rejections.length === 0 || isReconfiguration(transaction.deps)) return
+    if (ownObjection(await verifier.crypto(), verifier.manifest, transaction, true)) return
+    for (const [signer] of rejections) nodes.culprits.report(signer, 'the rejection of a transaction that was executed')
   }
 
   #canCommit(signer: Endpoint): Promise<boolean> {
