@@ -29,7 +29,7 @@ export function coreSweep(plan: SweepPlan): Sweep & SweepPlan {
 export function sweepOfSizes(sizes: readonly number[], plans: readonly SweepPlan[]): Sweep {
   return {
     description: `The tolerance 1/3 with ${Math.min(...sizes)} to ${Math.max(...sizes)} signers`,
-    goal: 'runs that reached their goal',
+    goal: 'reached goals',
     run(seed, options) {
       const dice = new Dice(`sizes/${seed}`)
       const [plan, size] = [dice.pick(plans), dice.pick(sizes)]

@@ -149,7 +149,7 @@ export function treeOf(batchId: Id, root: number, parameters: TreeParameters, ba
  * Returns the fanout of a batch's tree (TREE-4). Of the trees with the fewest levels that the
  * manifest allows, it chooses the narrowest, because a wider one would only cost bandwidth.
  */
-function fanoutOf({ n, tree, treeBytes }: TreeParameters, batchBytes: number): number {
+export function fanoutOf({ n, tree, treeBytes }: TreeParameters, batchBytes: number): number {
   if (treeBytes === undefined) return tree.fanout
   const widest = Math.max(2, Math.min(tree.fanout, Math.floor(treeBytes / batchBytes)))
   const depth = depthWith(widest, n)

@@ -1,0 +1,29 @@
+// runs in CI
+/** The sweeps combine the lock round with the rules of large clusters and with every kind of tree. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
+import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
+import { FIRST_SEED_WITH_VARIED_TREES } from '../../scripts/fault-tests/tree-variation.js'
+import { present } from '../../src/lib/base/errors.js'
+import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
+
+const CASES = [
+  { name: 'byzantine', skipped: 0, seeds: 12, reached: ['flat trees', 'trees that follow the size of a batch'] },
+  { name: 'large', skipped: 14, seeds: 3, reached: ['19 signers', '31 signers'] },
+]
+
+for (const { name, skipped, seeds, reached } of CASES)
+  test(`the sweep ${name} recovers along a tree, and has ${reached.join(' and ')}`, async () => {
+    let isForwarded = false
+    const trace = ({ what, data }: TraceLine) => {
+      isForwarded ||= what === 'message' && (data as { type: string }).type === 'forwarded'
+    }
+    const options = { first: FIRST_SEED_WITH_VARIED_TREES + skipped, seeds, isOneThird: true, trace }
+    const { failures, traits } = await runSweep(present(SWEEPS[name], 'a sweep'), { ...options, priority: 'epoch' })
+    assert.equal(failures, [])
+    for (const trait of reached) assert.ok(traits[trait], trait)
+    assert.ok(isForwarded, 'no ballot ran along a tree')
+  })
+
+test.run()
