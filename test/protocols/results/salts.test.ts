@@ -55,6 +55,22 @@ test('a certificate that a user shares with any other callers is salted', () => 
   for (const [i, { outcome }] of calls.entries()) assertSalted(outcome, `own ${i}`)
 })
 
+test('calls need no salts only if they name the same user', () => {
+  const { cluster, certify, assertSalted, salts } = start()
+  for (const key of ['a', 'b', 'c']) certify('user:ann', key)
+  cluster.run(100)
+  assert.is(salts.size, 0)
+  for (const [one, other] of [
+    ['user:ann', 'user:bob'],
+    ['user:ann', 'user'],
+    ['user', 'user'],
+  ] as const) {
+    const [, call] = [certify(one, 'in flight'), certify(one, 'a'), certify(other, 'b')]
+    cluster.run(100)
+    assertSalted(call.outcome, 'a')
+  }
+})
+
 test('one call for several users is salted', () => {
   const { cluster, certify, assertSalted } = start()
   const call = certify('users', 'a', 'b', 'c')

@@ -17,9 +17,10 @@ export type ShareKeys = 'bls' | 'link'
 
 /**
  * Who gets the proofs from a certificate: readers of everything, one user who gets all requested
- * subjects, or several users who each get some of them.
+ * subjects, or several users who each get some of them. `user:NAME` also says that this user may
+ * know all facts of the subjects, so that its calls need no salts among themselves.
  */
-export type Audience = 'unrestricted' | 'user' | 'users'
+export type Audience = 'unrestricted' | 'user' | `user:${string}` | 'users'
 
 /** Signs and verifies shares with link keys. */
 export interface LinkSigning {

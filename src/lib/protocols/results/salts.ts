@@ -9,9 +9,11 @@ import { type Subtree, subjectName, valueSubtree } from './subjects.js'
 
 export const MAX_SALTED_SUBJECTS = MAX_SUBJECTS / 2
 
-/** Whether a user would get a proof that omits some of the subjects of these calls. */
+/** Whether a user would get a proof that omits subjects which it may not know. */
 export function needsSalts(calls: readonly { audience: Audience }[]): boolean {
-  return calls.some(({ audience }) => audience === 'users' || (audience === 'user' && calls.length > 1))
+  const first = calls[0]?.audience
+  if (first === 'users' || calls.some(({ audience }) => audience !== first)) return true
+  return first === 'user' && calls.length > 1
 }
 
 /**

@@ -8,8 +8,10 @@ import { randomUUID } from 'node:crypto'
 import type { Id } from '../../base/bytes.js'
 import type { KeyValue } from '../../contract/proofs.js'
 import type { StartedBatch } from '../../execution/started-batch.js'
+import { GRANTS_PREFIX } from '../../machines/grants.js'
 import { valueHash } from '../../machines/keyed-state-digest.js'
 import type { StoredValue } from '../../machines/keyed-state-machine.js'
+import { hasGrants } from '../../machines/state-machine-versions.js'
 import type { ValueFact } from '../../protocols/results/facts.js'
 import type { ValueChange } from '../../storage/value-store.js'
 import type { ExecutedState, Unavailable } from './receipt-facts.js'
@@ -18,6 +20,8 @@ import type { ExecutedState, Unavailable } from './receipt-facts.js'
 export const RECENT_CHANGES = { batches: 4096, keys: 65_536 }
 /** How many batches that left a key unchanged are searched for its earlier value. */
 const MAX_UNCHANGED_HEIGHTS = 64
+/** No reader has such a name, so a state machine with grants cannot write such a key (GRANT-5). */
+const SALT_PREFIX = `${GRANTS_PREFIX}salt:`
 
 type BatchFilter = (height: number, position: number) => boolean
 
@@ -25,6 +29,7 @@ export class ValuesByHeight {
   /** The latest committed batches, oldest first. */
   readonly #recent = new Map<Id, { epoch: number; changes: readonly ValueChange[] }>()
   #recentKeys = 0
+  readonly #unusedKey = randomUUID()
 
   constructor(
     private readonly state: ExecutedState,
@@ -59,6 +64,8 @@ export class ValuesByHeight {
     const committedEpoch = this.#epochAfter(executor.executedBatches)
     if (epoch !== committedEpoch) return epoch < committedEpoch ? 'never' : 'later'
     if (!executor.machine.values) return 'never'
+    if (key.startsWith(SALT_PREFIX) && hasGrants(executor.runtime.name ?? ''))
+      return { type: 'value', epoch, key, height, valueHash: null }
     const earlier = this.#hashBeforeNextChange(epoch, key, height)
     if (earlier === 'never') return earlier
     if (earlier) return { type: 'value', epoch, key, height, valueHash: earlier.hash }
@@ -87,9 +94,9 @@ export class ValuesByHeight {
 
   /** Returns the facts about `count` keys that nobody can guess, unless the state cannot be read. */
   randomAbsentKeys(count: number): ValueFact[] | undefined {
-    const keys = Array.from({ length: count }, () => randomUUID())
+    const keys = Array.from({ length: count }, () => SALT_PREFIX + randomUUID())
     // All unused keys have the same height.
-    const [first] = this.read(keys.slice(0, 1), this.state.executor.executedBatches) ?? []
+    const [first] = this.read([this.#unusedKey], this.state.executor.executedBatches) ?? []
     return (
       first && keys.map((key) => ({ type: 'value', epoch: first.epoch, key, height: first.height, valueHash: null }))
     )

@@ -36,17 +36,28 @@ export const grantOwn = (name: string) => ['grant', publicKeyOf(name), `${name}:
 
 export type UserCluster = Awaited<ReturnType<typeof startUserCluster>>
 
-export async function startUserCluster(n: number, settings: Partial<SignerConfig> = {}, rules?: number) {
+export async function startUserCluster(
+  n: number,
+  { isRemote, ...settings }: Partial<SignerConfig> & { isRemote?: true } = {},
+  rules?: number,
+) {
   const machine = keyedName(`sha256:${createHash('sha256').update(APPLICATION).digest('hex')}`, DEFAULT_BUDGETS, rules)
-  const files = await clusterFiles(n, 'users', undefined, 0, { machine, timeBoundMs: 60_000 })
-  const { addresses, manifest } = files
+  const files = await clusterFiles(n, 'users', isRemote && '127.0.0.1', 0, { machine, timeBoundMs: 60_000 })
+  const { manifest } = files
+  const addresses = files.addresses.map((address) => (isRemote ? address.replace('http:', 'https:') : address))
   const [access, machineFile] = [join(files.folder, 'access.json'), join(files.folder, 'application.mjs')]
   writeFileSync(machineFile, APPLICATION)
   const tokens = {
     page: await addToken(access, { name: 'page', role: 'user' }),
     limited: await addToken(access, { name: 'limited', role: 'user', perSecond: 200 }),
   }
-  const configs = files.configs.map((config) => ({ ...config, access, machineFile, ...settings }))
+  const configs = files.configs.map((config, i) => ({
+    ...config,
+    ...(isRemote && { api: addresses[i] }),
+    access,
+    machineFile,
+    ...settings,
+  }))
   const signers = await Promise.all(configs.map((_, index) => startSigner({ configs }, index)))
   const operator = new Client({ addresses, manifest, token: TOKEN })
   const clients = [operator]

@@ -289,6 +289,17 @@ test('a pruned result names no key of others, and an older engine grants nothing
   }
 })
 
+test('a signer serves users over TLS only if it has a list of peers', async () => {
+  for (const listedPeersOnly of [true, false]) {
+    const remote = await startUserCluster(1, { isRemote: true, listedPeersOnly })
+    const client = remote.clientOf('ann')
+    const read = client
+      .submitJson([grantOwn('ann')], { deps: 'auto', timeoutMs })
+      .then(() => client.read('ann:*', { timeoutMs }))
+    assert.match(await errorOf(read).finally(remote.stop), listedPeersOnly ? 'no error' : '--listed-peers-only')
+  }
+})
+
 // This test comes last, because it leaves signer 0 unusable.
 test('a user is told that a node has halted or diverged, but not why', async () => {
   const { socket, messages } = openSocket('ann', '/api/watch?key=ann:1')

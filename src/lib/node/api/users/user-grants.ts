@@ -8,6 +8,8 @@ import type { NodeStatusSource } from '../node-status.js'
 import { HttpError } from '../request-validation.js'
 
 const MAX_PARSED_LISTS = 256
+/** A shorter text is parsed again, so that the many short lists do not displace the long ones. */
+const LONG_LIST_LENGTH = 256
 
 /** Never `NOT_FOUND`, which a client takes for a verified absence if enough signers send it. */
 class NotGranted extends HttpError {
@@ -29,7 +31,7 @@ export class UserGrants {
   /** What each of the two keys held after a number of batches. */
   readonly #latest: ({ batches: number; grants: readonly string[] } | undefined)[] = []
 
-  /** All users of a node share `parsed`, which has recent lists by their stored text. */
+  /** All users of a node share `parsed`, which has recent long lists by their stored text. */
   constructor(
     private readonly state: Pick<NodeStatusSource, 'executor' | 'results' | 'manifest'>,
     private readonly publicKey: string,
@@ -94,7 +96,12 @@ export class UserGrants {
     if (latest?.batches === batches) return latest.grants
     const text = this.state.results.values.read([this.keys[index]], batches)?.[0]?.text
     if (text === undefined) return undefined
-    const grants = text === null ? [] : getOrAdd(this.parsed, text, () => grantsIn(text))
+    const grants =
+      text === null
+        ? []
+        : text.length < LONG_LIST_LENGTH
+          ? grantsIn(text)
+          : getOrAdd(this.parsed, text, () => grantsIn(text))
     dropOldest(this.parsed, MAX_PARSED_LISTS)
     this.#latest[index] = { batches, grants }
     return grants
