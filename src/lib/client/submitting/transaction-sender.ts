@@ -125,6 +125,7 @@ export class TransactionSender {
   #pending = new Set<PendingTransaction>()
   /** The moving average of the response latency, in milliseconds. */
   #averageLatencyMs = 0
+  #latencySamples = 0
   #isClosed = false
   #isWatchingDeadlines = false
   protected readonly verifies: boolean = false
@@ -333,8 +334,7 @@ export class TransactionSender {
       )
     }
     const onPart = (part: object) => {
-      if (!isFirstPart)
-        this.#averageLatencyMs += LATENCY_SMOOTHING * (performance.now() - sentAt - this.#averageLatencyMs)
+      if (!isFirstPart) this.#recordLatency(performance.now() - sentAt)
       isFirstPart = false
       receive(part)
       if (!isPacedByCopies) acknowledge()
@@ -397,6 +397,15 @@ export class TransactionSender {
       waiting.end()
       acknowledge()
     }
+  }
+
+  /**
+   * The first responses count equally. With an average that rose slowly from 0, new clients would
+   * take a busy signer for dead, and their failover would cause conflicting batches.
+   */
+  #recordLatency(latencyMs: number): void {
+    const weight = Math.max(LATENCY_SMOOTHING, 1 / ++this.#latencySamples)
+    this.#averageLatencyMs += weight * (latencyMs - this.#averageLatencyMs)
   }
 
   /** Returns the function that reads the response to one request. This sender believes it. */
