@@ -86,6 +86,8 @@ function lying(change: Change, usedUndeclaredKey: boolean): Lies {
     async respond({ pathname }, forward) {
       const response = await forward()
       if (pathname === '/api/deps') return change(response)
+      // The client then asks about each transaction alone.
+      if (pathname === '/api/key-searches') return withDocument(response, () => ({ found: [] }))
       return pathname.startsWith('/api/deps/') ? withDocument(response, () => ({ usedUndeclaredKey })) : response
     },
   }
@@ -280,6 +282,42 @@ test('keys that cannot be declared, old signers and invalid input give definite 
   const headers = { 'content-type': 'application/json', 'musig-capabilities': 'dry-run' }
   for (const proxy of cluster.proxies) proxy.lies = { respond: async () => ({ status: 405, headers, body }) }
   await refused({}, 'UNSUPPORTED', /signer 0, signer 1, signer 2 do not support finding.*upgrade them/)
+})
+
+test('concurrent searches share a request without signatures, and one that fails affects no other', async () => {
+  const { client } = cluster.connect()
+  const operations = [
+    { op: 'write', key: 'first' },
+    { op: 'many', sequence: 65 },
+    { op: 'write', key: 'last' },
+  ]
+  const submit = (operation: object) =>
+    client.submitJson(operation, auto).then(
+      ({ transaction }) => transaction.deps,
+      ({ code }: MusigError) => code,
+    )
+  assert.equal(await Promise.all(operations.map(submit)), [['first'], 'BAD_INPUT', ['last']])
+  const body = cluster.liar.bodies[cluster.liar.requests.findIndex((url) => url.startsWith('/api/key-searches'))]
+  assert.equal(
+    JSON.parse(String(body)).transactions.map(({ signature }: { signature: unknown }) => signature),
+    [null, null, null],
+  )
+})
+
+test('the keys from a group of searches are checked like any others', async () => {
+  const { client, culprits } = cluster.connect()
+  cluster.liar.lies = {
+    respond: async ({ pathname }, forward) =>
+      pathname === '/api/key-searches'
+        ? withDocument(await forward(), () => ({ found: [['musig:epoch'], 7], ageMs: 0 }))
+        : forward(),
+  }
+  const results = await Promise.all(['a', 'b'].map((key) => client.submitJson({ op: 'write', key }, auto)))
+  assert.equal(
+    results.map(({ transaction }) => transaction.deps),
+    [['a'], ['b']],
+  )
+  assert.match(culprits.join(), 'reserved key')
 })
 
 test.run()

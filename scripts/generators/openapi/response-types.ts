@@ -13,6 +13,7 @@ import type {
   BudgetAmounts,
   DepsCheckResponse,
   DryRunResponse,
+  KeySearchesResponse,
   SuggestedDepsResponse,
 } from '../../../src/lib/contract/dry-run.js'
 import type { DivergenceReport, MachineStatus } from '../../../src/lib/contract/machine-status.js'
@@ -128,6 +129,8 @@ export interface ResponseTypes {
   DryRun: DryRunResponse
   /** The keys that a transaction would use. */
   SuggestedDeps: SuggestedDepsResponse
+  /** The keys that several transactions would use. */
+  KeySearches: KeySearchesResponse
   /** Whether a transaction lacked a key. */
   DepsCheck: DepsCheckResponse
   /** An amount of each of the sandbox's budgets. */

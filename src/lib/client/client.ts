@@ -25,6 +25,7 @@ import { lookUpVerified } from './reading/verify-lookups.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
 import { CopySender } from './submitting/copy-sender.js'
 import { DepsFinder } from './submitting/deps-finder.js'
+import { KeySearches } from './submitting/key-searches.js'
 import type { SubmittedTransaction } from './submitting/pending-transaction.js'
 import { SignerSelector } from './submitting/signer-selection.js'
 import {
@@ -136,6 +137,7 @@ export class Client extends InspectionClient {
   readonly #failover: ReadFailover
   readonly #reads: VerifiedReads | undefined
   /** Undefined if the client does not verify. */
+  readonly #searches: KeySearches
   readonly #verifier: ResultVerifier | undefined
   #manifest: Promise<Manifest> | undefined
 
@@ -172,6 +174,7 @@ export class Client extends InspectionClient {
       describeSigners: () => nodes.description,
     }
     const verifier = this.#verifier
+    this.#searches = new KeySearches(nodes)
     this.#reads = verifier && new VerifiedReads(nodes, this.#failover, verifier)
     this.#sender = verifier ? new VerifyingSender({ nodes, verifier }, sending) : new TransactionSender(sending)
   }
@@ -246,7 +249,7 @@ export class Client extends InspectionClient {
     const reported = asked && (await within(asked, timeoutMs / 2))
     const known = verifier?.manifest ?? (await this.manifest({ timeoutMs }))
     const manifest = reported?.clusterId === known.clusterId && reported.epoch > known.epoch ? reported : known
-    return { manifest, timeoutMs, finder: new DepsFinder(this.#nodes, verifier) }
+    return { manifest, timeoutMs, finder: new DepsFinder(this.#nodes, verifier, this.#searches) }
   }
 
   /** Whether this client verifies results. */

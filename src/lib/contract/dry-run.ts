@@ -61,6 +61,17 @@ export interface SuggestedDepsResponse {
   ageMs: number | null
 }
 
+/** The most transactions in one request to `POST /api/key-searches`. */
+export const MAX_KEY_SEARCHES = 64
+
+/** The keys that several transactions would use. */
+export interface KeySearchesResponse {
+  /** The sorted keys of each transaction, or null if its search has failed or is slow. */
+  found: (string[] | null)[]
+  /** The age of the state in milliseconds, as in a query. Null if the signer does not know it. */
+  ageMs: number | null
+}
+
 /** Whether an executed transaction lacked a key, according to one node. */
 export interface DepsCheckResponse {
   /**

@@ -11,8 +11,8 @@ import type { NodeConnections } from '../connections/node-connections.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import { isBefore } from '../verifying/seen-heights.js'
 import { answerOf } from './key-of-path.js'
+import type { KeyRequester } from './key-requester.js'
 import { readMajorityValue } from './majority-read.js'
-import type { KeyRequester } from './read-grouper.js'
 import type { KeyReply } from './request-key.js'
 
 /** What enough signers agree on. */

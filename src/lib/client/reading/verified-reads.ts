@@ -26,10 +26,10 @@ import { type Floor, isBefore, type KeyVersion } from '../verifying/seen-heights
 import { ADDRESSES_ADVICE } from '../verifying/signer-finder.js'
 import { answerOf, dependsOnTime, keyOfPath } from './key-of-path.js'
 import { type AgreedKey, readKeyFromSigners } from './key-read.js'
+import { groupKeyRequests, type KeyRequester } from './key-requester.js'
 import { readMajorityValue } from './majority-read.js'
 import { PathMeanings } from './path-meanings.js'
 import { type ReadFailover, within } from './read-failover.js'
-import { groupKeyRequests, type KeyRequester } from './read-grouper.js'
 import { type KeyReply, olderValueError } from './request-key.js'
 
 /**

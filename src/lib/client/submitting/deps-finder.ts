@@ -3,12 +3,12 @@
  * (protocol/clients.md, *Finding keys*).
  */
 import type { Id } from '../../base/bytes.js'
-import { fromJson, toJson } from '../../base/codec.js'
+import { fromJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { Unsupported } from '../../contract/capabilities.js'
 import type { DepsCheckResponse, SuggestedDepsResponse } from '../../contract/dry-run.js'
 import { EPOCH_KEY } from '../../core/model/dependency-keys.js'
-import { dependencyKeys, type Transaction, transactionCodec } from '../../core/model/transaction.js'
+import { dependencyKeys, type Transaction } from '../../core/model/transaction.js'
 import { namesUndeclaredKey } from '../../machines/isolated-keyed-state.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
@@ -17,6 +17,7 @@ import { CHECK_MS, within } from '../reading/read-failover.js'
 import { ageIn, isRecent } from '../state-queries.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import type { ClientResult } from '../verifying/verify-results.js'
+import type { KeySearches } from './key-searches.js'
 
 /** The keys that a signer has suggested, or why it has not. */
 type Suggestion = { signer: Endpoint; deps: string[]; isCutOff: boolean } | { signer: Endpoint; error: unknown }
@@ -29,6 +30,7 @@ export class DepsFinder {
   constructor(
     private readonly nodes: NodeConnections,
     private readonly verifier: ResultVerifier | undefined,
+    private readonly searches: KeySearches,
   ) {
     this.#signers = nodes.order()
   }
@@ -95,16 +97,7 @@ export class DepsFinder {
   }
 
   async #ask(signer: Endpoint, transaction: Transaction, timeoutMs: number, signal: AbortSignal): Promise<Suggestion> {
-    const response = await this.nodes.request({
-      method: 'POST',
-      path: `/api/deps?timeoutMs=${timeoutMs}`,
-      body: { transaction: toJson(transactionCodec, { ...transaction, signature: null }) },
-      timeoutMs,
-      order: [signer],
-      needs: 'auto-deps',
-      inSession: true,
-      signal,
-    })
+    const response = await this.searches.request(signer, transaction, timeoutMs, signal)
     let deps: string[]
     try {
       deps = fromJson(dependencyKeys, (response as Partial<SuggestedDepsResponse> | null)?.deps, 'deps')

@@ -2,15 +2,15 @@
 import { rejectValue } from '../../base/codec.js'
 import { MusigError, present } from '../../base/errors.js'
 import { parseLater } from '../../base/json-depth.js'
-import type { DryRunResponse } from '../../contract/dry-run.js'
+import { type DryRunResponse, MAX_KEY_SEARCHES } from '../../contract/dry-run.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import { MachineEnded } from '../../execution/threads/machine-thread.js'
 import { type Position, withTimeMs } from '../../machines/state-machine.js'
 import { parseMachineName } from '../../machines/state-machine-versions.js'
-import { readJsonTransaction } from './read-json-transactions.js'
+import { readJsonTransaction, readJsonTransactions } from './read-json-transactions.js'
 import { readBody } from './request-validation.js'
-import { awaitConsistency, type RequestContext } from './route-handlers.js'
+import { awaitConsistency, type RequestContext, type ServedNode } from './route-handlers.js'
 import { HeldValues, readStartedState } from './serve-values.js'
 
 /** Returns undefined at a peer. */
@@ -47,7 +47,27 @@ export async function readTrialTransaction({ node, request }: RequestContext): P
   const body = await readBody(request)
   if (typeof body !== 'object' || body === null || !('transaction' in body))
     rejectValue('body', '“transaction” is missing')
-  const transaction = readJsonTransaction(body.transaction)
+  return requireDryRun(node, readJsonTransaction(body.transaction))
+}
+
+/** Like `readTrialTransaction`, for the list of a request. */
+export async function readTrialTransactions({ node, request }: RequestContext): Promise<Transaction[] | undefined> {
+  if (!node.writes.authorize) return undefined
+  node.writes.authorize(request)
+  const body = await readBody(request)
+  if (typeof body !== 'object' || body === null || !('transactions' in body))
+    rejectValue('body', '“transactions” is missing')
+  const transactions = readJsonTransactions(body.transactions)
+  if (transactions.length > MAX_KEY_SEARCHES)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the request has ${transactions.length} transactions; give at most ${MAX_KEY_SEARCHES}`,
+    )
+  node.writes.count?.(request, transactions.length)
+  return transactions.map((transaction) => requireDryRun(node, transaction))
+}
+
+function requireDryRun(node: ServedNode, transaction: Transaction): Transaction {
   if (isReconfiguration(transaction.deps)) throw new MusigError('BAD_INPUT', 'a reconfiguration has no dry run')
   if (!node.state.executor.machine.values)
     throw new MusigError(

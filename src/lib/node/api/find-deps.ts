@@ -1,29 +1,66 @@
 /** The routes for clients that let a signer find their keys (api.md, *Finding keys*). */
+import { setMaxListeners } from 'node:events'
 import { performance } from 'node:perf_hooks'
 import { compareText } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { ID_DIGITS, idPrefix } from '../../base/normalize-user-input.js'
 import { API_LIMITS } from '../../contract/api-constants.js'
-import { type DepsCheckResponse, PLACEHOLDER_KEY, type SuggestedDepsResponse } from '../../contract/dry-run.js'
+import {
+  type DepsCheckResponse,
+  type KeySearchesResponse,
+  PLACEHOLDER_KEY,
+  type SuggestedDepsResponse,
+} from '../../contract/dry-run.js'
 import { EPOCH_KEY } from '../../core/model/dependency-keys.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import type { Transaction } from '../../core/model/transaction.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
 import { isDependencyKey } from '../../machines/stored-values.js'
-import { readTrialTransaction, runUnordered } from './dry-run.js'
+import { readTrialTransaction, readTrialTransactions, runUnordered } from './dry-run.js'
 import { awaitConsistency, type RequestContext } from './route-handlers.js'
+import { unlessSlow } from './unless-slow.js'
 import { unescaped, wholeNumber } from './url-parameters.js'
 import { chargeRun, requireSender } from './users/user-transactions.js'
 
-/**
- * Runs a transaction again with the keys that it lacked, until it lacks none. Outside the sandbox,
- * a run finds only one key. Returns undefined at a peer.
- */
+/** How long a group of searches goes on after the latest one has ended, in milliseconds. */
+const SLOW_SEARCH_MS = 100
+
+/** Returns undefined at a peer. */
 export async function suggestDeps(context: RequestContext): Promise<SuggestedDepsResponse | undefined> {
   const transaction = await readTrialTransaction(context)
   if (!transaction) return undefined
   const { user } = context
   if (user) requireSender(user, [transaction])
   const { ageMs, deadline } = await awaitConsistency(context, null)
+  return { deps: await searchDeps(context, transaction, deadline), ageMs }
+}
+
+/**
+ * Like `suggestDeps`, for several transactions. It leaves out a search that fails or is slow, for
+ * example because it waits for a slow transaction on its keys, so that the others go on.
+ */
+export async function suggestAllDeps(context: RequestContext): Promise<KeySearchesResponse | undefined> {
+  const transactions = await readTrialTransactions(context)
+  if (!transactions) return undefined
+  const { ageMs, deadline } = await awaitConsistency(context, null)
+  const caller = context.caller()
+  setMaxListeners(0, caller.signal)
+  const search = (transaction: Transaction) =>
+    searchDeps(context, transaction, deadline).catch((error: unknown) => {
+      if (error instanceof MusigError) return null
+      throw error
+    })
+  const found = await unlessSlow(transactions, search, { sinceLatestMs: SLOW_SEARCH_MS })
+  if (found.size < transactions.length) caller.abort(new MusigError('TIMED_OUT', 'the search was left out'))
+  return { found: transactions.map((transaction) => found.get(transaction) ?? null), ageMs }
+}
+
+/**
+ * Runs a transaction again with the keys that it lacked, until it lacks none. Outside the sandbox,
+ * a run finds only one key.
+ */
+async function searchDeps(context: RequestContext, transaction: Transaction, deadline: number): Promise<string[]> {
+  const { user } = context
   const run = (deps: string[]) => runUnordered(context, { ...transaction, deps }, deadline, deps.length > 0)
   const needed = new Set(transaction.deps)
   for (let { deps } = transaction; ; ) {
@@ -39,7 +76,7 @@ export async function suggestDeps(context: RequestContext): Promise<SuggestedDep
     // therefore guesses, which are dropped unless the next run uses them too.
     const guesses = key !== undefined && used.includes(key) ? used.splice(used.indexOf(key)) : []
     for (const one of used) needed.add(one)
-    if (key === undefined && needed.size === deps.length) return { deps, ageMs }
+    if (key === undefined && needed.size === deps.length) return deps
     if (key === EPOCH_KEY) throw new MusigError('BAD_INPUT', `the transaction uses the reserved key “${key}”`)
     // A client could not decode the response, and would take this signer for a liar.
     if (key !== undefined && !isDependencyKey(key))

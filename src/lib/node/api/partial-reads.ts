@@ -4,33 +4,14 @@
  */
 import type { KeyValue } from '../../contract/proofs.js'
 import { awaitConsistency, type RequestContext, type ServedNode } from './route-handlers.js'
+import { unlessSlow } from './unless-slow.js'
 
 /** How long a step waits for slow keys, in milliseconds. */
-const SLOW_KEY_MS = 25
+export const SLOW_KEY_MS = 25
 /** The timeout of the read barriers of single keys, so that abandoned ones cannot pile up. */
 const SINGLE_BARRIER_MS = 2_000
 /** A response takes no further value once its values have this many bytes. */
 const ENOUGH_BYTES = 1024 * 1024
-
-/**
- * Runs a step for each key, and resolves shortly after the first success with the results so far.
- * The time counts from that success, because all keys are slow on a busy node or a slow network.
- */
-export function unlessSlow<T>(keys: readonly string[], step: (key: string) => Promise<T>): Promise<Map<string, T>> {
-  return new Promise((resolve, reject) => {
-    const results = new Map<string, T>()
-    let timer: NodeJS.Timeout | undefined
-    const finish = () => {
-      clearTimeout(timer)
-      resolve(new Map(results))
-    }
-    const steps = keys.map(async (key) => {
-      results.set(key, await step(key))
-      timer ??= setTimeout(finish, SLOW_KEY_MS)
-    })
-    Promise.all(steps).then(finish, reject)
-  })
-}
 
 /**
  * Like `awaitConsistency`, but may cover only the returned keys. One undecided batch holds up the
@@ -46,7 +27,9 @@ export async function awaitConsistentKeys(
     await new Promise((resolve) => {
       timer = setTimeout(resolve, SLOW_KEY_MS)
     })
-    const states = await unlessSlow(keys, (key) => awaitConsistency(context, [key], SINGLE_BARRIER_MS))
+    const states = await unlessSlow(keys, (key) => awaitConsistency(context, [key], SINGLE_BARRIER_MS), {
+      sinceFirstMs: SLOW_KEY_MS,
+    })
     const [first] = states.values()
     return first ? { ...first, keys: keys.filter((key) => states.has(key)) } : ofAll
   }

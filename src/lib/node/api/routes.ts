@@ -6,7 +6,7 @@
 
 import { manifestToJson } from '../../core/model/manifest.js'
 import { serveDryRun } from './dry-run.js'
-import { checkDeps, suggestDeps } from './find-deps.js'
+import { checkDeps, suggestAllDeps, suggestDeps } from './find-deps.js'
 import { participationResponse } from './participation-statistics.js'
 import { HttpError, READ_METHODS } from './request-validation.js'
 import { batchResponse, certificateResponse, machineHistoryResponse } from './response-builders.js'
@@ -90,6 +90,14 @@ export const ROUTES: readonly Route[] = [
     summary: 'Find the dependency keys that a transaction would use.',
     handler: json(suggestDeps),
     forUsers: checkedByHandler,
+    servesResults: true,
+    needsCurrentState: true,
+  },
+  {
+    method: 'POST',
+    path: '/api/key-searches',
+    summary: 'Find the dependency keys of several transactions.',
+    handler: json(suggestAllDeps),
     servesResults: true,
     needsCurrentState: true,
   },

@@ -3,7 +3,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { ReadGrouper } from '../../src/lib/client/reading/read-grouper.js'
+import { RequestGrouper } from '../../src/lib/client/connections/request-grouper.js'
+import { KEY_GROUPS } from '../../src/lib/client/reading/key-requester.js'
 import { Unsupported } from '../../src/lib/contract/capabilities.js'
 
 const LONG_MS = 600_000
@@ -12,19 +13,20 @@ const withAll: Respond = async (keys) => new Map(keys.map((key) => [key, 'groupe
 
 function grouperWith(respond: Respond) {
   const requests: (readonly string[])[] = []
-  const grouper = new ReadGrouper<string>({
-    alone: async (key) => {
-      requests.push([key])
-      if (key === 'refused') throw new MusigError('BAD_INPUT', 'refused')
-      return 'alone'
-    },
-    group: (keys) => {
+  const alone = async (key: string) => {
+    requests.push([key])
+    if (key === 'refused') throw new MusigError('BAD_INPUT', 'refused')
+    return 'alone'
+  }
+  const grouper = new RequestGrouper<string, string>({
+    ...KEY_GROUPS,
+    send: (keys) => {
       requests.push(keys)
       return respond(keys)
     },
   })
   const read = (...keys: string[]) =>
-    Promise.all(keys.map((key) => grouper.read(key, LONG_MS).catch(({ code }: MusigError) => code)))
+    Promise.all(keys.map((key) => grouper.read(key, LONG_MS, () => alone(key)).catch(({ code }: MusigError) => code)))
   return { requests, read }
 }
 

@@ -1,0 +1,59 @@
+/**
+ * Sends a client's key searches to the signers. Concurrent searches share a request, so their
+ * transactions are also submitted together, and share a batch.
+ */
+import { toJson } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
+import { API_LIMITS } from '../../contract/api-constants.js'
+import { type KeySearchesResponse, MAX_KEY_SEARCHES } from '../../contract/dry-run.js'
+import { sizeOf, type Transaction, transactionCodec } from '../../core/model/transaction.js'
+import type { Endpoint } from '../connections/endpoints.js'
+import type { NodeConnections } from '../connections/node-connections.js'
+import { RequestGrouper } from '../connections/request-grouper.js'
+
+/** A transaction is at least twice as large in JSON. */
+const GROUPS = { gatherMs: 50, maxItems: MAX_KEY_SEARCHES, maxSize: API_LIMITS.bodyBytes / 4, sizeOf }
+
+/** A Byzantine signer could order a signed transaction. */
+const unsigned = (transaction: Transaction): unknown => toJson(transactionCodec, { ...transaction, signature: null })
+
+export class KeySearches {
+  readonly #groupers = new Map<Endpoint, RequestGrouper<Transaction, unknown>>()
+
+  constructor(private readonly nodes: NodeConnections) {}
+
+  /** Returns what a signer claims to be a `SuggestedDepsResponse`. */
+  request(signer: Endpoint, transaction: Transaction, limitMs: number, signal: AbortSignal): Promise<unknown> {
+    const send = (group: readonly Transaction[], timeoutMs: number) => this.#sendGroup(signer, group, timeoutMs)
+    const grouper = getOrAdd(this.#groupers, signer, () => new RequestGrouper({ ...GROUPS, send }))
+    return grouper.read(transaction, limitMs, async (timeoutMs) =>
+      this.nodes.request({
+        method: 'POST',
+        path: `/api/deps?timeoutMs=${timeoutMs}`,
+        body: { transaction: unsigned(transaction) },
+        timeoutMs,
+        order: [signer],
+        needs: 'auto-deps',
+        inSession: true,
+        signal,
+      }),
+    )
+  }
+
+  async #sendGroup(
+    signer: Endpoint,
+    group: readonly Transaction[],
+    timeoutMs: number,
+  ): Promise<Map<Transaction, unknown>> {
+    const { found, ageMs } = (await this.nodes.request({
+      method: 'POST',
+      path: `/api/key-searches?timeoutMs=${timeoutMs}`,
+      body: { transactions: group.map(unsigned) },
+      timeoutMs,
+      order: [signer],
+      needs: 'key-searches',
+      inSession: true,
+    })) as Partial<KeySearchesResponse>
+    return new Map(group.flatMap((transaction, i) => (found?.[i] ? [[transaction, { deps: found[i], ageMs }]] : [])))
+  }
+}
