@@ -1,4 +1,4 @@
-/** A signer does not bypass children to which it is still sending a large batch. */
+/** A large batch that is still in transit is not sent again. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
@@ -14,5 +14,30 @@ for (const n of [13, 21])
     assert.ok(cluster.runUntil(() => cluster.orderAt(0).length > 0))
     assert.is(cluster.sentOf('propose').length, n - 1)
   })
+
+/** Submits a large batch with a deep tree, whose copies take this long, and then a small one. */
+function withLargeThenSmall(copyMs: number | undefined): SmallCluster {
+  const cluster = new SmallCluster({ n: 7, tolerance: '1/3', fanout: 6, treeBytes: 1024 * 1024 })
+  cluster.delay = ({ message }) => (message.type === 'propose' && message.batch.sequence === 0 ? copyMs : HOP_MS)
+  cluster.submitAll(
+    0,
+    Array.from({ length: 15 }, () => ({ ...cluster.transaction(['k']), payload: new Uint8Array(32_000) })),
+  )
+  cluster.run(HOP_MS)
+  cluster.submit(0, cluster.transaction(['other']))
+  return cluster
+}
+
+test('a small batch in a flat tree does not overtake a large one in a deep tree', () => {
+  const cluster = withLargeThenSmall(200)
+  assert.ok(cluster.runUntil(() => cluster.orderAt(0).length === 2))
+  assert.is(cluster.sentOf('have').length, 0)
+})
+
+test('a stalled large batch delays a small one only briefly', () => {
+  const cluster = withLargeThenSmall(undefined)
+  cluster.run(cluster.manifest.timing.hopTimeoutMs)
+  assert.ok(cluster.sentOf('propose').some(({ message }) => message.batch.sequence === 1))
+})
 
 test.run()

@@ -158,7 +158,8 @@ export function fanoutOf({ n, tree, treeBytes }: TreeParameters, batchBytes: num
   return fanout
 }
 
-function depthWith(fanout: number, n: number): number {
+/** Returns the depth of a tree of n signers. */
+export function depthWith(fanout: number, n: number): number {
   return n > 1 ? 1 + depthWith(fanout, Math.ceil((n - 1) / fanout)) : 0
 }
 
