@@ -16,7 +16,7 @@ import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { packageFolder } from '../../src/lib/system/package-folder.js'
 import { type Load, loadsOf, METHOD, TRIAL_METHOD } from './figures/loads.js'
-import { describeApplicationSetup, describeSetup, etcdVersion } from './figures/setup.js'
+import { describeApplicationSetup, describeServiceSetup, describeSetup, etcdVersion } from './figures/setup.js'
 import { type Part, tableOf, withFigures } from './figures/tables.js'
 import { measureInTurns, type Result } from './figures/turns.js'
 import { wideAreaTable } from './figures/wide-area.js'
@@ -56,10 +56,13 @@ for (const folder of [packageFolder, earlier])
   if (folder && !existsSync(join(folder, 'dist', 'index.js'))) refuse(`${folder} has no build; run npm run build there`)
 
 const application = loads.filter(({ type }) => type === 'application')
-const builtIn = loads.filter(({ type }) => type !== 'application')
+const service = loads.filter(({ type }) => type === 'service')
+const builtIn = loads.filter(({ type }) => type !== 'application' && type !== 'service')
 const parts: Part[] = []
 if (application.some(isSelected))
   parts.push({ marker: 'application setup', setup: describeApplicationSetup(method), loads: application })
+if (service.some(isSelected))
+  parts.push({ marker: 'service setup', setup: describeServiceSetup(method), loads: service })
 if (builtIn.some(isSelected)) {
   const etcd = etcdVersion() ?? refuse('etcd is not on the PATH; install it, for example with apt install etcd-server')
   parts.push({ marker: 'setup', setup: describeSetup(method, etcd, earlier), loads: builtIn })

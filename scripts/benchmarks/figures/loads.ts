@@ -12,6 +12,7 @@ export const METHOD = {
   latencySeconds: 3,
   callers: 1000,
   application: { callers: 200, coldSeconds: 10, warmUpSeconds: 1, seconds: 6 },
+  service: { callers: 100, warmUpSeconds: 4, seconds: 4 },
   mediumSigners: 31,
   largeSigners: 127,
 }
@@ -27,8 +28,15 @@ export const TRIAL_METHOD: Method = {
   latencySeconds: 0.5,
   callers: 50,
   application: { callers: 20, coldSeconds: 0.5, warmUpSeconds: 0, seconds: 0.5 },
+  service: { callers: 10, warmUpSeconds: 0.5, seconds: 0.5 },
   mediumSigners: 9,
   largeSigners: 9,
+}
+
+/** What the callers of a service do. Independent callers each have their own `Client`. */
+export interface Traffic {
+  operation: 'read' | 'fresh read' | 'order' | 'order with a key search'
+  isIndependent?: true
 }
 
 /** One row of a table. */
@@ -41,6 +49,7 @@ export interface Side {
   bench?: string
   /** The file in `shop/` that the cluster runs. */
   shop?: string
+  traffic?: Traffic
   hasSignerDown?: true
   /** Whether the row takes fewer turns. */
   isVariant?: true
@@ -50,7 +59,7 @@ export interface Load {
   /** What `--only` matches. */
   name: string
   title: string
-  type: 'application' | 'throughput' | 'latency' | 'conflicts'
+  type: 'application' | 'service' | 'throughput' | 'latency' | 'conflicts'
   /** The flags of `cluster up` that all sides share. */
   cluster: string
   /** The others are compared with the first. */
@@ -76,6 +85,14 @@ const variantOf = (side: Side, label: string, changes: Partial<Side> = {}): Side
   isVariant: true,
 })
 
+const SERVICE: Record<string, Traffic> = {
+  'reads, one client': { operation: 'read' },
+  'reads, independent clients': { operation: 'read', isIndependent: true },
+  '`fresh` reads, one client': { operation: 'fresh read' },
+  'orders, independent clients': { operation: 'order', isIndependent: true },
+  "orders with `deps: 'auto'`, one client": { operation: 'order with a key search' },
+}
+
 export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigners, largeSigners }: Method): Load[] {
   const append = '--pack 1 --machine append'
   const medium = { cluster: `-n ${mediumSigners} --machine append`, sides: RELEASES }
@@ -86,6 +103,10 @@ export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigne
         variantOf(FOUR, 'validation by hand', { shop: 'by-hand.ts' }),
         variantOf(FOUR, 'validation with zod', { shop: 'with-zod.ts' }),
       ],
+    },
+    {
+      ...{ name: 'service', title: 'The shop', type: 'service', cluster: '--pack 1 --retention 1d' },
+      sides: Object.entries(SERVICE).map(([label, traffic]) => variantOf(FOUR, label, { shop: 'by-hand.ts', traffic })),
     },
     {
       ...{ name: 'append', title: '`append`, sustained', type: 'throughput', cluster: append },

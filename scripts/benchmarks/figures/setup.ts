@@ -44,6 +44,14 @@ export function describeApplicationSetup({ fewerTurns, application }: Method): s
   ].join('\n')
 }
 
+export function describeServiceSetup({ fewerTurns, service: { callers, warmUpSeconds, seconds } }: Method): string {
+  return [
+    `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, and Node ${process.versions.node}.`,
+    MACHINE,
+    `- **Runs.** The rows take ${fewerTurns} turns, each with new nodes and ${callers} callers, who warm up for ${warmUpSeconds} s. The figures cover the next ${seconds} s.`,
+  ].join('\n')
+}
+
 /** Returns a list in Markdown. `earlier` is the folder of the earlier release. */
 export function describeSetup(method: Method, etcd: string, earlier: string | undefined): string {
   return [

@@ -32,6 +32,10 @@ const COLUMNS: Record<Load['type'], Column[]> = {
     ...processorTime('µs', 1000),
     MEMORY,
   ],
+  service: [
+    { head: 'Per second', value: (run) => run.figure, form: 'with range' },
+    { head: 'Latency, ms', value: (run) => run.latencyMs },
+  ],
   throughput: [...figure('Transactions per second'), ...processorTime('µs', 1000), MEMORY],
   latency: [...figure('Latency, ms'), ...processorTime('ms', 1)],
   conflicts: [

@@ -8,6 +8,7 @@ import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import { measureConflicts } from './conflicts.js'
 import { etcd } from './etcd.js'
 import type { Load, Method, Side } from './loads.js'
+import { measureService } from './service.js'
 import { SHOP_BENCH_FLAGS, shopClusterFlags } from './shop-flags.js'
 
 const COMMANDS_PER_RUN = 3
@@ -25,6 +26,8 @@ export interface Run {
   unsuccessful?: number
   /** The latency of a lone transaction after the conflicts. */
   loneMs?: number
+  /** The median latency of a service's operations. */
+  latencyMs?: number
   /** The transactions per second of the application directly after the start. */
   coldPerSecond?: number
 }
@@ -102,6 +105,7 @@ async function runOnce(load: Load, side: Side, { method, earlier, signal }: Sett
     if (side.shop) flags.push(...(await shopClusterFlags(side.shop, cluster.home)))
     const startedAt = performance.now()
     await cluster.up(flags)
+    if (side.traffic) return await measureService(cluster.folder.file, side.traffic, method.service)
     if (side.shop) return await benchShop(cluster, method)
     if (measure === 'cluster up') return { figure: performance.now() - startedAt }
     if (measure === 'tx submit') return await timeCommands(cluster)
