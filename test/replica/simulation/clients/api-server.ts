@@ -93,6 +93,7 @@ export class ApiServer implements Service {
       lifeCycle: () => replica.state,
       lost: () => role.stateLoss.lost,
       readTimeMs: () => role.timeMs,
+      awaitedBatch: () => role.signer.components.certificates.awaited.oldest,
       isVoting: (signer) => {
         const other = this.#linked(signer)?.replica
         return other !== undefined && other.role.passiveState === undefined
