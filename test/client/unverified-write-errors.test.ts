@@ -20,6 +20,7 @@ import { SeenHeights } from '../../src/lib/client/verifying/seen-heights.js'
 import type { Verification } from '../../src/lib/client/verifying/verify-results.js'
 import type { ClusterConnection } from '../../src/lib/cluster/open-cluster-client.js'
 import { submitSigned } from '../../src/lib/cluster/submission/submit-one.js'
+import { Rejection } from '../../src/lib/contract/rejection.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
@@ -192,6 +193,20 @@ test('a rejection is not definite while the first signer may hold the transactio
     const { status, verified } = await submitSigned(connection, TRANSACTION, { wait: 'executed', timeoutMs: 1 })
     assert.equal([status, verified], ['rejected', error.definite])
   }
+})
+
+test('other signers cannot hide the warning of one that may have executed and pruned the transaction', async () => {
+  const repeat = (usual: Rejection, last: Rejection, expiry: number | null = 1) =>
+    errorOf([{ ...TRANSACTION, expiry }], (signer) => Promise.reject(signer < 2 ? usual : last), { again: true })
+  const invalid = new Rejection('invalid', 'no funds')
+  const expired = new Rejection('expiry', 'too late')
+  const pruned = new Rejection('pruned', 'too old')
+  for (const usual of [invalid, expired]) {
+    const { code, message } = await repeat(usual, pruned)
+    assert.match(`${code} ${message}`, /^TIMED_OUT too old; it may have been executed already/)
+  }
+  assert.is((await repeat(invalid, expired)).code, 'TIMED_OUT')
+  assert.match((await repeat(invalid, pruned, null)).message, /^no funds/)
 })
 
 test('a refusal by all signers keeps its code, is not definite, and says how to find out', async () => {

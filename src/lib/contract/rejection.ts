@@ -13,6 +13,8 @@ export const REJECTION_KINDS = ['expiry', 'pruned', 'invalid'] as const
 export type RejectionKind = (typeof REJECTION_KINDS)[number]
 
 export const REJECTION_PREFIX = 'the transaction was rejected: '
+export const PRUNED_WARNING =
+  '; it may have been executed already, because this node has pruned transactions of that age; check its effect or ask an archive node before you send a new one'
 
 export class Rejection extends MusigError {
   constructor(

@@ -2,7 +2,7 @@
 
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
-import { REJECTION_PREFIX, rejectionIn } from '../../contract/rejection.js'
+import { PRUNED_WARNING, REJECTION_PREFIX, rejectionIn } from '../../contract/rejection.js'
 
 const WARNING = '; the transaction may have happened, or may still happen'
 /** The advice of a signer or of this file, which a caller replaces with more exact advice. */
@@ -21,8 +21,9 @@ export function isSettled(error: MusigError): boolean {
 /** Makes the message of an uncertain error say that it is one, and how to learn the outcome. */
 export function explainUnknownOutcome(error: MusigError, txId: Id | undefined): MusigError {
   const rejection = rejectionIn(error)
-  // The signer's advice is the only useful one, because nobody could answer a lookup.
-  if (rejection?.kind === 'pruned') return asUncertain(error, rejection.message)
+  // Nobody could answer a lookup, and a Byzantine signer may have left out the warning.
+  if (rejection?.kind === 'pruned')
+    return asUncertain(error, rejection.message.replace(PRUNED_WARNING, '') + PRUNED_WARNING)
   const { own } = splitMessage(error)
   const warning = own.includes('may have happened') ? '' : WARNING
   const id = txId?.slice(0, 12) ?? /tx show ([0-9a-f]+)/.exec(own)?.[1]

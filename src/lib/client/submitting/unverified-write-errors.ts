@@ -6,10 +6,17 @@
  */
 import { MusigError } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
+import { rejectionIn } from '../../contract/rejection.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { type Transaction, validateClientSignature } from '../../core/model/transaction.js'
 import type { Endpoint } from '../connections/endpoints.js'
-import { clientClosedError, errorForCaller, mayHaveLapsed, mayHaveTakenEffect } from '../connections/retry-policy.js'
+import {
+  clientClosedError,
+  errorForCaller,
+  isAboutExpiry,
+  mayHaveLapsed,
+  mayHaveTakenEffect,
+} from '../connections/retry-policy.js'
 import { Unproved } from '../verifying/culprits.js'
 import { hasCode, type SignerPoll } from '../verifying/signer-poll.js'
 import type { Verification } from '../verifying/verify-results.js'
@@ -55,14 +62,20 @@ export function errorWithoutResult(
     sent.some((one) => one.mayBeAdmitted) || poll.isWaiting || poll.claimants.length > 0 || all.some(mayHaveTakenEffect)
   const wasReceived = sent.some((one) => one.wasReceived) || errors.some(([, error]) => error instanceof MusigError)
   const rejections = errors.filter(([, error]) => hasCode(error, 'REJECTED'))
-  const rejection = commonest(rejections, ({ message }) => message)
+  const mayHaveExpired = mayBeAdmitted && first.transaction.expiry !== null
+  const rejection = commonest(mayHaveExpired ? mostCautious(rejections) : rejections, ({ message }) => message)
   // Even a refusal by all signers settles nothing. One of them may keep the transaction, and propose
   // it when the load has dropped, its expiry is near enough, or an upgrade has changed `check`.
   const refusal = (error: Error, isTimeDependent: boolean) => {
     const reported = errorForCaller(error, mayBeAdmitted, isTimeDependent)
     return wasReceived && reported instanceof MusigError ? asUncertain(reported) : reported
   }
-  if (rejection && poll.isRejected) return refusal(rejection, mayHaveLapsed(first.transaction, rejection))
+  if (rejection && poll.isRejected) {
+    // One signer's `definite: false` must not keep the code `REJECTED` for a transaction that has lapsed.
+    if (mayHaveExpired && isAboutExpiry(rejection) && mayHaveTakenEffect(rejection))
+      return new MusigError('TIMED_OUT', rejection.message, { cause: rejection, isMaybe: true })
+    return refusal(rejection, mayHaveLapsed(first.transaction, rejection))
+  }
   if (nodes.isClosed) return clientClosedError(mayBeAdmitted || wasReceived)
   const lies = new Set([first.bestError, ...all].flatMap((error) => (error instanceof Unproved ? [error.message] : [])))
   const uncertain = (code: MusigError['code'], message: string) =>
@@ -90,6 +103,15 @@ export function errorWithoutResult(
 }
 
 const MAYBE = 'the transaction may have happened'
+
+/**
+ * Returns the rejections that leave most room for an earlier execution. Only one of the signers may
+ * be honest, and the others must not make a payment that it has pruned look invalid.
+ */
+function mostCautious(rejections: readonly [Endpoint, Error][]): readonly [Endpoint, Error][] {
+  const byKind = ['pruned', 'expiry'].map((kind) => rejections.filter(([, error]) => rejectionIn(error)?.kind === kind))
+  return byKind.find(({ length }) => length > 0) ?? rejections
+}
 
 /** Returns the first error of the largest group with the same key. */
 function commonest(errors: readonly [Endpoint, Error][], keyOf: (error: Error) => string): Error | undefined {

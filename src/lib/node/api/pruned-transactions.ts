@@ -1,7 +1,7 @@
 /** What a node says about transactions that it may have executed and forgotten (CLIENT-19). */
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
-import { REJECTION_PREFIX, Rejection, type RejectionKind } from '../../contract/rejection.js'
+import { PRUNED_WARNING, REJECTION_PREFIX, Rejection, type RejectionKind } from '../../contract/rejection.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import { findId, type NodeState } from './response-builders.js'
 
@@ -15,10 +15,7 @@ export function recordRejection(
 ): Rejection {
   // A lookup must not show this one as rejected, or whoever has paid with it would pay again.
   if (expiry !== null && executor.hasDiscardedOutcomes && expiry < journal.epochs.renewedAt)
-    return new Rejection(
-      'pruned',
-      `${REJECTION_PREFIX}${reason}; it may have been executed already, because this node has pruned transactions of that age; check its effect or ask an archive node before you send a new one`,
-    )
+    return new Rejection('pruned', `${REJECTION_PREFIX}${reason}${PRUNED_WARNING}`)
   executor.waiting.reject(txId, reason)
   return new Rejection(kind, REJECTION_PREFIX + reason)
 }
