@@ -136,8 +136,8 @@ export class Client extends InspectionClient {
   readonly #sender: TransactionSender
   readonly #failover: ReadFailover
   readonly #reads: VerifiedReads | undefined
-  /** Undefined if the client does not verify. */
   readonly #searches: KeySearches
+  /** Undefined if the client does not verify. */
   readonly #verifier: ResultVerifier | undefined
   #manifest: Promise<Manifest> | undefined
 
@@ -174,7 +174,7 @@ export class Client extends InspectionClient {
       describeSigners: () => nodes.description,
     }
     const verifier = this.#verifier
-    this.#searches = new KeySearches(nodes)
+    this.#searches = new KeySearches(nodes, { isUser: found.user !== undefined })
     this.#reads = verifier && new VerifiedReads(nodes, this.#failover, verifier)
     this.#sender = verifier ? new VerifyingSender({ nodes, verifier }, sending) : new TransactionSender(sending)
   }

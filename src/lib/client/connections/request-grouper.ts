@@ -92,7 +92,9 @@ export class RequestGrouper<Item, Reply> {
 
 function sendAgain<Reply>({ deadline, sendAlone }: WaitingRead<unknown, Reply>, error?: MusigError): Promise<Reply> {
   if (performance.now() < deadline) return sendAlone()
-  throw error ?? new MusigError('TIMED_OUT', 'the node did not serve the request in time; raise the timeout')
+  // Any other error may be about another item, or about groups as such.
+  if (error?.code === 'TIMED_OUT' || error?.code === 'BUSY') throw error
+  throw new MusigError('TIMED_OUT', 'the node did not serve the request in time; raise the timeout')
 }
 
 const msUntil = (deadline: number): number => Math.max(1, Math.ceil(deadline - performance.now()))

@@ -6,6 +6,7 @@ import type { NodeConnections } from '../connections/node-connections.js'
 import { RequestGrouper } from '../connections/request-grouper.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import { type KeyReply, type KeyRequest, requestKey, requestKeys } from './request-key.js'
+import { limitRequestsPerKey } from './requests-per-key.js'
 
 /** The size counts the characters in the URL, because common proxies refuse one above 8 KiB. */
 export const KEY_GROUPS = {
@@ -18,14 +19,22 @@ export const KEY_GROUPS = {
 /** Requests the value of a key from a node, with the errors of `requestKey`. */
 export type KeyRequester = (endpoint: Endpoint, request: KeyRequest) => Promise<KeyReply>
 
+type KeyReader = (key: string, timeoutMs: number) => Promise<KeyReply>
+
 /** Returns a function that groups the requests which differ only in their keys and timeouts. */
 export function groupKeyRequests(nodes: NodeConnections, verifier: ResultVerifier): KeyRequester {
-  const groupers = new Map<Endpoint, Map<string, RequestGrouper<string, KeyReply>>>()
-  return (endpoint, { key, timeoutMs: limitMs, ...kind }) => {
+  const readers = new Map<Endpoint, Map<string, KeyReader>>()
+  const readerOf = (endpoint: Endpoint, kind: Omit<KeyRequest, 'key' | 'timeoutMs'>): KeyReader => {
     const send = (keys: readonly string[], timeoutMs: number) =>
       requestKeys(nodes, verifier, endpoint, { ...kind, keys, timeoutMs, partial: true })
-    const byKind = getOrAdd(groupers, endpoint, () => new Map<string, RequestGrouper<string, KeyReply>>())
-    const grouper = getOrAdd(byKind, JSON.stringify(kind), () => new RequestGrouper({ ...KEY_GROUPS, send }))
-    return grouper.read(key, limitMs, (timeoutMs) => requestKey(nodes, verifier, endpoint, { ...kind, key, timeoutMs }))
+    const sendAlone = limitRequestsPerKey((key, timeoutMs) =>
+      requestKey(nodes, verifier, endpoint, { ...kind, key, timeoutMs }),
+    )
+    const grouper = new RequestGrouper({ ...KEY_GROUPS, send })
+    return (key, limitMs) => grouper.read(key, limitMs, (timeoutMs) => sendAlone(key, timeoutMs))
+  }
+  return (endpoint, { key, timeoutMs, ...kind }) => {
+    const byKind = getOrAdd(readers, endpoint, () => new Map<string, KeyReader>())
+    return getOrAdd(byKind, JSON.stringify(kind), () => readerOf(endpoint, kind))(key, timeoutMs)
   }
 }

@@ -20,13 +20,14 @@ const unsigned = (transaction: Transaction): unknown => toJson(transactionCodec,
 export class KeySearches {
   readonly #groupers = new Map<Endpoint, RequestGrouper<Transaction, unknown>>()
 
-  constructor(private readonly nodes: NodeConnections) {}
+  constructor(
+    private readonly nodes: NodeConnections,
+    private readonly caller: { isUser: boolean },
+  ) {}
 
   /** Returns what a signer claims to be a `SuggestedDepsResponse`. */
   request(signer: Endpoint, transaction: Transaction, limitMs: number, signal: AbortSignal): Promise<unknown> {
-    const send = (group: readonly Transaction[], timeoutMs: number) => this.#sendGroup(signer, group, timeoutMs)
-    const grouper = getOrAdd(this.#groupers, signer, () => new RequestGrouper({ ...GROUPS, send }))
-    return grouper.read(transaction, limitMs, async (timeoutMs) =>
+    const sendAlone = async (timeoutMs: number) =>
       this.nodes.request({
         method: 'POST',
         path: `/api/deps?timeoutMs=${timeoutMs}`,
@@ -36,8 +37,12 @@ export class KeySearches {
         needs: 'auto-deps',
         inSession: true,
         signal,
-      }),
-    )
+      })
+    // Signers refuse a user's group, which would only use up time and its rate limit.
+    if (this.caller.isUser) return sendAlone(limitMs)
+    const send = (group: readonly Transaction[], timeoutMs: number) => this.#sendGroup(signer, group, timeoutMs)
+    const grouper = getOrAdd(this.#groupers, signer, () => new RequestGrouper({ ...GROUPS, send }))
+    return grouper.read(transaction, limitMs, sendAlone)
   }
 
   async #sendGroup(
