@@ -223,4 +223,14 @@ test('code outside the sandbox runs only on request, and a repair counts even if
   assert.match((await cluster.good([...command, '--allow-unsandboxed'])).stdout, /one version.*"second"/s)
 })
 
+test('a cluster with the guard, no pruning and a whole-state machine closes an epoch for two writers of one folder', async () => {
+  await cluster.musig(['cluster', 'rm'])
+  await cluster.up('append', ['--peers', '2', '--sink', `history:${at('shared')}`])
+  await cluster.tx(['submit', 'hello', '--deps', 'greetings'])
+  for (let i = 0; i < 2; i++) await cluster.good(['cluster', 'renew'])
+  const { stdout } = await cluster.good(['verify', 'history', at('shared'), '--export', at('whole.jsonl')])
+  assert.match(stdout, /^Valid: executing epoch 0 .*batches that have no keys/s)
+  assert.equal((await cluster.document(['verify', 'state', at('whole.jsonl')]))['isConfirmed'], true)
+})
+
 test.run()

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../base/errors.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster/cluster-folder.js'
 import type { ClusterLocation } from '../cluster/open-cluster-client.js'
-import { clusterStatus } from '../cluster/status/collect-status.js'
+import { type ClusterStatus, clusterStatus } from '../cluster/status/collect-status.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { requireHead } from '../replica/history/history-head.js'
 import { HistoryFiles } from './history-files.js'
@@ -15,7 +15,7 @@ const POLL_MS = 250
 /** Returns the head that a majority reports. Throws `BAD_INPUT`, `NOT_FOUND` or `NO_QUORUM`. */
 export async function fetchHead(
   { home, cluster }: ClusterLocation,
-  { clusterId }: Manifest,
+  { clusterId, deltaMs }: Manifest,
   folders: readonly string[],
 ): Promise<string> {
   // A mistyped folder must not cost the wait for the signers.
@@ -23,20 +23,29 @@ export async function fetchHead(
   const folder = new ClusterFolder(home, cluster)
   if (folder.read().id !== clusterId)
     throw new MusigError('BAD_INPUT', `the manifest does not belong to the cluster “${cluster}”; name its own cluster`)
-  const head = await retry(async () => (await clusterStatus(folder, { digests: 'none' })).head)
+  const { head } = await retry(() => clusterStatus(folder, { digests: 'none' }), hasCurrentHead)
   if (head === null)
     throw new MusigError(
       'NO_QUORUM',
-      `no majority of the signers of “${cluster}” reports the same head. If they run, close an epoch with: musig cluster renew${clusterFlagSuffix(cluster)}. Otherwise verify offline, with --manifest and --head`,
+      `no majority of the signers of “${cluster}” reports the same head. If they run, close an epoch with: musig cluster renew${clusterFlagSuffix(cluster)}${deltaMs > 0 ? ' (twice, because of the synchrony guard)' : ''}. Otherwise verify offline, with --manifest and --head`,
       { isMaybe: false },
     )
-  await retry(async () => (await HistoryFiles.list(folders)).lastEpoch >= requireHead(head).epoch)
+  await retry(
+    () => HistoryFiles.list(folders),
+    ({ lastEpoch }) => lastEpoch >= requireHead(head).epoch,
+  )
   return head
 }
 
-async function retry<T>(attempt: () => Promise<T>): Promise<T> {
+/** Right after a renewal, signers that are still executing its epoch report the head before it. */
+function hasCurrentHead({ head, epoch, deltaMs }: ClusterStatus): boolean {
+  return head !== null && requireHead(head).epoch >= epoch - (deltaMs === 0 ? 1 : 2)
+}
+
+/** Returns the first result that is final, or else the last one. */
+async function retry<T>(attempt: () => Promise<T>, isFinal: (result: T) => boolean): Promise<T> {
   for (const end = performance.now() + PATIENCE_MS; ; await sleep(POLL_MS)) {
     const result = await attempt()
-    if (result || performance.now() >= end) return result
+    if (isFinal(result) || performance.now() >= end) return result
   }
 }
