@@ -24,7 +24,10 @@ test.after(() => cluster.end())
 
 async function send(client: Client, user: string, request: object): Promise<string> {
   const secretKey = new Uint8Array(32).fill(user.charCodeAt(0))
-  const { receipt, txId } = await client.submitJson({ user, ...request }, { deps: 'auto', secretKey, timeoutMs: 50_000 })
+  const { receipt, txId } = await client.submitJson(
+    { user, ...request },
+    { deps: 'auto', secretKey, timeoutMs: 50_000 },
+  )
   assert.ok(receipt?.ok, JSON.stringify(receipt))
   return txId
 }

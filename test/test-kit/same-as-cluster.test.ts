@@ -21,7 +21,11 @@ const CASES: [succeeds: boolean, code: string, deps?: string[]][] = [
   [true, '[transaction.deps, transaction.nonce.length, transaction.client.length, transaction.signature.length]'],
   [true, '[transaction.nonce, transaction.signature].map((bytes) => new Set(bytes).size > 6)'],
   [true, 'Math.round((transaction.expiry - position.timeMs / 1000) / 60)'],
-  [true, '[Object.keys(position), position.txId.length, position.batchId.length, [...position.heights.keys()]]', ['b', 'a']],
+  [
+    true,
+    '[Object.keys(position), position.txId.length, position.batchId.length, [...position.heights.keys()]]',
+    ['b', 'a'],
+  ],
   [true, '[position.timeMs, position.batchId, transaction.signature.toHex()]', []],
   [true, 'state.set(transaction.nonce.toHex(), 1)'],
   [true, 'state.set("day" + Math.floor(position.timeMs / 86400000), 1)'],
