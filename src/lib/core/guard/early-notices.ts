@@ -28,9 +28,9 @@ export class EarlyNotices {
     if (!earlier || earlier.ballot < ballot)
       dropOldest(notices.set(batchId, { ...notice, heights: new Map() }), MAX_NOTICES_PER_SENDER)
     // A Byzantine signer may have been asked for the batch first, and stay silent. The 4Δ would
-    // then pass before the fetch moves on to this sender, so it is asked at once.
-    if (!earlier && this.certificates.missing.isFetching(batchId))
-      this.ctx.send(from, { type: 'fetch', ids: [batchId] })
+    // then pass before the fetch moves on to this sender, so it is asked at once. That also holds
+    // for a repeated NOTICE, because this signer may have turned the earlier response away.
+    if (this.certificates.missing.isFetching(batchId)) this.ctx.send(from, { type: 'fetch', ids: [batchId] })
     return this.certificates.fetchFromHolder(batchId, from)
   }
 
