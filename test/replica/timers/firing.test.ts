@@ -77,6 +77,29 @@ test('two signers of seven cannot take the turns of the others by closing links'
     assert.ok(modelOf(s).maxLateMs < 3_500, `${modelOf(s).maxLateMs} virtual ms`)
   }))
 
+test('timers fire although each signer’s time is moved past its turns', () =>
+  scenario(FOUR, async (s) => {
+    const services = [0, 1, 2, 3].map((host) => {
+      const replica = present(s.host(host).replica, 'a running signer')
+      const { role } = replica
+      role.timers.stop()
+      // Byzantine signers choose which of the honest clocks is the median.
+      const moved = {
+        get timeMs() {
+          return role.timeMs - (Math.floor(role.timeMs / 1000) % 4 === role.signer.self ? 1000 : 0)
+        },
+      }
+      const withMovedTime = new Proxy(replica, {
+        get: (_, name) => (name === 'role' ? moved : Reflect.get(replica, name)),
+      })
+      return new TimerService(withMovedTime, role, Uint8Array.of(host))
+    })
+    for (const service of services) service.start()
+    await set(s, ['t'], 3_000)
+    await expectCount(s, 1, 15_000)
+    for (const service of services) service.stop()
+  }))
+
 test('a client that keeps changing the keys of its due timers delays no other timer', () =>
   scenario({ ...FOUR, lateShare: 1, hopTimeoutMs: 1000 }, async (s) => {
     await set(s, ['t'], 2_000)

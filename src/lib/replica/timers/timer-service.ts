@@ -32,6 +32,8 @@ export class TimerService {
   #timers: DueTimers | undefined
   #jumps = new ClockJumps()
   #lastReading: { timeMs: number; now: number } | undefined
+  /** Since when firings have been waiting for this signer's turn, by the monotonic clock. */
+  #waitingSince: number | undefined
   #cancelTick: CancelTimer | undefined
   #unsubscribe: (() => void) | undefined
 
@@ -112,8 +114,18 @@ export class TimerService {
     machine.watch.overdueTimer = timers.overdue && { ...timers.overdue, canFire }
     if (!canFire) return
     // If all clocks jumped a year ahead by mistake, a year's timers would fire before anybody noticed.
-    if (firings.length === 0 || this.#jumps.isOnProbation(now)) return
-    if (this.role.lag.isLevel && this.#hasTurn(timeMs)) await this.#submit(timers, firings, now)
+    const isReady = firings.length > 0 && !this.#jumps.isOnProbation(now) && this.role.lag.isLevel
+    const waits = isReady && !this.#hasTurn(timeMs) && !this.#hasMissedTurn(now)
+    this.#waitingSince = waits ? (this.#waitingSince ?? now) : undefined
+    if (isReady && !waits) await this.#submit(timers, firings, now)
+  }
+
+  /**
+   * Byzantine signers choose which of the honest clocks is the median. If these are a second apart,
+   * they can move this signer's time past each of its turns.
+   */
+  #hasMissedTurn(now: number): boolean {
+    return now - (this.#waitingSince ?? now) > this.replica.journal.manifest.n * TURN_MS
   }
 
   #readTime(now: number): number {
