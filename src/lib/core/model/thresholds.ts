@@ -15,6 +15,8 @@ export const THRESHOLDS = {
   bytesInFlight: 4 * 1024 * 1024,
   /** How many missing batches a node remembers on the word of other signers, without a proof. */
   mentionedBatches: 16_384,
+  /** Up to this many needs, a value without a certificate can add further ones. */
+  listedBatches: 16_384,
   /** A node that lacks this many batches of another signer's log is far behind. */
   farBehind: 64,
   /**

@@ -40,6 +40,8 @@ export class ChainLimiter {
   readonly #arrivedAt = new Map<Id, number>()
   /** The missing batches that a verified certificate or value names. */
   readonly #named = new Set<Id>()
+  /** The latest of those for which the fetcher had no room among its needs. */
+  readonly #listed = new Set<Id>()
   /** For each signer, the missing batches that it claims to hold. */
   readonly #heldBy = new Map<number, Set<Id>>()
   /** By supplier and root signer, the excess batches that have passed since the first fence. */
@@ -56,7 +58,7 @@ export class ChainLimiter {
 
   onBatchArrived({ id }: Batch): void {
     this.#arrivedAt.set(id, this.ctx.now)
-    for (const ids of [this.#named, ...this.#heldBy.values()]) ids.delete(id)
+    for (const ids of [this.#named, this.#listed, ...this.#heldBy.values()]) ids.delete(id)
   }
 
   onBatchesExecuted(ids: readonly Id[]): void {
@@ -66,6 +68,12 @@ export class ChainLimiter {
   /** Exempts batches from all limits. A verified certificate or value must name them. */
   markNeeded(ids: readonly Id[]): void {
     for (const batchId of ids) if (!this.ctx.journal.hasArrived(batchId)) this.#named.add(batchId)
+  }
+
+  /** Like `markNeeded`, for missing batches that may be invented. Later ones displace them. */
+  markListed(ids: readonly Id[]): void {
+    for (const batchId of ids) this.#listed.add(batchId)
+    dropOldest(this.#listed, MAX_REMEMBERED_BATCHES)
   }
 
   /** Notes that a signer has sent HAVE, TIMEOUT or NOTICE for a missing batch. */
@@ -78,8 +86,9 @@ export class ChainLimiter {
    * is safe only if no more holders than these are required (protocol/why.md, *Pausing admission*).
    */
   isNeeded(batchId: Id): boolean {
+    if (this.#named.has(batchId) || this.#listed.has(batchId)) return true
     const holders = [...this.#heldBy.values()].filter((ids) => ids.has(batchId))
-    return this.#named.has(batchId) || holders.length > Math.max(1, this.ctx.manifest.crashBound)
+    return holders.length > Math.max(1, this.ctx.manifest.crashBound)
   }
 
   /** Whether to turn a batch away for now. */
