@@ -53,6 +53,27 @@ test('queries leave a worker to checks and transactions, are limited, and end wi
   }
 })
 
+test('a dry run overtakes a full line of slow queries, and the slow dry runs of another token', async () => {
+  const code = await codeOf(`const sleep = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)
+    export const apply = ({ deps }) => ({ ok: true, result: deps[0] === 'slow' && sleep() })
+    export const query = sleep`)
+  const runtime = await startPooled(code, { workers: 1 })
+  try {
+    const dryRuns = (tokenName: string, length: number) =>
+      new TestBatch(0, Array(length).fill({ deps: [tokenName] })).tasks.map((task) =>
+        runtime.dryRun({ ...task, tokenName }, []),
+      )
+    let finished = 0
+    const count = (calls: Promise<unknown>[]) => calls.map((call) => call.then(() => finished++, String))
+    await Promise.race(count(Array.from({ length: MAX_WAITING.reads }, () => runtime.query('a'))))
+    count(dryRuns('slow', MAX_WAITING.reads))
+    await Promise.all(dryRuns('quick', 1))
+    assert.ok(finished < 200, `${finished}`)
+  } finally {
+    await runtime.close()
+  }
+})
+
 test('waiting checks are limited except for small submissions, and end with their client', async () => {
   const { runtime, calls, open } = await gatedMachine(1)
   try {

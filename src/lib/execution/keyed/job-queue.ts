@@ -22,8 +22,7 @@ export abstract class Job {
   maxGroupJobs = MAX_GROUP_JOBS
   /** Whether a worker has the job. */
   isSent = false
-  /** Queries and dry runs share the line `reads`. */
-  abstract readonly line: Line | 'reads'
+  abstract readonly line: Line
 
   /** Whether the jobs of this line must not start now. `JobQueue.retryPaused` asks again. */
   isPaused(): boolean {
@@ -96,20 +95,23 @@ class GroupBuilder {
 }
 
 export class JobQueue {
-  readonly #reads = new Line()
+  /** The lines of queries and dry runs that may have jobs, in the order of their turns. */
+  #reads = new Set<Line>()
   /** The other lines that have jobs, in the order of their turns. */
   #lines = new Set<Line>()
   readonly #paused = new Set<Line>()
 
   /** The number of jobs that wait only for a worker. */
   get length(): number {
-    let length = this.#reads.length
+    let length = 0
+    for (const line of this.#reads) length += line.length
     for (const line of this.#lines) length += line.length
     return length
   }
 
   get isEmpty(): boolean {
-    return this.#lines.size === 0 && this.#reads.peek() === undefined
+    for (const line of this.#reads) if (line.peek()) return false
+    return this.#lines.size === 0
   }
 
   /** Queues a job, unless it still waits for something else. */
@@ -140,12 +142,16 @@ export class JobQueue {
     this.#paused.clear()
   }
 
-  /** Removes the next group of queries and dry runs. */
+  /** Removes the next group of queries or dry runs, which all come from one line. */
   takeReads(): JobGroup | undefined {
-    if (this.#reads.length === 0) return undefined
-    const group = new GroupBuilder()
-    group.tryAddAll(this.#reads)
-    return group.finish()
+    for (const line of this.#reads) {
+      const group = new GroupBuilder()
+      this.#reads.delete(line)
+      if (!group.tryAddAll(line)) this.#reads.add(line)
+      this.#reads = renewIfEmpty(this.#reads)
+      if (group.jobs.length > 0) return group.finish()
+    }
+    return undefined
   }
 
   /** Removes the next group of checks and transactions. */
@@ -168,7 +174,7 @@ export class JobQueue {
   /** Removes and returns all jobs that wait only for a worker. */
   clear(): Job[] {
     const jobs: Job[] = []
-    for (const line of [this.#reads, ...this.#lines, ...this.#paused])
+    for (const line of [...this.#reads, ...this.#lines, ...this.#paused])
       for (let job = line.shift(); job; job = line.shift()) jobs.push(job)
     this.#lines.clear()
     this.#paused.clear()
@@ -176,14 +182,15 @@ export class JobQueue {
   }
 
   #enter({ line }: Job): Line {
-    if (line === 'reads') return this.#reads
-    if (line.length === 0) this.#lines.add(line)
+    if (line.hasReads) this.#reads.add(line)
+    else if (line.length === 0) this.#lines.add(line)
     return line
   }
 }
 
 /** A queue whose operations take constant time on average, unlike those of a long array. */
 export class Line {
+  readonly hasReads: boolean = false
   /** The oldest jobs, in reverse order. */
   #front: Job[] = []
   #back: Job[] = []
@@ -212,4 +219,9 @@ export class Line {
   shift(): Job | undefined {
     return this.peek() && this.#front.pop()
   }
+}
+
+/** A line of queries or dry runs. */
+export class ReadLine extends Line {
+  override readonly hasReads = true
 }

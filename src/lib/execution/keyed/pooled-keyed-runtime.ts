@@ -97,7 +97,7 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
   }
 
   dryRun(task: DryRunTask, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> {
-    return this.#calls.read((group) => group.addDryRun(task, entries), signal)
+    return this.#calls.read((group) => group.addDryRun(task, entries), signal, task.tokenName ?? '')
   }
 
   usedUndeclaredKey(txId: Id): boolean {
