@@ -1,6 +1,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { MusigError } from '../../../src/lib/base/errors.js'
 import type { Caller } from '../../../src/lib/node/api/caller.js'
+import { DryRunPacer } from '../../../src/lib/node/api/shares/dry-run-pacer.js'
+import { SubmissionPacer } from '../../../src/lib/node/api/shares/submission-pacer.js'
 import { WorkShares } from '../../../src/lib/node/api/shares/work-shares.js'
 
 const { now } = performance
@@ -48,6 +51,92 @@ test('slow calls count only against their own token and holder', () => {
   roundsOf(shares, ['a', 'slow'], 10, 1000)
   for (const caller of [['a', 'quick'], ['b']] as const) assert.equal(roundsOf(shares, caller, 16, 1), [1, 6, 9])
   assert.equal(roundsOf(shares, ['a', 'slow'], 2, 1000), [1, 1])
+})
+
+test('a token rests after transactions that exceed its budget, unless it brings in all the work', () => {
+  assert.equal(roundsOf(new WorkShares(), ['a'], 3, 2000), [1, 1, 1])
+  const shares = new WorkShares()
+  shares.countWork(6000, undefined)
+  const rounds = roundsOf(shares, ['a'], 3, 2000, 6000)
+  assert.equal(roundsOf(shares, ['b'], 1, 1), [1])
+  for (const expected of [2, 3]) {
+    timeMs += 5000
+    shares.startWaiting()
+    assert.is(rounds.length, expected)
+  }
+})
+
+test('a token that got slow calls in at the price of cheap ones cannot soon do so again', () => {
+  const shares = new WorkShares()
+  const flood = () => Math.max(...roundsOf(shares, ['a'], 4000, 0.1))
+  flood()
+  assert.equal(roundsOf(shares, ['a'], 1000, 250), [1000])
+  timeMs += 600_000
+  assert.is(flood(), 4)
+  timeMs += 7_200_000
+  assert.ok(flood() > 1000)
+})
+
+test('a dry run that ends its worker is charged', async () => {
+  const pacer = new DryRunPacer()
+  const request = { deadline: timeMs + 600_000, signal: new AbortController().signal }
+  await pacer.run(['a'], {
+    ...request,
+    run: async () => ({ receipt: { ok: true, result: null }, writes: [], durationMs: 0.1 }),
+  })
+  let [running, most] = [0, 0]
+  async function run(): Promise<never> {
+    most = Math.max(most, ++running)
+    await new Promise(setImmediate)
+    timeMs += 1000
+    running--
+    throw new Error('the worker has ended')
+  }
+  await Promise.allSettled(Array.from({ length: 100 }, () => pacer.run(['a'], { ...request, run })))
+  assert.is(most, 4)
+})
+
+test('the slow checks of transactions that the core then rejects are charged', async () => {
+  let isSlow = false
+  async function check(transactions: unknown[]): Promise<string[]> {
+    if (isSlow) timeMs += 200 * transactions.length
+    return []
+  }
+  const watch = { onWorkDone(_txId: string, _durationMs: number) {} }
+  const pacer = new SubmissionPacer({
+    manifest: { clusterId: '00'.repeat(32), machine: `sha256:${'00'.repeat(32)}` },
+    journal: { hasExecuted: () => false },
+    executor: {
+      queue: { onCommit() {} },
+      runtime: { check },
+      machine: { watch },
+      waiting: { batchOf() {} },
+      isExecuted: () => false,
+    },
+  } as never)
+  const sizes: number[] = []
+  await pacer.submit({
+    transactions: Array.from({ length: 100 }, (_, i) => ({
+      deps: ['a'],
+      payload: Uint8Array.of(i),
+      nonce: new Uint8Array(),
+      client: null,
+      signature: null,
+      expiry: null,
+    })),
+    caller: ['a'],
+    signal: new AbortController().signal,
+    maxWaitMs: 60_000,
+    lateError: (reason) => new MusigError('BUSY', reason),
+    findObstacle: () => undefined,
+    async handle({ txIds, refusals }) {
+      sizes.push(txIds.length)
+      await refusals
+      if (!isSlow) for (const txId of txIds) watch.onWorkDone(txId, 0.1)
+      isSlow = true
+    },
+  })
+  assert.is(Math.max(...sizes), 6)
 })
 
 test('the waiting requests of a caller are limited', () => {

@@ -91,12 +91,12 @@ export async function runUnordered(
     const { values } = await readStartedState(context.node, transaction.deps, deadline, held)
     const before = new Map(values.flatMap(({ key, text }) => (text === null ? [] : [[key, text]])))
     let name = manifest.machine
-    const run = async (signal?: AbortSignal) => {
+    const run = async (signal?: AbortSignal, tokenName = '') => {
       const { runtime } = executor
       if (runtime.pendingSteps)
         throw new MusigError('BUSY', 'this signer is changing its state machine; try again later')
       name = runtime.name ?? name
-      const task = { transaction, position: nextPosition(context, transaction), isSearch }
+      const task = { transaction, position: nextPosition(context, transaction), isSearch, tokenName }
       return present(await runtime.dryRun?.(task, [...before], signal), 'the dry run of a keyed runtime')
     }
     const client = { request: context.request, user: context.user, signal: context.caller().signal }

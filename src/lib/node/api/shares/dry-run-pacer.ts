@@ -1,6 +1,6 @@
 /**
- * Limits each caller's dry runs in flight. They wait for the workers in one line, so one token's
- * slow ones would hold back the key searches, and with them the writes, of all others.
+ * Limits each caller's dry runs in flight. One token's slow ones would otherwise occupy the
+ * workers, and hold back the key searches, and with them the writes, of all others.
  */
 import { MusigError } from '../../../base/errors.js'
 import type { DryRunResult } from '../../../execution/machine-runtime.js'
@@ -13,7 +13,7 @@ export interface DryRunRequest {
   deadline: number
   /** Aborts when the client disconnects. */
   signal: AbortSignal
-  run(signal?: AbortSignal): Promise<DryRunResult>
+  run(signal?: AbortSignal, tokenName?: string): Promise<DryRunResult>
 }
 
 export class DryRunPacer {
@@ -24,14 +24,20 @@ export class DryRunPacer {
     if (!caller) return run(signal)
     const allowance = this.#shares.allowanceOf(caller)
     await awaitRoom(allowance, deadline)
-    let result: DryRunResult | undefined
+    const startedAt = performance.now()
+    let durationMs: number | undefined
     try {
       signal.throwIfAborted()
       // A client that could end this wait by disconnecting would never pay for its runs.
-      result = await run()
+      const result = await run(undefined, caller[0]).catch((error: unknown) => {
+        // A run that ends its worker reports no duration, and is the most expensive kind.
+        durationMs = performance.now() - startedAt
+        throw error
+      })
+      durationMs = result.durationMs
       return result
     } finally {
-      allowance.finish(result?.durationMs)
+      allowance.finish(durationMs)
       this.#shares.startWaiting()
     }
   }

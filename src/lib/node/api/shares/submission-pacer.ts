@@ -57,7 +57,7 @@ interface Owner {
 export class SubmissionPacer {
   readonly #shares = new WorkShares()
   /** The admitted transactions that have not run. `isNew` lasts until the core has surely got one. */
-  readonly #admitted = new Map<Id, Owner & { isNew: boolean }>()
+  readonly #admitted = new Map<Id, Owner & { isNew: boolean; checkMs: number }>()
   /** For each waiting submission, the function that ends its wait if that has become useless. */
   readonly #waits = new Set<() => void>()
   #timer: NodeJS.Timeout | undefined
@@ -165,7 +165,7 @@ export class SubmissionPacer {
     for (const [index, txId] of txIds.entries()) {
       // The execution of a transaction repeats its check, and counts it then.
       if (refusals.has(index) || this.#admitted.has(txId)) owner.allowance.finish(checkMs)
-      else this.#admitted.set(txId, { ...owner, isNew: true })
+      else this.#admitted.set(txId, { ...owner, isNew: true, checkMs })
     }
     return refusals
   }
@@ -177,13 +177,16 @@ export class SubmissionPacer {
     owner?.allowance.finish(durationMs)
   }
 
-  /** Frees the room of the transactions that were dropped, rejected, expired or duplicates. */
+  /**
+   * Frees the room of the transactions that were dropped, rejected, expired or duplicates. Their
+   * checks count, or a token could have any number of slow ones run at the price of earlier calls.
+   */
   #releaseEnded(txIds: readonly Id[]): void {
     for (const txId of txIds) {
       const owner = this.#admitted.get(txId)
       if (!owner || this.state.executor.waiting.batchOf(txId) !== undefined) continue
       this.#admitted.delete(txId)
-      owner.allowance.finish()
+      owner.allowance.finish(owner.checkMs)
     }
     this.#shares.startWaiting()
   }

@@ -13,6 +13,12 @@ const AVERAGED_CALLS = 64
 const SLOW_MS = 50
 /** A longer call, or a pause of the process, would hold the caller back long after it. */
 const MAX_COUNTED_MS = 1000
+const MAX_REST_MS = 10_000
+/**
+ * While the calls in flight turn out to need more than `backlogMs`, each keeps the window from
+ * growing for `factor` times its duration. A caller could otherwise repeat that at once.
+ */
+const OVERRUN = { backlogMs: 10_000, factor: 20 }
 /** A waiting request holds a connection and its body, which other callers need too. */
 const MAX_WAITING = { requests: 512, bytes: 16 * 1024 * 1024 }
 export const RETRY_AFTER_MS = 250
@@ -38,6 +44,9 @@ export class WorkAllowance {
    * and then have a thousand endless loops admitted at their price.
    */
   readonly #window = new FadingSum(WINDOW_HALF_LIFE_MS)
+  #frozenUntil = 0
+  #restsUntil = 0
+  readonly #recentRestsMs = new FadingSum(MAX_REST_MS)
   readonly #waiting = new Set<WaitingWork>()
   #waitingBytes = 0
 
@@ -75,8 +84,19 @@ export class WorkAllowance {
       this.#slowMs = durationMs >= SLOW_MS ? durationMs : 0
       this.#measured = Math.min(this.#measured + 1, AVERAGED_CALLS)
       this.#costMs += (Math.min(durationMs, MAX_COUNTED_MS) - this.#costMs) / this.#measured
+      const eachMs = Math.min(durationMs, this.#costMs)
+      if (eachMs * this.#inFlight > OVERRUN.backlogMs)
+        this.#frozenUntil = Math.max(this.#frozenUntil, performance.now()) + OVERRUN.factor * eachMs
     }
-    if (this.#waiting.size > 0 && FIRST_WINDOW + this.#window.value < this.#affordable) this.#window.add(2)
+    const mayGrow = this.#waiting.size > 0 && performance.now() >= this.#frozenUntil
+    if (mayGrow && FIRST_WINDOW + this.#window.value < this.#affordable) this.#window.add(2)
+  }
+
+  /** Starts no call for a while. The first rest is waived, because the process may just have paused. */
+  rest(restMs: number): void {
+    const dueMs = Math.min(restMs, this.#recentRestsMs.value, MAX_REST_MS)
+    this.#restsUntil = Math.max(this.#restsUntil, performance.now() + dueMs)
+    this.#recentRestsMs.add(restMs)
   }
 
   startWaiting(): void {
@@ -100,6 +120,7 @@ export class WorkAllowance {
   }
 
   get #room(): number {
+    if (performance.now() < this.#restsUntil) return 0
     return Math.min(FIRST_WINDOW + Math.round(this.#window.value), this.#affordable) - this.#inFlight
   }
 }

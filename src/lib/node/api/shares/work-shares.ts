@@ -8,6 +8,11 @@ import { FadingSum, WorkAllowance } from './work-allowance.js'
  * gets more than `min` only in proportion to its part, through this signer, of all recent work.
  */
 const BUDGET_MS = { min: 250, max: 1000 }
+/**
+ * One transaction always fits, so a token could keep a worker of every node busy through each
+ * signer. It therefore rests for up to this many times the time by which one exceeded its budget.
+ */
+const REST_FACTOR = 3
 const RECENT_HALF_LIFE_MS = 5000
 /** The number of idle holders of a token whose costs are remembered. */
 const MAX_IDLE_HOLDERS = 4096
@@ -38,13 +43,22 @@ export class WorkShares {
     const known = token.idle.get(holder)
     token.idle.delete(holder)
     this.#active.add(token)
-    return getOrAdd(token.active, holder, () => known ?? new WorkAllowance(() => this.#budgetOf(token)))
+    const budgetMs = () => this.#budgetOf(token) / Math.max(1, token.active.size)
+    return getOrAdd(token.active, holder, () => known ?? new WorkAllowance(budgetMs))
   }
 
   /** Counts a transaction that the node has executed. It has no caller if it came another way. */
   countWork(durationMs: number, caller: Caller | undefined): void {
     this.#recentMs.add(durationMs)
-    if (caller) this.#tokens.get(caller[0])?.recentMs.add(durationMs)
+    const token = caller && this.#tokens.get(caller[0])
+    if (!token) return
+    token.recentMs.add(durationMs)
+    if (durationMs <= BUDGET_MS.min) return
+    const budgetMs = this.#budgetOf(token)
+    // A token that brings in all the work through this signer needs no rest.
+    const contention = (BUDGET_MS.max - budgetMs) / (BUDGET_MS.max - BUDGET_MS.min)
+    const restMs = Math.round(REST_FACTOR * contention * (durationMs - budgetMs))
+    if (restMs > 0) token.active.get(JSON.stringify(caller.slice(1)))?.rest(restMs)
   }
 
   startWaiting(): void {
@@ -59,8 +73,8 @@ export class WorkShares {
     }
   }
 
-  #budgetOf({ recentMs, active }: Token): number {
+  #budgetOf({ recentMs }: Token): number {
     const part = recentMs.value / Math.max(this.#recentMs.value, BUDGET_MS.max)
-    return Math.max(BUDGET_MS.min, part * BUDGET_MS.max) / Math.max(1, active.size)
+    return Math.max(BUDGET_MS.min, part * BUDGET_MS.max)
   }
 }
