@@ -6,14 +6,15 @@
  *
  *   node --import tsx scripts/benchmarks/greedy-token.ts [--seconds 60] [--in apply] [--keys 1]
  */
-import { spawn } from 'node:child_process'
+import { fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { ignoreFailure } from '../../src/lib/client/connections/retry-policy.js'
+import { addToken } from '../../src/lib/node/api/token-file.js'
 import { loopingCluster } from '../../test/node/api/looping-cluster.js'
 import { until } from '../../test/until.js'
+import type { Flood } from './greedy-client.js'
 
 const { values } = parseArgs({
   options: {
@@ -27,7 +28,8 @@ const [SETTLING_MS, ALLOWED_MS, TIMEOUT_MS] = [10_000, 3000, 30_000]
 const BIN = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 
 const cluster = await loopingCluster(4, { tolerance: { a: 1, b: 3 }, retentionSeconds: 86_400 })
-const { greedy, modest } = cluster
+const { modest, addresses, manifest } = cluster
+const token = await addToken(cluster.access, { name: 'flood', role: 'submit', perSecond: 1000 })
 const signers = cluster.configs.map((config) => {
   const flags = Object.entries(config).map(([name, value]) => `--${name.replace('File', '-file')}=${value}`)
   const child = spawn(process.execPath, [BIN, 'signer', 'start', ...flags], { stdio: 'ignore' })
@@ -37,17 +39,9 @@ let [startedAt, endsAt] = [0, 0]
 const seen = new Map<string, unknown>()
 const write = (payload: object) => modest.submitJson(payload, { deps: 'auto', timeoutMs: TIMEOUT_MS })
 
-async function flood(to: number): Promise<void> {
-  const loopsIn = values.in === 'check' ? 'check' : 'apply'
-  const loop = (_: unknown, i: number) => cluster.transactionOf(`own:${(i + to) % Number(values.keys)}`, { loopsIn })
-  for (; Date.now() < endsAt; await sleep(100)) {
-    const requests =
-      values.in === 'dry-run'
-        ? Array.from({ length: 64 }, loop).map((one) => greedy.dryRun(one, { from: to }))
-        : [greedy.submitAll(Array.from({ length: 1024 }, loop), { to, wait: 'none' })]
-    await Promise.all(requests.map((request) => request.catch(ignoreFailure)))
-  }
-}
+// In this process, the flood would keep the other client from reading its responses.
+const greedy = fork(fileURLToPath(new URL('greedy-client.ts', import.meta.url)), { serialization: 'advanced' })
+const greedyIsLoaded = once(greedy, 'message')
 
 /** Each waits for an event, and returns the time at which that was due. */
 const PROBES: Record<string, () => Promise<number>> = {
@@ -91,13 +85,17 @@ try {
     await until(`signer ${to} is up`, async () => (await submit()).via === to, 120_000, 500)
   }
   await modest.watch(['watched', 'timed'], ({ key, value }) => void seen.set(key, value), { timeoutMs: TIMEOUT_MS })
+  await greedyIsLoaded
+  greedy.send({ client: { addresses, manifest, token }, place: values.in, keys: Number(values.keys) } satisfies Flood)
   startedAt = Date.now()
   endsAt = startedAt + 1000 * Number(values.seconds)
-  await Promise.all([...[0, 1, 2, 3].map(flood), ...Object.entries(PROBES).map(measure)])
+  await Promise.all(Object.entries(PROBES).map(measure))
+  if (!greedy.connected) throw new Error('the greedy client ended early')
   process.stdout.write(`${(await modest.status()).transactions} transactions were executed\n`)
 } finally {
   endsAt = 0
-  for (const client of [greedy, modest]) client.close()
+  greedy.kill('SIGKILL')
+  for (const client of [cluster.greedy, modest]) client.close()
   for (const { child } of signers) child.kill('SIGKILL')
   await Promise.all(signers.map(({ ended }) => ended))
   cluster.remove()
