@@ -12,6 +12,16 @@ test('a grant covers its path, or every path and listing under its prefix', () =
     assert.not.ok(mayRead(ALICE, grants, path), path)
 })
 
+test('the prefix of a customer named “musig” covers neither timers nor the grants of others', () => {
+  const reserved = ['musig:timer:bob', `musig:reader:${BOB}`, 'musig:*', 'musig:t*', 'musig:*,musig:s', 'musig:timer:*']
+  for (const path of [...reserved, 'm*']) {
+    assert.not.ok(mayRead(ALICE, ['musig:*', 'm*', 'musig:timer*'], path), path)
+    assert.ok(mayRead(ALICE, ['*'], path), path)
+  }
+  for (const path of ['musig:1', 'musig:t', 'musig:invoice:*']) assert.ok(mayRead(ALICE, ['musig:*'], path), path)
+  for (const grant of ['musig:timer:*', 'musig:timer:al']) assert.ok(mayRead(ALICE, [grant], 'musig:timer:al'), grant)
+})
+
 test('users may read their own grants and those of all users', () => {
   const readable = [ALICE, 'all', BOB, '*', `${ALICE}*`].filter((end) => mayRead(ALICE, [], `musig:reader:${end}`))
   assert.equal(readable, [ALICE, 'all'])

@@ -6,6 +6,7 @@ import { compareText, shorten } from '../base/bytes.js'
 import { parseExactly } from '../base/json-depth.js'
 import type { StoredValue } from './keyed-state-machine.js'
 import { isStorableKey } from './stored-values.js'
+import { TIMER_PREFIX } from './timers.js'
 
 export const GRANTS_PREFIX = 'musig:reader:'
 /** The reader that stands for every user. Any other reader is a public key in lowercase hex. */
@@ -67,6 +68,16 @@ export function validateGrants(key: string, value: unknown): string | undefined 
  * The path of a range is its prefix followed by a star.
  */
 export function mayRead(publicKey: string, grants: readonly string[], path: string): boolean {
-  const covers = (grant: string) => (grant.endsWith('*') ? path.startsWith(grant.slice(0, -1)) : path === grant)
+  // The prefix of a customer who takes the name `musig` would otherwise cover everybody's timers.
+  const reserved = [GRANTS_PREFIX, TIMER_PREFIX].find((prefix) => reaches(path, prefix)) ?? ''
+  const covers = (grant: string) =>
+    grant === '*' ||
+    (grant.startsWith(reserved) && (grant.endsWith('*') ? path.startsWith(grant.slice(0, -1)) : path === grant))
   return grants.some(covers) || grantsKeysOf(publicKey).includes(path)
+}
+
+/** Whether a path is a key with this prefix, or a listing that can include one. */
+function reaches(path: string, prefix: string): boolean {
+  const star = path.indexOf('*')
+  return path.startsWith(prefix) || (star >= 0 && prefix.startsWith(path.slice(0, star)))
 }
