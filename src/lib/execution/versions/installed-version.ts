@@ -19,7 +19,7 @@ import { openRuntime, type RuntimeOptions } from '../open-runtime.js'
 import { WholeStateRuntime } from '../whole-state/whole-state-runtime.js'
 import { runsMigration } from './data-version.js'
 import { migratedEntries, oldStateIn } from './migrate-entries.js'
-import { containsGrantsKeys, introducesGrants, withoutGrantsKeys } from './migrate-grants.js'
+import { containsGrantsKeys, introducesGrants, REPAIR_WOULD_GRANT, withoutGrantsKeys } from './migrate-grants.js'
 import type { RunningVersion, StepPosition } from './running-version.js'
 
 /** The options of the first runtime, which also apply to the later ones. */
@@ -73,6 +73,8 @@ export class InstalledVersion implements RunningVersion {
 
   async resume(name: string, txIds: readonly string[]): Promise<void> {
     invariant(this.repairable, 'only a user’s file is resumed')
+    // The values cannot decide this, because halted nodes have committed different batches.
+    if (introducesGrants(this.name, name)) throw new MusigError('BAD_INPUT', REPAIR_WOULD_GRANT)
     await this.repairable.resume(await this.#read(name, false), txIds)
     this.#rename(name)
   }

@@ -10,6 +10,9 @@ import type { EntryGroups, ValueStore } from '../../storage/value-store.js'
 
 const READERS_PER_GROUP = 100
 
+/** Why a repair of transactions cannot introduce grants (GRANT-8). */
+export const REPAIR_WOULD_GRANT = `this repair would turn any values under ${GRANTS_PREFIX}* into grants, and clients may have written them; repair with a file outside the sandbox, and upgrade afterwards`
+
 /** Whether a change of version would give a meaning to values that clients may have chosen. */
 export function introducesGrants(running: string, next: string): boolean {
   return isKeyedMachine(running) && !hasGrants(running) && hasGrants(next)
