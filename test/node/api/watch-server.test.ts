@@ -59,7 +59,7 @@ function startNode() {
   } as unknown as WatchServerOptions['state']
   const revocations = new Revocations(() => assert.not(node.isRevoked), 10)
   const awaitCaughtUp = async () => node.isCurrent
-  const identify = ({ headers }: IncomingMessage) => [String(headers.authorization)] as const
+  const identify = ({ headers }: IncomingMessage) => String(headers.authorization).split('/') as [string]
   const server = new WatchServer({
     state,
     revocations,
@@ -114,6 +114,14 @@ test('the many keys of one token do not go before the key of another', async () 
   const queryOf = (_: unknown, i: number) => Array.from({ length: 64 }, (_, k) => `key=${i}.${k}`).join('&')
   const many = Array.from({ length: 40 }, queryOf).map((query) => node.watch(query))
   await sees(await node.watch('key=b', 'second'), 'b=null@0')
+  assert.equal((await many.at(-1))?.values, [])
+})
+
+test('the many keys of one user do not go before the key of another user of its token', async () => {
+  const node = startNode()
+  const queryOf = (_: unknown, i: number) => Array.from({ length: 64 }, (_, k) => `key=${i}.${k}`).join('&')
+  const many = Array.from({ length: 32 }, queryOf).map((query) => node.watch(query, 'page/eve'))
+  await sees(await node.watch('key=b', 'page/bob'), 'b=null@0')
   assert.equal((await many.at(-1))?.values, [])
 })
 

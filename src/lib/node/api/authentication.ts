@@ -306,7 +306,7 @@ function pageOriginOf({ headers: { origin, host, upgrade, authorization = '' } }
   return isOwn && upgrade?.toLowerCase() === 'websocket' && BEARER.test(authorization) ? undefined : origin
 }
 
-/** Whether a request is a browser's CORS preflight request. */
+/** Whether a request is a browser's CORS preflight request. One for a WebSocket would reach its route. */
 export function isCorsPreflight({ method, headers }: IncomingMessage): boolean {
-  return method === 'OPTIONS' && headers.origin !== undefined
+  return method === 'OPTIONS' && headers.origin !== undefined && headers.upgrade === undefined
 }

@@ -39,6 +39,11 @@ interface Message {
   bytes: number
 }
 
+interface DueKey {
+  key: string
+  due: Set<Watcher>
+}
+
 interface Delivery {
   value: KeyValue
   watchers: Watcher[]
@@ -211,15 +216,21 @@ export class ValueFeed {
     return round
   }
 
-  /** The tokens take turns, or the 65,536 keys of one token's watches would hold the others back. */
-  #dueInTurns(): { key: string; due: Set<Watcher> }[] {
+  /** The tokens take turns, and so do the users of each, or one's many keys would hold the others back. */
+  #dueInTurns(): DueKey[] {
+    const oldestFirst = [...this.#due].map(([key, due]) => ({ key, due }))
+    return this.#inTurns(this.#inTurns(oldestFirst, 1), 0)
+  }
+
+  /** `level` is the index of the name by which callers are told apart. */
+  #inTurns(keys: readonly DueKey[], level: number): DueKey[] {
     const messagesOf = new Map<string | undefined, number>()
-    const ranked = [...this.#due].map(([key, due]) => {
+    const ranked = keys.map(({ key, due }) => {
       let rank = Number.POSITIVE_INFINITY
       for (const watcher of due) {
-        const token = this.#callers.get(watcher)?.[0]
-        const earlier = messagesOf.get(token) ?? 0
-        messagesOf.set(token, earlier + 1)
+        const name = this.#callers.get(watcher)?.[level]
+        const earlier = messagesOf.get(name) ?? 0
+        messagesOf.set(name, earlier + 1)
         rank = Math.min(rank, earlier)
       }
       return { key, due, rank }

@@ -28,6 +28,7 @@ export const keysOf = (path) => (path.startsWith('count/') ? { prefix: path.slic
 export const query = (_path, entries) => [...entries].length
 `
 
+export const ORIGIN = 'https://shop.example'
 export const timeoutMs = 60_000
 export const secretKeyOf = (name: string): Uint8Array => digestOf(utf8(name))
 export const publicKeyOf = (name: string): string => toHex(nodeEd25519.publicKey(secretKeyOf(name)))
@@ -48,7 +49,7 @@ export async function startUserCluster(
   const [access, machineFile] = [join(files.folder, 'access.json'), join(files.folder, 'application.mjs')]
   writeFileSync(machineFile, APPLICATION)
   const tokens = {
-    page: await addToken(access, { name: 'page', role: 'user' }),
+    page: await addToken(access, { name: 'page', role: 'user', origins: [ORIGIN] }),
     limited: await addToken(access, { name: 'limited', role: 'user', perSecond: 200 }),
   }
   const configs = files.configs.map((config, i) => ({

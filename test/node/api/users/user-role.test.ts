@@ -1,6 +1,7 @@
 // runs in CI
 /** What a user gets from real signers, and what it does not. */
 import { once } from 'node:events'
+import { type IncomingMessage, request } from 'node:http'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
@@ -17,7 +18,15 @@ import { USER_LIMITS } from '../../../../src/lib/node/api/users/user.js'
 import { leafHash } from '../../../../src/lib/protocols/results/facts.js'
 import { transactionToJson } from '../../../../src/pure.js'
 import { until } from '../../../until.js'
-import { grantOwn, publicKeyOf, secretKeyOf, startUserCluster, timeoutMs, type UserCluster } from './user-cluster.js'
+import {
+  grantOwn,
+  ORIGIN,
+  publicKeyOf,
+  secretKeyOf,
+  startUserCluster,
+  timeoutMs,
+  type UserCluster,
+} from './user-cluster.js'
 
 /** Occurs in the values, keys, payloads, receipts and rejections of Bob, and in none of Ann's. */
 const MARKER = 'xMARKERx'
@@ -248,6 +257,33 @@ test('a user and the guests each have their own number of watches', async () => 
   assert.is(await countOpened(USER_LIMITS.watchersOfGuests + 3, (i) => `guest ${i}`), USER_LIMITS.watchersOfGuests)
   assert.is(await countOpened(1, () => 'bob'), 1)
   for (const socket of sockets) socket.terminate()
+})
+
+test('a user cannot fill a signer’s connections with requests that wait', async () => {
+  await cluster.run(grantOwn('fay'))
+  const url = `${cluster.addresses[0]}/api/deps/${'0'.repeat(64)}?timeoutMs=10000`
+  const headers = { authorization: `Bearer ${cluster.credentialOf('fay')}` }
+  const waiting = Array.from({ length: 257 }, () => request(url, { headers, agent: false }).end())
+  const [first] = await Promise.race(waiting.map((one) => once(one, 'response')))
+  const other = await cluster.ask('ann', '/api/query?path=price')
+  for (const one of waiting) one.on('error', () => {}).destroy()
+  assert.equal([first.statusCode, other.status], [429, 200])
+  await until('the user is served again', async () => (await cluster.ask('fay', '/api/manifest')).status === 200)
+})
+
+test('a request for a WebSocket does not escape the checks by posing as a preflight request', async () => {
+  const authorization = `Bearer ${cluster.credentialOf('ann')}`
+  const headers = { authorization, origin: ORIGIN, connection: 'upgrade', upgrade: 'websocket' }
+  for (const path of ['/api/subscribe', '/api/watch?key=bob:1']) {
+    const sent = request(`${cluster.addresses[0]}${path}`, { method: 'OPTIONS', headers }).end()
+    const [response] = (await once(sent, 'response')) as [IncomingMessage]
+    assert.is(response.resume().statusCode, 403, path)
+  }
+})
+
+test('concurrent key searches of a user succeed', async () => {
+  const submit = (i: number) => ann.submitJson([['get', `ann:${i}`]], { deps: 'auto', timeoutMs })
+  assert.ok((await Promise.all([1, 2, 3, 4].map(submit))).every(({ receipt, verified }) => receipt.ok && verified))
 })
 
 test('the client sends again the transactions that exceed a user’s rate', async () => {

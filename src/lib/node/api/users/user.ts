@@ -1,10 +1,10 @@
 /** The callers with the role `user`, and their shares of their token's limits (reference/users.md). */
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Id } from '../../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../../base/collections.js'
 import type { Caller } from '../caller.js'
 import type { NodeStatusSource } from '../node-status.js'
-import type { HttpError } from '../request-validation.js'
+import { HttpError } from '../request-validation.js'
 import { type RateLimit, TokenRateLimiter } from '../token-rate-limiter.js'
 import type { ProvedUser } from './user-credential-check.js'
 import { UserGrants } from './user-grants.js'
@@ -12,6 +12,7 @@ import { UserGrants } from './user-grants.js'
 export const USER_LIMITS = {
   /** A user's rate limit is that of its token, divided by this number. */
   sharesOfRate: 10,
+  openRequests: 256,
   watchers: 32,
   watchersOfGuests: 128,
   /** How many users' rates, and how many transactions' senders, a signer remembers. */
@@ -20,6 +21,7 @@ export const USER_LIMITS = {
 
 /** Keys cost nothing to make, so all keys without a grant of their own count as one holder. */
 const GUESTS = 'guests'
+const RETRY_AFTER_MS = 250
 
 /** The user of one request. */
 export interface User {
@@ -41,6 +43,8 @@ export class Users {
   readonly #shares = new WeakMap<object, Map<string, RateLimit>>()
   readonly #parsedGrants = new Map<string, readonly string[]>()
   readonly #recentSenders = new Map<Id, string>()
+  /** The requests of each caller that await their responses. */
+  readonly #open = new Map<string, Set<IncomingMessage>>()
 
   constructor(
     private readonly state: Pick<NodeStatusSource, 'executor' | 'results' | 'manifest'>,
@@ -76,5 +80,31 @@ export class Users {
     const refusal = user.charge()
     if (refusal) throw refusal
     this.#byRequest.set(request, user)
+  }
+
+  /**
+   * Throws an `HttpError` with status 429 if a user has too many open requests. A lookup can wait for
+   * minutes, so one user could take all of a signer's connections without exceeding its rate.
+   */
+  countUntilClosed(request: IncomingMessage, response: ServerResponse): void {
+    const name = this.of(request)?.caller.join()
+    if (name === undefined) return
+    const open = getOrAdd(this.#open, name, () => new Set())
+    if (open.size >= USER_LIMITS.openRequests)
+      throw new HttpError(
+        429,
+        `this caller has reached its limit of ${USER_LIMITS.openRequests} open requests; wait for their responses`,
+        { 'retry-after': '1' },
+        { code: 'BUSY', afterMs: RETRY_AFTER_MS },
+      )
+    open.add(request)
+    const { socket } = request
+    const forget = () => {
+      socket.off('close', forget)
+      if (open.delete(request) && open.size === 0) this.#open.delete(name)
+    }
+    // A response that waits behind another one is not closed with its connection.
+    socket.once('close', forget)
+    response.once('close', forget)
   }
 }
