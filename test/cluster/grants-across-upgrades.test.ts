@@ -16,7 +16,8 @@ const MIGRATION = `export const dataVersion = 2
 export function migrate(key, value, { grant }) {
   grant('all', 'v2:' + key)
   return [['v2:' + key, value]]
-}`
+}
+export const migrateTimer = () => null`
 const ALL = 'musig:reader:all'
 
 test.after(() => bench.remove())
@@ -32,6 +33,7 @@ test('a forged grant is removed with a warning, and real ones survive a crash an
     }
     await cluster.musig('cluster', 'up', '-n', '1', '--machine', bench.file('1.mjs', STORE))
     await store('a', 1)
+    await store('musig:timer:renewal', { atMs: 4e12, deps: [], value: null })
     assert.ok((await store(ALL, ['*'])).receipt.ok)
     assert.match(await upgrade('2.mjs', STORE), /removes.*musig:reader:/s)
     await store('b', 2)
@@ -39,7 +41,9 @@ test('a forged grant is removed with a warning, and real ones survive a crash an
     await cluster.musig('cluster', 'up')
     cluster.reconnect()
     assert.equal(await cluster.client.query(ALL), ['b'])
-    assert.not.match(await upgrade('3.mjs', `${STORE}\n${MIGRATION}`), 'musig:reader:')
+    const warnings = await upgrade('3.mjs', `${STORE}\n${MIGRATION}`)
+    assert.not.match(warnings, 'musig:reader:')
+    assert.match(warnings, 'the migration leaves 0 of 1 pending timer')
     assert.equal(await cluster.client.query(ALL), ['b', 'v2:a', 'v2:b'])
   }))
 

@@ -13,6 +13,13 @@ export function timerWarnings({ pending, tried, hasHandler, failed }: TimerRehea
   return [...(failed.count > 0 ? [failing] : []), ...(tried < pending ? [untried] : [])]
 }
 
+/** `migrateTimer` can cancel timers, and outside the sandbox, `migrate` can drop them like any value. */
+export function removedTimerWarnings({ migration, timers, timersBefore }: Rehearsal): string[] {
+  const left = timers?.pending ?? 0
+  if (!migration || left >= timersBefore) return []
+  return [`the migration leaves ${left} of ${countOfTimers(timersBefore)}; check that it should cancel the others`]
+}
+
 export function describeMissingHandler(file: string, timers: string): string {
   return `${timers} will not fire, because ${file} is not a sandboxed module that exports onTimer`
 }
