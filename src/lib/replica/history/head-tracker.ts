@@ -71,11 +71,14 @@ export class HeadTracker {
   #captureState(count: number): () => Promise<Id | undefined> {
     const { executor } = this.source
     const { values } = executor.machine
+    const { canCapture, pendingSteps } = executor.runtime
+    // A state between a fatal transaction and its repair has no head (UPGRADE-17). A whole-state
+    // machine also cannot capture while it answers a query, but it has its digest then.
+    if (canCapture === false && (values || pendingSteps)) return async () => undefined
     if (values) {
-      // A state between a fatal transaction and its repair has no head (UPGRADE-17).
-      const steps = executor.runtime.canCapture === false ? undefined : values.capturePoint(count)
+      const steps = values.capturePoint(count)
       return async () => {
-        const point = steps && (await this.#run(steps))
+        const point = await this.#run(steps)
         return point && toHex(new KeyedStateDigest(fromHex(point.sum)).digest())
       }
     }
