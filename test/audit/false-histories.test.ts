@@ -2,7 +2,7 @@
 // time limit: 300 s
 /** The verifier refuses changed histories, or arrives at the true head. */
 import assert from 'node:assert/strict'
-import { readdirSync, rmSync } from 'node:fs'
+import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { test } from 'uvu'
@@ -12,6 +12,7 @@ import { utf8 } from '../../src/lib/base/bytes.js'
 import { toCbor } from '../../src/lib/base/codec.js'
 import type { Message, MessageOf } from '../../src/lib/core/model/message.js'
 import { type Transaction, transactionCodec } from '../../src/lib/core/model/transaction.js'
+import { installMachineFile } from '../../src/lib/execution/machine-files.js'
 import { epochFileName } from '../../src/lib/replica/history/epoch-file.js'
 import { makeTemporaryFolder } from '../../src/lib/system/temporary-folder.js'
 import { freshSeed } from '../fresh-seed.js'
@@ -171,6 +172,34 @@ test('a false past that an earlier run took without a head does not pass a later
   const workFolder = join(folder, 'misled')
   await accepted([swapped()], { workFolder })
   await refused(h.files, /reordered.*new work folder/, { workFolder, head: h.head })
+})
+
+test('the order in a file chooses the batch of a repeated transaction without keys, and the verdict says so', async () => {
+  const batches = [998, 999].map((sequence) => h.forgeBatch({ deps: [], client: null, signature: null }, sequence))
+  const options: HistoryOptions = { txId: batches[0]?.txIds[0] }
+  for (const order of [batches, batches.toReversed()]) {
+    const added = order.map((batch) => h.certify(batch, 0, { base: new Map() }))
+    const files = h.withMessages(h.close([...added, ...h.messages]))
+    for (const epoch of [2, 3]) files.delete(epochFileName(epoch))
+    const { head, transaction, caveats } = await accepted([files], options)
+    assert.equal(transaction?.batchId, order[0]?.id)
+    if (options.head) assert.match(String(caveats), /transaction has no keys/)
+    options.head = head
+  }
+})
+
+test('code outside the sandbox needs the flag again when a run continues', async () => {
+  const workFolder = join(folder, 'unsandboxed')
+  const install = (code: string) => {
+    writeFileSync(join(folder, 'code.mjs'), code)
+    return installMachineFile(join(workFolder, ...readdirSync(workFolder)), join(folder, 'code.mjs'))
+  }
+  await accepted([h.files], { workFolder })
+  await install("import 'musig:sandbox'")
+  await accepted([h.files], { workFolder })
+  await install("import 'node:fs'")
+  await assert.rejects(accepted([h.files], { workFolder }), /--allow-unsandboxed/)
+  await accepted([h.files], { workFolder, allowUnsandboxed: true })
 })
 
 function changeBytes(dice: Dice, bytes: Uint8Array): Uint8Array {

@@ -106,11 +106,11 @@ export class SampleHistory {
   }
 
   /** A variant of the fourth batch, which its root signer has signed. */
-  forgeBatch(changes: Partial<Transaction>): Batch {
+  forgeBatch(changes: Partial<Transaction>, sequence = 999): Batch {
     const { time, ms, transactions } = this.batchAt(3)
     const { link } = present(this.written.cluster.keys[0], 'a key')
     return makeBatch(FAKE.ed25519, this.genesis.clusterId, link, {
-      ...{ epoch: EPOCH, initiator: 0, sequence: 999, time, ms },
+      ...{ epoch: EPOCH, initiator: 0, sequence, time, ms },
       transactions: transactions.map((transaction) => ({ ...transaction, ...changes })),
     })
   }

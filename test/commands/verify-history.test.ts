@@ -157,6 +157,17 @@ test('changed or missing code, and a changed or missing genesis state, are refus
     }
 })
 
+test('a genesis state with an unknown state machine is blamed on its file', async () => {
+  cpSync(at('history'), at('changed'), { recursive: true })
+  const file = at('changed/genesis.jsonl')
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/"machine":"[^"]*"/, '"machine":"ledger/99"'))
+  assert.equal(Object(await verifyHistory(genesis(), at('changed'))).file, file)
+})
+
+test('the verdict names the repairs', () => {
+  assert.match(String(live.caveats), /end with a repair: 2\./)
+})
+
 test('unusable arguments are not mistaken for a verdict', async () => {
   await cluster.refused(offline('history', '--head', live.head.slice(0, -1)), 2, 'BAD_INPUT', /not a head/)
   await cluster.refused(offline('history', '--head='), 2, 'BAD_INPUT', /head/)

@@ -1,10 +1,12 @@
 /** One run of the verifier over a history (reference/history-files.md, *What is verified*). */
-import { MusigError } from '../base/errors.js'
+import { MusigError, reasonOf } from '../base/errors.js'
 import { idPrefix } from '../base/normalize-user-input.js'
 import type { Crypto } from '../bls/backend.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { GENESIS_FILE } from '../execution/genesis-state.js'
-import { findMachineFile } from '../execution/machine-files.js'
+import { readMachineCode } from '../execution/machine-code.js'
+import { findMachineFile, listMachineFiles } from '../execution/machine-files.js'
+import { openExportFile } from '../execution/state-export-file.js'
 import { displayName, isMachineFile, parseMachineName, sandboxOf } from '../machines/state-machine-versions.js'
 import type { ApplicationConfig } from '../replica/application.js'
 import { lacksGenesisState } from '../replica/genesis-loader.js'
@@ -76,7 +78,9 @@ class HistoryAudit {
       return await this.#verify(await this.#openPeer())
     } catch (error) {
       if (!(error instanceof Refusal)) throw error
-      const advice = this.#isResumed ? '; if the earlier run had false files, start again with a new work folder' : ''
+      const advice = this.#isResumed
+        ? '; if the earlier run had false or too few files, start again with a new work folder'
+        : ''
       return { valid: false, epoch: error.place.epoch, file: error.place.file, reason: error.message + advice }
     } finally {
       await this.#export?.discard()
@@ -101,27 +105,35 @@ class HistoryAudit {
     const { crypto, signal, openVersion } = this.options
     const refusal = await this.#installCode(manifest.machine, 0)
     if (refusal) throw refusal
+    await this.#checkStoredCode()
     const genesisFile = files.findGenesisState(manifest)
     const machineFile = await findMachineFile(store, manifest.machine)
     const config = { manifest, store, genesisFile, machineFile, ...(openVersion && { openVersion }) }
     if (lacksGenesisState(config))
       throw new Refusal({ epoch: 0, file: null }, `the genesis state, ${GENESIS_FILE}, is missing`)
     this.#peer = new OfflinePeer({ config, crypto, signal })
-    await this.#peer.open().catch((error: unknown) => {
+    await this.#peer.open().catch(async (error: unknown) => {
+      if (genesisFile !== '') await requireExportHeader(genesisFile)
       const isOfGenesis = genesisFile !== '' && error instanceof MusigError && error.message.includes(genesisFile)
       throw isOfGenesis ? new Refusal({ epoch: 0, file: genesisFile }, error.message) : error
     })
     return this.#peer
   }
 
+  /** The peer starts with the code that an earlier run has installed, perhaps with other options. */
+  async #checkStoredCode(): Promise<void> {
+    for (const { digest, path } of this.options.allowUnsandboxed ? [] : listMachineFiles(this.store)) {
+      // The peer ignores a damaged file too.
+      const code = await readMachineCode(digest, path).catch(() => undefined)
+      if (code && !code.sandbox) throw unsandboxedCode(`an earlier run has installed ${path}`)
+    }
+  }
+
   /** The peer runs only the files that pass through here. */
   async #installCode(version: string, epoch: number): Promise<Refusal | undefined> {
     if (this.options.openVersion) return undefined
     if (isMachineFile(version) && !sandboxOf(version) && !this.options.allowUnsandboxed)
-      throw new MusigError(
-        'BAD_INPUT',
-        `epoch ${epoch} needs the application ${displayName(version)}, which runs outside the sandbox, with all your rights; if you trust that file, give --allow-unsandboxed`,
-      )
+      throw unsandboxedCode(`epoch ${epoch} needs the application ${displayName(version)}`)
     return this.files.installCode(this.store, version, epoch)
   }
 
@@ -136,12 +148,19 @@ class HistoryAudit {
     const head = await this.#compareHead(peer)
     const coverage = { anchored: this.head !== undefined, epoch: head.epoch, resumedEpochs }
     const { unclosedEpoch } = plan
+    const result = answers.result()
     return {
       ...{ valid: true, clusterId: this.genesis.clusterId, head: formatHead(head), ...head, ...coverage },
       batches: executor.executedBatches,
       transactions: executor.executedTransactions,
-      caveats: listCaveats({ ...coverage, epochs: journal.epochs, lastFileEpoch: this.files.lastEpoch, unclosedEpoch }),
-      ...answers.result(),
+      caveats: listCaveats({
+        ...coverage,
+        ...result,
+        epochs: journal.epochs,
+        lastFileEpoch: this.files.lastEpoch,
+        unclosedEpoch,
+      }),
+      ...result,
       ...(this.#export && { export: await this.#export.publish() }),
     }
   }
@@ -220,4 +239,19 @@ class HistoryAudit {
     const [lastEpoch, transactions] = [this.#lastEpoch, this.#peer?.replica.executor.executedTransactions ?? 0]
     this.options.onProgress?.({ stage, epoch: Math.min(epoch, lastEpoch), lastEpoch, transactions })
   }
+}
+
+function unsandboxedCode(subject: string): MusigError {
+  return new MusigError(
+    'BAD_INPUT',
+    `${subject}, which runs outside the sandbox, with all your rights; if you trust that file, give --allow-unsandboxed`,
+  )
+}
+
+/** Throws a `Refusal`. Some errors in a header, such as an unknown version, do not name the file. */
+async function requireExportHeader(file: string): Promise<void> {
+  const state = await openExportFile(file).catch((error: unknown) => {
+    throw new Refusal({ epoch: 0, file }, `the genesis state is unusable: ${reasonOf(error)}`)
+  })
+  await state.close()
 }
