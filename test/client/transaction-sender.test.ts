@@ -88,4 +88,32 @@ test('the one error of a group is not definite if any of its transactions may ha
   sender.close()
 })
 
+test('one slow result makes a new client probe less often', async () => {
+  const canCommit = async () => true
+  const intervals: number[] = []
+  class RecordingDetector extends FailureDetector<number> {
+    override wait(signer: number, others: readonly number[], everyMs: number) {
+      intervals.push(everyMs)
+      return super.wait(signer, others, everyMs)
+    }
+  }
+  const sender = new TransactionSender({
+    signers: () => [0],
+    selector: new SignerSelector(() => [0], canCommit),
+    failureDetector: new RecordingDetector(canCommit),
+    post: async (_, { onPart }) => {
+      onPart({ results: [], shared: [], receipts: [] })
+      await new Promise((resolve) => setTimeout(resolve, 150))
+      onPart({ results: [{ txId: 'a' }], shared: [], receipts: [] })
+    },
+    checkSigner: () => {},
+    onExecuted: () => {},
+    describeSigners: () => 'a signer',
+  })
+  for (const _ of [1, 2]) await sender.submit(TRANSACTION, { to: 0, timeoutMs: 60_000, wait: 'executed', again: false })
+  sender.close()
+  const [first = 0, second = 0] = intervals
+  assert.ok(second > first)
+})
+
 test.run()
