@@ -60,7 +60,12 @@ test('the lockfile names no registry', () => {
 test('the packed package has a shrinkwrap file with the locked production packages and no registry', () => {
   const folder = mkdtempSync(join(tmpdir(), 'musig-shrinkwrap-'))
   try {
-    for (const file of ['package.json', 'scripts/build/shrinkwrap.mjs', 'scripts/build/ready.mjs'])
+    for (const file of [
+      'package.json',
+      'scripts/build/shrinkwrap.mjs',
+      'scripts/build/ready.mjs',
+      'scripts/build/build-stamp.mjs',
+    ])
       cpSync(fileURLToPath(new URL(`../${file}`, import.meta.url)), join(folder, file))
     for (const script of ['build', 'prepare']) writeFileSync(join(folder, 'scripts/build', `${script}.mjs`), '')
     const lock = read('package-lock.json')
