@@ -11,8 +11,11 @@ import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
 import { RequestGrouper } from '../connections/request-grouper.js'
 
-/** A transaction is at least twice as large in JSON. */
-const GROUPS = { gatherMs: 50, maxItems: MAX_KEY_SEARCHES, maxSize: API_LIMITS.bodyBytes / 4, sizeOf }
+/**
+ * A busy signer needs a few hundred milliseconds for a group. A shorter wait would split the callers
+ * into many small groups and batches. A transaction is at least twice as large in JSON.
+ */
+const GROUPS = { gatherMs: 300, maxItems: MAX_KEY_SEARCHES, maxSize: API_LIMITS.bodyBytes / 4, sizeOf }
 
 /** A Byzantine signer could order a signed transaction. */
 const unsigned = (transaction: Transaction): unknown => toJson(transactionCodec, { ...transaction, signature: null })

@@ -22,8 +22,11 @@ import { unlessSlow } from './unless-slow.js'
 import { unescaped, wholeNumber } from './url-parameters.js'
 import { chargeRun, requireSender } from './users/user-transactions.js'
 
-/** How long a group of searches goes on after the latest one has ended, in milliseconds. */
-const SLOW_SEARCH_MS = 100
+/**
+ * How long a group of searches goes on after the latest one has ended, in milliseconds. It must
+ * outlast the execution of an ordinary batch, for which the searches on a busy key wait.
+ */
+const SLOW_SEARCH_MS = 500
 
 /** Returns undefined at a peer. */
 export async function suggestDeps(context: RequestContext): Promise<SuggestedDepsResponse | undefined> {
