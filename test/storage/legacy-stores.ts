@@ -220,7 +220,8 @@ export function declareMigrationTests(): void {
         if (hasDied) await database.put(Uint8Array.of(PAST, 0, 0, 0, 0, 0, 0, 0, 0), new Uint8Array(99))
         return (await database.keys({ lt: Uint8Array.of(PAST) }).all()).length
       })
-      assert.ok(existsSync(join(folder, 'state')))
+      // Only the long cluster has run long enough to write this file, which the migration removes.
+      assert.is(existsSync(join(folder, 'state')), existsSync(LONG))
       for (const _ of [1, 2]) {
         const store = await openStore(folder, identity)
         assert.equal([(await store.load()).length, store.takeBase()], [records, undefined])
