@@ -333,10 +333,13 @@ export class SmallCluster {
     return transactionId(this.manifest.clusterId, transaction)
   }
 
+  /** What submissions say about the signer's load. */
+  isSaturated = false
+
   /** Submits several transactions to a signer together. */
   submitAll(signer: number, transactions: readonly Transaction[], time = 1_700_000_000, limitMs?: number): void {
     const requests = transactions.map((transaction) => ({ requestId: ++this.#number, transaction }))
-    this.#happen(signer, { type: 'submit', now: this.now, requests, time, limitMs })
+    this.#happen(signer, { type: 'submit', now: this.now, requests, time, limitMs, isSaturated: this.isSaturated })
   }
 
   /** Submits transactions to these signers as a client does that says it sends them to all. */

@@ -34,7 +34,7 @@ export type Event =
    * is how long the clients wait; a transaction that would execute later gets the reply `busy`.
    * With fair order, `isSentToAll` says that the signer need not relay the transactions at once.
    * `isCarriedOver` says that it accepted them in an earlier epoch, so its load is no reason to
-   * refuse them.
+   * refuse them. `isSaturated` says that it is short of processor time.
    */
   | {
       type: 'submit'
@@ -44,6 +44,7 @@ export type Event =
       limitMs?: number | undefined
       isSentToAll?: boolean | undefined
       isCarriedOver?: boolean | undefined
+      isSaturated?: boolean | undefined
     }
   /**
    * No client waits for these transactions any longer. Those not yet in a batch are dropped and

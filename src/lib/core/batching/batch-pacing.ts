@@ -1,0 +1,37 @@
+/**
+ * Lets a saturated root signer wait for a larger batch (decision 0026). Clients that submit one by
+ * one would otherwise cause many small batches, whose fixed costs take most of the signers' time.
+ */
+
+/** With fewer concurrent transactions, a wait saves less time than it takes. */
+const MIN_CONCURRENT = 24
+/** From this size, the fixed cost is the smaller part of a batch's cost. */
+const EFFICIENT_SIZE = 80
+/** A wait ends this long after the previous proposal, or after this many of its commit latencies. */
+const MAX_INTERVAL_MS = 400
+const MAX_WAIT_LATENCIES = 6
+
+export class BatchPacing {
+  /** Whether the signer was short of processor time at the latest submission. */
+  isSaturated = false
+  #wait: { size: number; until: number } | undefined
+
+  /** Called when one of the signer's own batches is decided on the fast path. */
+  onBatchCommitted(batch: { size: number; proposedAt: number }, queued: number, now: number): void {
+    const concurrent = batch.size + queued
+    // With an empty queue, there may be only one client, whose next request would wait in vain.
+    if (!this.isSaturated || queued === 0 || concurrent < MIN_CONCURRENT) return
+    this.#wait = {
+      // Clients that wait for their results may never fill a larger batch.
+      size: Math.min(EFFICIENT_SIZE, concurrent),
+      until: Math.min(batch.proposedAt + MAX_INTERVAL_MS, now + MAX_WAIT_LATENCIES * (now - batch.proposedAt)),
+    }
+  }
+
+  /** Returns the time until which the queued transactions should wait for more, if any. */
+  waitsUntil(queued: number, batchSize: number, now: number): number | undefined {
+    const wait = this.#wait
+    if (wait && (now >= wait.until || queued >= Math.min(wait.size, batchSize))) this.#wait = undefined
+    return this.#wait?.until
+  }
+}

@@ -1,0 +1,62 @@
+/** Tests when a saturated signer waits for a larger batch (decision 0026). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { SmallCluster } from '../small-cluster.js'
+
+/** Runs a cluster until a batch of `size` is decided, behind which `queued` transactions arrived. */
+function afterBatch({ size = 20, queued = 10, isSaturated = true, delayMs = 5 } = {}) {
+  const cluster = new SmallCluster({ n: 4, fanout: 3, delay: () => delayMs })
+  // Without a known latency, the signer would not queue anything.
+  assert.ok(cluster.settle(cluster.propose(0, ['first']).id))
+  cluster.isSaturated = isSaturated
+  let keys = 0
+  const submit = (count: number) =>
+    cluster.submitAll(
+      0,
+      Array.from({ length: count }, () => cluster.transaction([`k${keys++}`])),
+    )
+  const batches = () =>
+    cluster
+      .recordsOf(0, 'batch')
+      .slice(1)
+      .map(({ batch }) => batch)
+  const proposedAt = cluster.now
+  submit(size)
+  submit(queued)
+  assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.isDecided(batches()[0]?.id ?? '') === true))
+  return { cluster, submit, proposedAt, sizes: () => batches().map(({ txIds }) => txIds.length) }
+}
+
+test('a saturated signer waits for as many transactions as it has just seen, and for at most 80', () => {
+  for (const [size, expected] of [
+    [20, 30],
+    [200, 80],
+  ] as const) {
+    const { submit, sizes } = afterBatch({ size })
+    submit(expected - 11)
+    assert.equal(sizes(), [size])
+    submit(1)
+    assert.equal(sizes(), [size, expected])
+  }
+})
+
+test('the wait ends after six commit latencies, or 400 ms after the last proposal', () => {
+  for (const [delayMs, intervalMs] of [
+    [5, 70],
+    [50, 400],
+  ] as const) {
+    const { cluster, sizes, proposedAt } = afterBatch({ delayMs })
+    assert.ok(cluster.runUntil(() => sizes().length === 2))
+    assert.equal([sizes(), cluster.now - proposedAt], [[20, 10], intervalMs])
+  }
+})
+
+test('a signer with spare time, few transactions or a single client does not wait', () => {
+  assert.equal(afterBatch({ isSaturated: false }).sizes(), [20, 10])
+  assert.equal(afterBatch({ queued: 3 }).sizes(), [20, 3])
+  const { submit, sizes } = afterBatch({ size: 100, queued: 0 })
+  submit(1)
+  assert.equal(sizes(), [100, 1])
+})
+
+test.run()
