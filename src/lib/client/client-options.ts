@@ -84,6 +84,11 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
       }
   if (!nodes.addresses?.length)
     throw new MusigError('BAD_INPUT', 'a client needs the address of at least one signer, or a clusterFile')
+  if (Array.isArray(nodes.addresses) && nodes.addresses.some((address) => 'url' in Object(address)))
+    throw new MusigError(
+      'BAD_INPUT',
+      'the option “addresses” takes URLs; for each signer of the manifest, give the “url” of the entry with its public key',
+    )
   const first = manifest ?? file?.content.manifest
   if (!first && verify)
     throw new MusigError('BAD_INPUT', 'a client cannot verify without a trusted manifest; give the option “manifest”')
