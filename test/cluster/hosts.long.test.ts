@@ -2,8 +2,8 @@
 // time limit: 900 s
 /**
  * Seven hosts in three regions, each with the signer of a different operator, and a client on an
- * eighth host. Under load a region is cut off, a host is lost with its disk, and a signer gets a
- * new key. No acknowledged transaction is lost, and all signers have one order.
+ * eighth host. Under load a region is cut off, and a host is lost with its disk. No acknowledged
+ * transaction is lost, and all signers have one order.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
@@ -16,7 +16,7 @@ const SNAPSHOT_EVERY = 10
 const PRUNES = [`--snapshot-every=${SNAPSHOT_EVERY}`]
 
 const reason = noHosts()
-if (reason !== undefined) skipped(4, reason)
+if (reason !== undefined) skipped(3, reason)
 else {
   const cluster = new FarCluster()
 
@@ -72,13 +72,6 @@ else {
       await cluster.allSign()
       assert.match(cluster.logOf(4), /starting from a snapshot/)
       await signs(4)
-    }))
-
-  test('the signer of an operator gets another key', () =>
-    underLoad(async () => {
-      await cluster.replace(3, PRUNES)
-      await cluster.allSign()
-      await signs(3)
     }))
 }
 

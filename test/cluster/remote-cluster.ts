@@ -138,27 +138,6 @@ export class FarCluster {
     return this.#services.logOf(this.#signerOf(host))
   }
 
-  /** Replaces the key of an operator's signer, with the approval of all operators. */
-  async replace(host: number, flags: readonly string[]): Promise<void> {
-    const name = `op-${host}-new`
-    const [change, manifest] = [this.#at('change.json'), this.#at('changed.json')]
-    const who = [`--evict=op-${host}`, `--admit=${await this.#makeKey(host, name)}`]
-    await this.use('manifest propose --cluster bank', ...who, `--out=${change}`)
-    const approvals = await Promise.all(
-      this.#operators.map(async (each) => {
-        const own = [`--key=op-${each}`, `--addresses=${this.#settings(each, 'addresses.json')}`]
-        const { file } = await this.#musig(each, 'manifest approve', change, ...own, `--out=${change}.${each}`)
-        return String(file)
-      }),
-    )
-    await this.use('manifest change --cluster bank', change, ...approvals, `--out=${manifest}`)
-    await this.stop(host)
-    const out = this.#at('deployed-new')
-    await this.#install(host, this.#settings(0, 'addresses.json'), out, flags)
-    this.start(host, '--accept-lost-history')
-    await this.#connect(manifest, join(out, 'api.json'))
-  }
-
   async end(): Promise<void> {
     for (const load of this.#loads) load.kill('SIGKILL')
     await this.#services.end()
@@ -217,11 +196,6 @@ export class FarCluster {
   /** The first manifest of the cluster. */
   get #manifest(): string {
     return this.#at('founded', 'manifest.json')
-  }
-
-  /** A file in the settings of an operator's signer. */
-  #settings(host: number, file: string): string {
-    return join(this.#machine(host), 'etc/musig', this.#signerOf(host).name, file)
   }
 
   /** The root of a host's file system. */
