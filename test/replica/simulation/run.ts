@@ -169,7 +169,7 @@ export async function simulateReplicas(
 }
 
 /** Like `simulateReplicas`, but the nodes write histories, which are verified afterwards. */
-export async function simulateWithHistories(
+async function simulateWithHistories(
   variation: Variation,
   { trace }: { trace?: SweepOptions['trace'] } = {},
 ): Promise<Outcome> {
