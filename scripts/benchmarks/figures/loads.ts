@@ -1,9 +1,7 @@
 /** The loads of docs/performance.md, and how long and how often each is measured. */
 
 export const METHOD = {
-  turns: 5,
-  /** For the variants of this build, and for the conflicts. */
-  fewerTurns: 3,
+  turns: 3,
   /** Node compiles a signer's code while it runs. */
   warmUpSeconds: 8,
   /** Signers postpone some hashing, so a short run hides a part of their work. */
@@ -21,7 +19,6 @@ export type Method = typeof METHOD
 
 export const TRIAL_METHOD: Method = {
   turns: 1,
-  fewerTurns: 1,
   warmUpSeconds: 0.5,
   sustainedSeconds: 0.5,
   seconds: 0.5,
@@ -51,8 +48,6 @@ export interface Side {
   shop?: string
   traffic?: Traffic
   hasSignerDown?: true
-  /** Whether the row takes fewer turns. */
-  isVariant?: true
 }
 
 export interface Load {
@@ -70,8 +65,7 @@ export interface Load {
 
 const ONE_THIRD = '--tolerance 1/3'
 const FOUR: Side = { label: 'musig', system: 'musig', cluster: `-n 4 ${ONE_THIRD}` }
-const SIX: Side = { label: 'six signers', system: 'musig', cluster: '-n 6', isVariant: true }
-const EARLIER_FOUR: Side = { label: 'earlier release', system: 'earlier release', cluster: '-n 4' }
+const EARLIER_FOUR: Side = { ...FOUR, label: 'earlier release', system: 'earlier release' }
 const ETCD: Side = { label: 'etcd', system: 'etcd', cluster: '' }
 const RELEASES: readonly Side[] = [
   { label: 'musig', system: 'musig', cluster: '' },
@@ -82,7 +76,6 @@ const variantOf = (side: Side, label: string, changes: Partial<Side> = {}): Side
   ...side,
   ...changes,
   label,
-  isVariant: true,
 })
 
 const SERVICE: Record<string, Traffic> = {
@@ -111,20 +104,14 @@ export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigne
     {
       ...{ name: 'append', title: '`append`, sustained', type: 'throughput', cluster: append },
       measure: sustainedSeconds,
-      sides: [
-        FOUR,
-        ETCD,
-        EARLIER_FOUR,
-        variantOf(FOUR, 'one signer down', { hasSignerDown: true }),
-        SIX,
-        variantOf(SIX, 'six signers, one down', { hasSignerDown: true }),
-      ],
+      sides: [FOUR, ETCD, EARLIER_FOUR, variantOf(FOUR, 'one signer down', { hasSignerDown: true })],
     },
     {
       ...{ name: 'options', title: '`append`', type: 'throughput', cluster: append, measure: seconds },
       sides: [
-        variantOf(FOUR, 'musig'),
+        FOUR,
         variantOf(FOUR, 'default tolerance', { cluster: '-n 4' }),
+        variantOf(FOUR, 'default tolerance, six signers', { cluster: '-n 6' }),
         variantOf(FOUR, 'not verified', { bench: '--no-verify' }),
         variantOf(FOUR, 'fair order', { cluster: `${FOUR.cluster} --order fair` }),
       ],
@@ -132,17 +119,17 @@ export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigne
     {
       ...{ name: 'deployed', title: '`documents` with retention', type: 'throughput', measure: seconds },
       cluster: '--pack 1 --machine documents --retention 1d',
-      sides: [FOUR, { ...EARLIER_FOUR, label: 'earlier release, six signers', cluster: '-n 6 --delta 0' }],
+      sides: [FOUR, EARLIER_FOUR],
     },
     {
       ...{ name: 'transfers', title: 'Signed ledger transfers', type: 'throughput', measure: seconds },
       cluster: '--pack 1 --machine ledger',
-      sides: [FOUR, EARLIER_FOUR].map((side) => variantOf(side, side.label)),
+      sides: [FOUR, EARLIER_FOUR],
     },
     { name: 'medium', title: `\`append\`, n = ${mediumSigners}`, type: 'throughput', ...medium, measure: seconds },
     {
       ...{ name: 'lone', title: 'A lone transaction', type: 'latency', cluster: append, measure: latencySeconds },
-      sides: [FOUR, EARLIER_FOUR, variantOf(ETCD, 'etcd'), variantOf(FOUR, 'one signer down', { hasSignerDown: true })],
+      sides: [FOUR, EARLIER_FOUR, ETCD, variantOf(FOUR, 'one signer down', { hasSignerDown: true })],
     },
     { name: 'start', title: `\`cluster up\`, n = ${mediumSigners}`, type: 'latency', ...medium, measure: 'cluster up' },
     { name: 'command', title: `\`tx submit\`, n = ${mediumSigners}`, type: 'latency', ...medium, measure: 'tx submit' },

@@ -35,20 +35,20 @@ function describeRelease(folder: string): string {
 }
 
 /** Returns a list in Markdown. */
-export function describeApplicationSetup({ fewerTurns, application }: Method): string {
+export function describeApplicationSetup({ turns, application }: Method): string {
   const { callers, coldSeconds, warmUpSeconds, seconds } = application
   return [
     `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, and Node ${process.versions.node}.`,
     MACHINE,
-    `- **Runs.** The rows take ${fewerTurns} turns, each with new nodes and ${callers} callers. *Cold* is the first ${coldSeconds} s of load. A new client then warms up for ${warmUpSeconds} s, and the other columns cover the next ${seconds} s.`,
+    `- **Runs.** The rows take ${turns} turns, each with new nodes and ${callers} callers. *Cold* is the first ${coldSeconds} s of load. A new client then warms up for ${warmUpSeconds} s, and the other columns cover the next ${seconds} s.`,
   ].join('\n')
 }
 
-export function describeServiceSetup({ fewerTurns, service: { callers, warmUpSeconds, seconds } }: Method): string {
+export function describeServiceSetup({ turns, service: { callers, warmUpSeconds, seconds } }: Method): string {
   return [
     `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, and Node ${process.versions.node}.`,
     MACHINE,
-    `- **Runs.** The rows take ${fewerTurns} turns, each with new nodes and ${callers} callers, who warm up for ${warmUpSeconds} s. The figures cover the next ${seconds} s.`,
+    `- **Runs.** The rows take ${turns} turns, each with new nodes and ${callers} callers, who warm up for ${warmUpSeconds} s. The figures cover the next ${seconds} s.`,
   ].join('\n')
 }
 
@@ -57,7 +57,7 @@ export function describeSetup(method: Method, etcd: string, earlier: string | un
   return [
     `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, Node ${process.versions.node} and etcd ${etcd}.${earlier ? describeRelease(earlier) : ''}`,
     MACHINE,
-    `- **Turns.** The systems take ${method.turns} turns, in alternating order. The transfers, the conflicts and the variants of musig have ${method.fewerTurns}, and so does etcd's latency.`,
+    `- **Turns.** The systems take ${method.turns} turns, in alternating order.`,
     `- **Runs.** Each run has new nodes and a new client, and warms up for ${method.warmUpSeconds} s. It then measures for ${method.sustainedSeconds} s if the load is sustained, ${method.seconds} s for another throughput, and ${method.latencySeconds} s for a latency.`,
   ].join('\n')
 }

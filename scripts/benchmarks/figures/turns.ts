@@ -124,9 +124,8 @@ export async function measureInTurns(load: Load, settings: Settings): Promise<Re
   const sides = load.sides.filter(({ system }) => system !== 'earlier release' || earlier !== undefined)
   const rows = sides.map((side): [Side, Series] => [side, { label: side.label, runs: [], hasFailed: false }])
   for (let turn = 0; turn < method.turns; turn++) {
-    const due = rows.filter(([{ isVariant }]) => !isVariant || turn < method.fewerTurns)
     // The order alternates, so that a machine whose speed drifts favours no side.
-    for (const [side, series] of turn % 2 === 0 ? due : due.toReversed()) {
+    for (const [side, series] of turn % 2 === 0 ? rows : rows.toReversed()) {
       if (series.hasFailed || signal.aborted) continue
       try {
         const run = await runOnce(load, side, settings)
