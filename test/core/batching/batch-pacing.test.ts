@@ -1,7 +1,7 @@
 /** Tests when a saturated signer waits for a larger batch (decision 0026). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { SmallCluster } from '../small-cluster.js'
+import { batchOf, SmallCluster } from '../small-cluster.js'
 
 /** Runs a cluster until a batch of `size` is decided, behind which `queued` transactions arrived. */
 function afterBatch({ size = 20, queued = 10, isSaturated = true, delayMs = 5 } = {}) {
@@ -57,6 +57,35 @@ test('a signer with spare time, few transactions or a single client does not wai
   const { submit, sizes } = afterBatch({ size: 100, queued: 0 })
   submit(1)
   assert.equal(sizes(), [100, 1])
+})
+
+test('a batch that is full of bytes or keys does not wait', () => {
+  for (const [count, keys, bytes] of [
+    [2, 1, 256 * 1024],
+    [16, 64, 0],
+  ] as const) {
+    const { cluster, sizes } = afterBatch()
+    for (let i = 0; i < count; i++) {
+      const deps = Array.from({ length: keys }, (_, key) => `${i}/${key}`)
+      cluster.submit(0, cluster.transaction(deps, 'x'.repeat(bytes)))
+    }
+    assert.equal(sizes(), [20, 10 + count - 1])
+  }
+})
+
+test('a stalled batch delays a saturated signer no longer than any other', () => {
+  const [saturated, other] = [true, false].map((isSaturated) => {
+    const { cluster, submit, sizes } = afterBatch({ queued: 0, delayMs: 40, isSaturated })
+    submit(30)
+    submit(400)
+    const stalled = cluster.recordsOf(0, 'batch').at(-1)?.batch.id
+    cluster.delay = ({ message }) => (batchOf(message) === stalled ? undefined : 40)
+    submit(5)
+    const queuedAt = cluster.now
+    assert.ok(cluster.runUntil(() => sizes().length === 4))
+    return cluster.now - queuedAt
+  })
+  assert.is(saturated, other)
 })
 
 test.run()

@@ -2,6 +2,7 @@
  * Lets a saturated root signer wait for a larger batch (decision 0026). Clients that submit one by
  * one would otherwise cause many small batches, whose fixed costs take most of the signers' time.
  */
+import { prefixThatFits, type QueuedTransaction } from './transaction-selection.js'
 
 /** With fewer concurrent transactions, a wait saves less time than it takes. */
 const MIN_CONCURRENT = 24
@@ -16,7 +17,7 @@ export class BatchPacing {
   isSaturated = false
   #wait: { size: number; until: number } | undefined
 
-  /** Called when one of the signer's own batches is decided on the fast path. */
+  /** Called when the signer's only batch in flight is decided on the fast path. */
   onBatchCommitted(batch: { size: number; proposedAt: number }, queued: number, now: number): void {
     const concurrent = batch.size + queued
     // With an empty queue, there may be only one client, whose next request would wait in vain.
@@ -29,9 +30,12 @@ export class BatchPacing {
   }
 
   /** Returns the time until which the queued transactions should wait for more, if any. */
-  waitsUntil(queued: number, batchSize: number, now: number): number | undefined {
+  waitsUntil(queued: readonly QueuedTransaction[], batchSize: number, now: number): number | undefined {
     const wait = this.#wait
-    if (wait && (now >= wait.until || queued >= Math.min(wait.size, batchSize))) this.#wait = undefined
+    if (!wait) return undefined
+    const isEnough =
+      queued.length >= Math.min(wait.size, batchSize) || prefixThatFits(queued, batchSize).size < queued.length
+    if (isEnough || now >= wait.until) this.#wait = undefined
     return this.#wait?.until
   }
 }
