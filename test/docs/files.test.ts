@@ -90,6 +90,7 @@ function patterns(): RegExp[] {
         'base',
         'owner',
         'signer.pid',
+        'history-heads',
       ].includes(name),
   )
   const store = 'clusters/NAME/signers/I/store/'
