@@ -239,7 +239,12 @@ test('randomly changed and cut files give a refusal or the true head', async () 
   for (let round = 0; round < (isLongRun ? 1500 : 80); round++) {
     const verdict = await verifyFiles(h.genesis, [changeFiles(new Dice(`${freshSeed()}/${round}`))], { head: h.head })
     if (verdict.valid) assert.equal(verdict.head, h.head)
-    else assert.doesNotMatch(verdict.reason, /invariant|undefined(?! values are not supported)|^$/, `round ${round}: ${verdict.reason}`)
+    else
+      assert.doesNotMatch(
+        verdict.reason,
+        /invariant|undefined(?! values are not supported)|^$/,
+        `round ${round}: ${verdict.reason}`,
+      )
     outcomes.add(verdict.valid)
   }
   assert.equal(outcomes.size, 2)
