@@ -37,14 +37,6 @@ test('the start waits for a signer only as long as the signer logs progress', as
     joinedIn: null,
     evictedIn: null,
   }
-  // A process that poses as the signer and never responds.
-  const child = spawn(process.execPath, [
-    '-e',
-    'setInterval(() => {}, 1000)',
-    '--',
-    '--pack',
-    join(folder.processesFolder, '0.json'),
-  ])
   const record = {
     signers: [signer],
     peers: [],
@@ -61,6 +53,7 @@ test('the start waits for a signer only as long as the signer logs progress', as
   const begun = performance.now()
   setTimeout(() => clearInterval(saying), 5 * STALL_MS)
   try {
+    // Like a process that has only just started, this one is not found by its command line.
     const started = [{ pid: process.pid, name: '0', ended: false, logBegin: 0 }]
     await awaitReady(folder, record, {
       started,
@@ -75,7 +68,6 @@ test('the start waits for a signer only as long as the signer logs progress', as
     assert.ok(performance.now() - begun > 5 * STALL_MS, 'it gave up while the signer went on')
   } finally {
     clearInterval(saying)
-    child.kill()
     rmSync(home, { recursive: true })
   }
 })

@@ -165,7 +165,8 @@ async function signersOf(
 ): Promise<StartedSigner[]> {
   const groups = processGroups(record)
   const faults = readFaults(folder)
-  const awake = new Set((await unpausedProcesses(folder)).map(({ name }) => name))
+  // A new process has no command line for a moment. If it did not count, nobody would wait for it.
+  const awake = new Set([...started, ...(await unpausedProcesses(folder))].map(({ name }) => name))
   const running = [...groups].flatMap(([name, groupSigners]) => (awake.has(name) ? groupSigners : []))
   return started.flatMap((process) =>
     (groups.get(process.name) ?? []).map((signer) => {
