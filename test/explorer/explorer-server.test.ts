@@ -13,6 +13,7 @@ import { jsonOf } from '../commands/musig.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
 import { isLongRun, longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
+import { until } from '../until.js'
 import { act, formOf } from './opened.js'
 
 const cluster = new LiveCluster()
@@ -28,6 +29,7 @@ let txId = ''
 test.before(async () => {
   await cluster.up('append')
   ;({ txId } = await cluster.tx(['submit', PAYLOAD, '--deps', KEY]))
+  await executedEverywhere(KEY, 1)
   explorer = new Explorer({ home: cluster.home, cluster: 'default' }, loadCrypto())
   opened = await explorer.listen()
   url = opened.replace(/#.*/, '')
@@ -36,6 +38,20 @@ test.after(async () => {
   explorer.close()
   await cluster.end()
 })
+
+/** The explorer may ask a signer that lags, and pending transactions are only on a list's first page. */
+async function executedEverywhere(key: string, count: number): Promise<void> {
+  const client = cluster.client()
+  try {
+    for (const from of [0, 1, 2, 3])
+      await until(
+        `signer ${from} executes`,
+        async () => (await client.list({ key, from, limit: count })).length === count,
+      )
+  } finally {
+    client.close()
+  }
+}
 
 async function page(
   path: string,
@@ -92,6 +108,7 @@ test('a search leads to the matching page, or reports that nothing was found', a
 test('the links to earlier pages list each transaction once, and keep the search', async () => {
   const lines = Array.from({ length: 23 }, (_, i) => JSON.stringify({ deps: ['paged'], payload: `p${i}` }))
   await cluster.good(['tx', 'submit', '--batch', '-'], lines.join('\n'))
+  await executedEverywhere('paged', lines.length)
   for (const first of ['/transactions?prefix=pag', '/key/paged']) {
     const one = (await page(first)).text
     const two = (await page(/href="([^"]*)">Earlier/.exec(one)?.[1]?.replaceAll('&amp;', '&') ?? '')).text
