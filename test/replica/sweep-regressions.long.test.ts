@@ -3,7 +3,7 @@
 /** Seeds with which the sweep `replicas` has failed. Those of the table run without its mutations. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { simulateReplicas } from './simulation/run.js'
+import { simulateReplicas, sweptVariation } from './simulation/run.js'
 import { variationOf, withFocus, withMoves, withMutations, withOneThird } from './simulation/variation.js'
 
 const REGRESSIONS = {
@@ -62,6 +62,10 @@ test('seed 2194025691: the confirmations of a snapshot arrive after the point of
 test('seed 2236955280: a new peer gives up an outdated snapshot whose source withholds the later batches', async () => {
   const variation = withFocus(withMutations(withMoves(variationOf(2236955280))))
   assert.equal((await simulateReplicas(variation)).violations, [])
+})
+
+test('seed 13038505736: a client gets a result from a pruned batch, whose position covers all keys of the batch', async () => {
+  assert.equal((await simulateReplicas(sweptVariation(13038505736))).violations, [])
 })
 
 test.run()

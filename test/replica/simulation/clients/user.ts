@@ -138,7 +138,7 @@ export class User {
     this.#expect(isFinal || !mustBeFinal, `the result of ${txId} is not final`)
     const { receipt, position } = result
     if (!isFinal || !receipt) return
-    if (Object.keys(position).length > 0) this.lastChecks.push(() => history.checkResult(txId, result))
+    if (Object.keys(position).length > 0) this.lastChecks.push(() => history.checkPossiblyPrunedResult(txId, result))
     if (!receipt.ok) return
     this.lastChecks.push(() => this.#expect(history.effective.has(txId), `${txId} has a receipt, but no effect`))
     for (const key of Object.keys(position)) this.#see(key, history.listOf(key).indexOf(txId.slice(0, 8)) + 1)
