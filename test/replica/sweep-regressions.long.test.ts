@@ -68,4 +68,8 @@ test('seed 13038505736: a client gets a result from a pruned batch, whose positi
   assert.equal((await simulateReplicas(sweptVariation(13038505736))).violations, [])
 })
 
+test('seed 19223700512: a read fails, and the last reply is a Byzantine value that is not JSON', async () => {
+  assert.equal((await simulateReplicas(sweptVariation(19223700512))).violations, [])
+})
+
 test.run()

@@ -3,6 +3,7 @@
  * settle the read. Replies about a key that is being written rarely match, so the signers are then
  * asked for proofs, and a proved value counts as the reply of every signer that had no later one.
  */
+import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import type { KeyValue } from '../../contract/proofs.js'
 import { keyedBuiltIn } from '../../machines/built-in-machines.js'
@@ -68,7 +69,13 @@ export async function readKeyFromSigners(
     const isUsable = (one: KeyValue) => one.epoch === reply.stored.epoch && !isBefore(one, (first ?? reply).stored)
     const stored = proved.find(isUsable) ?? reply.stored
     const { queries, timeMs } = reply
-    return { stored, queries, value: answerOf(queries, path, stored.text, timeMs) }
+    try {
+      return { stored, queries, value: answerOf(queries, path, stored.text, timeMs) }
+    } catch (cause) {
+      if (cause instanceof MusigError) throw cause
+      // Nobody has vouched for this text yet. If the read fails, its caller may get this error.
+      throw new MusigError('BAD_ENCODING', `${endpoint.name} sent a malformed value of “${excerpt(key)}”`, { cause })
+    }
   }
   let ages: AgreedKey['ages'] = new Map()
   const onAgreed = (agreeing: readonly Endpoint[]) => {
