@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
 import { MAX_WAITING } from '../../../src/lib/execution/waiting-calls.js'
+import { controllerFor } from '../../../src/lib/system/fair-shares.js'
 import { until } from '../../until.js'
 import { Bench, codeOf, newFolder, startPooled, TestBatch } from './runtime-bench.js'
 
@@ -61,7 +62,7 @@ test('a dry run overtakes a full line of slow queries, and the slow dry runs of 
   try {
     const dryRuns = (tokenName: string, length: number) =>
       new TestBatch(0, Array(length).fill({ deps: [tokenName] })).tasks.map((task) =>
-        runtime.dryRun({ ...task, tokenName }, []),
+        runtime.dryRun(task, [], controllerFor([tokenName]).signal),
       )
     let finished = 0
     const count = (calls: Promise<unknown>[]) => calls.map((call) => call.then(() => finished++, String))
