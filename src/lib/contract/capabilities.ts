@@ -6,7 +6,6 @@
  * To add a request parameter or format that older nodes would ignore, add a name to `CAPABILITIES`
  * and make the client require it. Names are public: never rename or reuse one.
  */
-import type { IncomingHttpHeaders } from 'node:http'
 import { MusigError } from '../base/errors.js'
 
 /** The capabilities of this version, each with the description that errors use. */
@@ -37,6 +36,9 @@ export const CAPABILITIES = {
   'keyed-rules-6': 'the sandbox engine quickjs2',
   'keyed-rules-7': 'the sandbox engine quickjs3',
   'keyed-rules-8': 'the sandbox engine quickjs4',
+  'query-header': 'query parameters in a header',
+  tickets: 'tickets of users',
+  'watch-queries': 'watching queries',
   'large-messages': 'messages of more than 8 MiB between nodes',
 } as const
 
@@ -78,7 +80,7 @@ export function capabilityHeaders(version: string): Record<string, string> {
  * Returns the capabilities of the node that sent a response, including names that only later
  * versions know. Malformed names are dropped. `document` is the response body, if it has been read.
  */
-export function capabilitiesOf(headers: IncomingHttpHeaders, document?: object): readonly string[] {
+export function capabilitiesOf(headers: Readonly<Record<string, unknown>>, document?: object): readonly string[] {
   const reported = headers[CAPABILITIES_HEADER]
   if (reported === undefined) return 'musig-reached' in headers || (document && 'ageMs' in document) ? UNREPORTED : []
   return String(reported)

@@ -5,6 +5,7 @@
 import { MusigError } from '../../base/errors.js'
 import { CBOR_TYPE } from '../../contract/api-constants.js'
 import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../connections/http-response.js'
+import { FixedUrls } from './fixed-urls.js'
 import type { Agent, Agents, CallOptions, ResponseHeaders } from './platform.js'
 
 /** The reason for every failure that the browser does not explain. */
@@ -12,6 +13,8 @@ export const UNEXPLAINED =
   'the browser could not connect: the node is down, its certificate is not trusted, or no token lists this page’s origin (musig access add --origin)'
 
 class FetchAgent extends AbortController implements Agent {
+  readonly urls = new FixedUrls()
+
   destroy(): void {
     this.abort()
   }
@@ -30,16 +33,20 @@ export async function send(options: CallOptions): Promise<unknown> {
   const ending = new AbortController()
   const timer = setTimeout(() => ending.abort(), timeoutMs)
   const outer = [signal ?? [], agent instanceof FetchAgent ? agent.signal : []].flat()
-  try {
-    await whenConnected?.()
-    const response = await fetchFromNode(url, token, {
+  const ended = AbortSignal.any([ending.signal, ...outer])
+  const request = (target: URL, headers: Record<string, string> = {}) =>
+    fetchFromNode(target, token, {
       method,
-      signal: AbortSignal.any([ending.signal, ...outer]),
+      signal: ended,
+      headers,
       ...(body !== undefined && {
-        headers: { 'content-type': isCbor ? CBOR_TYPE : 'application/json' },
+        headers: { ...headers, 'content-type': isCbor ? CBOR_TYPE : 'application/json' },
         body: isCbor ? new Uint8Array(body) : JSON.stringify(body),
       }),
     })
+  try {
+    await whenConnected?.()
+    const response = await (agent instanceof FetchAgent ? agent.urls.send(options, ended, request) : request(url))
     onHeaders?.(headersOf(response))
     const { status, statusText } = response
     const contentType = response.headers.get('content-type') ?? undefined

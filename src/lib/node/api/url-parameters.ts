@@ -2,9 +2,17 @@
 import type { IncomingMessage } from 'node:http'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
+import { fullTarget, MISSING_QUERY_STATUS, QUERY_HEADER } from '../../contract/query-header.js'
+import { HttpError } from './request-validation.js'
 
 /** Parses the target of a request. Throws `BAD_INPUT` if it is not a valid URL path. */
-export function urlOf({ url: target = '/' }: IncomingMessage): URL {
+export function urlOf({ url = '/', headers }: IncomingMessage): URL {
+  const target = fullTarget(url, headers[QUERY_HEADER])
+  if (target === undefined)
+    throw new HttpError(
+      MISSING_QUERY_STATUS,
+      'the parameter “slot” needs the header Musig-Query; let proxies forward it',
+    )
   if (!URL.canParse(target, 'http://127.0.0.1'))
     throw new MusigError('BAD_INPUT', `“${excerpt(target)}” is not a valid URL path`)
   return new URL(target, 'http://127.0.0.1')

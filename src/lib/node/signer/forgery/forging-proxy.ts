@@ -16,6 +16,7 @@ import { type Duplex, duplexPair } from 'node:stream'
 import { json, text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { WebSocket, WebSocketServer } from 'ws'
+import { fullTarget, QUERY_HEADER } from '../../../contract/query-header.js'
 import { PARTS_TYPE, REACHED_HEADER } from '../../api/request-validation.js'
 import type { JsonResponse } from '../../api/route-handlers.js'
 import { isLinkTarget } from '../../links/accept-incoming-connections.js'
@@ -73,8 +74,9 @@ export class ForgingProxy {
     const { statusCode: status = 200 } = honest
     const headers = this.#headersOf(honest)
     const type = honest.headers['content-type'] ?? ''
+    const target = fullTarget(request.url ?? '', request.headers[QUERY_HEADER]) ?? ''
     const forge = (document: Document): JsonResponse =>
-      this.forgery.response?.({ status, document }, request.url ?? '') ?? { status, document }
+      this.forgery.response?.({ status, document }, target) ?? { status, document }
     if (type.startsWith(PARTS_TYPE)) {
       response.writeHead(status, headers)
       for await (const line of createInterface({ input: honest }))

@@ -1,0 +1,49 @@
+/** Sends a web page's requests to one node with few different URLs (`contract/query-header.ts`). */
+import { capabilitiesOf } from '../../contract/capabilities.js'
+import { MISSING_QUERY_STATUS, QUERY_HEADER, slotQuery } from '../../contract/query-header.js'
+import type { CallOptions } from './platform.js'
+
+/** How long the parameters stay in the URL after a request with the header has failed. */
+const FALLBACK_MS = 60_000
+
+type Send = (url: URL, headers?: Record<string, string>) => Promise<Response>
+
+export class FixedUrls {
+  /** The URLs that wait for a response. */
+  readonly #inUse = new Set<string>()
+  #isSupported = false
+  #fallbackUntil = 0
+
+  /**
+   * Uses the header once the node has reported that it reads it. The node may have been downgraded
+   * since, or a proxy may refuse or drop the header, so a failed request is repeated without it.
+   */
+  async send({ url, token, onRepeat }: CallOptions, signal: AbortSignal, send: Send): Promise<Response> {
+    if (this.#isSupported && token !== undefined && url.search !== '' && performance.now() >= this.#fallbackUntil) {
+      const response = await this.#sendInSlot(url, send).catch(() => undefined)
+      if (response && readsHeader(response) && response.status !== MISSING_QUERY_STATUS) return response
+      signal.throwIfAborted()
+      this.#fallbackUntil = performance.now() + FALLBACK_MS
+      onRepeat?.()
+    }
+    const response = await send(url)
+    this.#isSupported = readsHeader(response)
+    return response
+  }
+
+  async #sendInSlot(url: URL, send: Send): Promise<Response> {
+    let slot = 0
+    while (this.#inUse.has(url.pathname + slotQuery(slot))) slot++
+    const target = url.pathname + slotQuery(slot)
+    this.#inUse.add(target)
+    try {
+      return await send(new URL(slotQuery(slot), url), { [QUERY_HEADER]: url.search.slice(1) })
+    } finally {
+      this.#inUse.delete(target)
+    }
+  }
+}
+
+function readsHeader({ headers }: Response): boolean {
+  return capabilitiesOf(Object.fromEntries(headers)).includes('query-header')
+}
