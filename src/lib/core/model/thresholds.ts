@@ -35,6 +35,8 @@ export const THRESHOLDS = {
   smallClusterSigners: 16,
   /** The size of the recovery window. It holds all undecided batches of an honest root signer. */
   recoveryWindow: 32,
+  /** The memory for the messages of each ignored signer. */
+  ignoredBytes: 8 * 1024 * 1024,
   /**
    * The most batches that one certificate adds to the digest of the executed set. Many are
    * outstanding after the logs were rebuilt.

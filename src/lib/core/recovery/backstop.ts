@@ -1,0 +1,190 @@
+/**
+ * Ends a stall without knowing its cause (protocol/backstop.md). While a batch is overdue, the
+ * signers take turns to ignore f of their number, by a rota that depends only on the clock. In one
+ * turn they ignore all Byzantine signers, and only have to recover from crashes. Ignoring a signer
+ * is a network delay, so this is safe only without the synchrony guard.
+ */
+import { inChunks } from '../../base/collections.js'
+import { present } from '../../base/errors.js'
+import { THRESHOLDS } from '../model/thresholds.js'
+import type { SignerContext } from '../shared-signer-state.js'
+import type { Ballots } from './ballots.js'
+import type { IgnoredSigners } from './ignored-signers.js'
+import { type Stall, StallDetector, type StallSuspect } from './stall-detector.js'
+
+/** Durations, in recovery timeouts. A turn begins with a cut, and everybody is heard after it. */
+const ANNOUNCE_TIMEOUTS = 2
+const CUT_TIMEOUTS = 2
+const TURN_TIMEOUTS = 3
+const MIN_REST_TIMEOUTS = 36
+/** These turns allow for signers that have noticed the stall at different times. */
+const SPARE_TURNS = 2
+/** Durations, in hop timeouts: of a ballot during a cut, and between two checks. */
+const BALLOT_HOPS = 3
+const CHECK_HOPS = 1 / 2
+
+export interface IgnoredSigner {
+  readonly signer: number
+  /** `rota` says nothing against the signer, because every signer has its turn. */
+  readonly reason: 'order' | 'suspect' | 'rota'
+}
+
+/** What the backstop sees and does, as of its last check. */
+export interface BackstopState {
+  readonly stall: Stall | undefined
+  readonly ignored: readonly IgnoredSigner[]
+  /** The signers that are heard against the operator's order, because the quorum needs them. */
+  readonly skippedOrders: readonly number[]
+  /** Empty unless there is a stall. */
+  readonly suspects: readonly StallSuspect[]
+  /** How often this signer has begun to ignore others without an order, in this epoch and run. */
+  readonly cuts: number
+}
+
+/** Returns all sets of f signers. With f > 2 they are too many, and only cover each signer once. */
+export function rotaOf(n: number, f: number): number[][] {
+  const all = [...Array(n).keys()]
+  if (f !== 2) return [...inChunks(all, f)].map((set) => [...set])
+  // Neighbours come first, so that a single signer is soon in a set.
+  return all.slice(1).flatMap((gap) => all.slice(gap).map((signer) => [signer - gap, signer]))
+}
+
+export class Backstop {
+  readonly #detector: StallDetector
+  readonly #orderedUntil = new Map<number, number>()
+  /** The signers of the current cut, which may include this one. */
+  #cut: readonly IgnoredSigner[] = []
+  #state: BackstopState = { stall: undefined, ignored: [], skippedOrders: [], suspects: [], cuts: 0 }
+  #checkedAt = 0
+
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly ballots: Ballots,
+    private readonly links: IgnoredSigners,
+  ) {
+    this.#detector = new StallDetector(ctx, ballots)
+  }
+
+  get state(): BackstopState {
+    return this.#state
+  }
+
+  /** Ignores a signer on the operator's order. A duration of 0 ends that. */
+  order(signer: number, durationMs: number): void {
+    const { manifest, self, now } = this.ctx
+    if (!manifest.hasLockRound || signer === self || !manifest.signers[signer]) return
+    this.#orderedUntil.set(signer, now + durationMs)
+    this.#check()
+  }
+
+  /** An order applies as soon as a quorum is linked without its signer, and only for that long. */
+  onLinkChanged(): void {
+    if (this.#orderedUntil.size > 0) this.#check()
+  }
+
+  /** Keeps the timer running while there is anything to watch. No message can postpone it. */
+  watch(): void {
+    const { journal, timers, now, manifest } = this.ctx
+    const batches = this.#isEnabled ? journal.undecided.size + journal.waiting.size + this.#detector.waits.size : 0
+    if (batches + this.#orderedUntil.size > 0)
+      timers.setIfEarlier('backstop', now + CHECK_HOPS * manifest.timing.hopTimeoutMs, () => this.#check())
+  }
+
+  get #isEnabled(): boolean {
+    return this.ctx.manifest.hasLockRound && this.ctx.byzantineBound > 0 && this.ctx.rules.backstop
+  }
+
+  #check(): void {
+    const { now, self } = this.ctx
+    this.#measureWaits()
+    const { stall } = this.#detector
+    const suspects = stall ? this.#detector.suspects : []
+    for (const [signer, until] of this.#orderedUntil) if (until <= now) this.#orderedUntil.delete(signer)
+    const ordered = [...this.#orderedUntil.keys()]
+    const wanted = [...because('order', ordered), ...(stall ? this.#cutOfTurn(stall, suspects) : [])]
+    this.#cut = this.#keepingQuorum(wanted)
+    const ignored = this.#cut.filter(({ signer }) => signer !== self)
+    const skippedOrders = ordered.filter((signer) => !signersOf(ignored).includes(signer))
+    const isNewCut = ignored.some(isAutomatic) && !this.#state.ignored.some(isAutomatic)
+    this.#state = { stall, ignored, skippedOrders, suspects, cuts: this.#state.cuts + Number(isNewCut) }
+    this.links.ignoreOnly(signersOf(ignored))
+    this.#requestBallots(stall !== undefined && this.#cut.length > 0)
+    this.#report(suspects)
+  }
+
+  #measureWaits(): void {
+    const { now, manifest, isNonVoting } = this.ctx
+    // A signer that was paused has not yet read the messages that would have ended its waits.
+    const elapsedMs = Math.min(now - this.#checkedAt, manifest.timing.recoveryTimeoutMs)
+    this.#checkedAt = now
+    if (this.#isEnabled && !isNonVoting && this.links.hasQuorumWithout([])) this.#detector.advance(elapsedMs)
+    else this.#detector.reset()
+  }
+
+  /** Returns whom to ignore now. Suspects get only the first turn, because a guess may be wrong. */
+  #cutOfTurn({ waitedMs }: Stall, suspects: readonly StallSuspect[]): IgnoredSigner[] {
+    const { manifest, timeMs, byzantineBound } = this.ctx
+    const { recoveryTimeoutMs } = manifest.timing
+    const cutMs = CUT_TIMEOUTS * recoveryTimeoutMs
+    const turnMs = TURN_TIMEOUTS * recoveryTimeoutMs
+    const overdueMs = waitedMs - this.#detector.overdueAfterMs
+    // A cut that works decides the oldest batches first. It goes on, or the rest would stall again.
+    if (overdueMs < cutMs) return [...this.#cut.filter(isAutomatic), ...because('suspect', signersOf(suspects))]
+    if (overdueMs < turnMs) return []
+    const rota = rotaOf(manifest.n, byzantineBound)
+    // The cause may be a slow network, which needs time without any cut.
+    const roundMs = (1 + rota.length + SPARE_TURNS) * turnMs
+    const restMs = Math.max(roundMs, MIN_REST_TIMEOUTS * recoveryTimeoutMs)
+    if (overdueMs % (roundMs + restMs) >= roundMs || timeMs % turnMs >= cutMs) return []
+    return because('rota', present(rota[Math.floor(timeMs / turnMs) % rota.length], 'a turn of the rota'))
+  }
+
+  /** Returns as many of these signers as a linked quorum can do without, the first ones first. */
+  #keepingQuorum(wanted: readonly IgnoredSigner[]): IgnoredSigner[] {
+    const cut = new Map<number, IgnoredSigner>()
+    for (const one of wanted)
+      if (!cut.has(one.signer) && this.links.hasQuorumWithout([...cut.keys(), one.signer])) cut.set(one.signer, one)
+    return [...cut.values()]
+  }
+
+  /**
+   * Announces old batches, and paces the ballots of public ones during a cut. This bypasses the
+   * backoff, the window and the early recoveries, which an attacker may have left in any state.
+   */
+  #requestBallots(isCut: boolean): void {
+    const { journal, manifest, self, connected, timeoutFactor } = this.ctx
+    const maxBallotMs = BALLOT_HOPS * timeoutFactor * manifest.timing.hopTimeoutMs
+    const announceMs = ANNOUNCE_TIMEOUTS * timeoutFactor * manifest.timing.recoveryTimeoutMs
+    const room = { paced: THRESHOLDS.recoveryWindow, announced: THRESHOLDS.recoveryWindow / 2 }
+    for (const [batchId, { heldMs, publicMs, ballot, ballotMs }] of this.#detector.waits) {
+      const known = heldMs > 0 && journal.undecided.has(batchId) && journal.get(batchId)
+      if (!known || ballot !== this.ballots.ballotOf(batchId)) continue
+      if (isCut && publicMs !== undefined) {
+        const coordinator = this.ctx.coordinatorOf(known.batch, ballot)
+        const isOver = ballotMs >= maxBallotMs || (coordinator !== self && !connected.has(coordinator))
+        if (isOver && room.paced-- > 0) this.ballots.requestNextBallot(known)
+      }
+      if (heldMs >= announceMs && this.ballots.requestedBallotOf(batchId) === 0 && room.announced-- > 0)
+        this.ballots.requestBallot(known, Math.max(1, ballot))
+    }
+  }
+
+  #report(suspects: readonly StallSuspect[]): void {
+    const turnMs = TURN_TIMEOUTS * this.ctx.manifest.timing.recoveryTimeoutMs
+    for (const { signer, isProved } of suspects)
+      if (!isProved && this.ctx.passesRateLimit('stall report', signer, turnMs))
+        this.ctx.suspect(signer, 'many of its batches stay undecided during a stall', null, 'flood')
+  }
+}
+
+function because(reason: IgnoredSigner['reason'], signers: readonly number[]): IgnoredSigner[] {
+  return signers.map((signer) => ({ signer, reason }))
+}
+
+function signersOf(entries: readonly { signer: number }[]): number[] {
+  return entries.map(({ signer }) => signer)
+}
+
+function isAutomatic({ reason }: IgnoredSigner): boolean {
+  return reason !== 'order'
+}
