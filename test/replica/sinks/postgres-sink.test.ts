@@ -126,7 +126,7 @@ test('a row contains the whole record, in types that suit queries', async () => 
   assert.equal(sink, { version: 1, cluster_id: CLUSTER_ID, cluster: 'test', transactions: '2', digest: 64 })
 })
 
-test('data that jsonb or text cannot hold does not stop the sink: a receipt becomes text, a value is omitted, NUL is replaced', async () => {
+test('data that jsonb or text cannot hold does not stop the sink: odd characters are escaped, and a deep receipt becomes text', async () => {
   const prefix = fresh()
   const node = new TestNode()
   const results = [
@@ -145,14 +145,16 @@ test('data that jsonb or text cannot hold does not stop the sink: a receipt beco
   )
   assert.equal(
     rows.map(({ keys, json }) => [keys, json]),
-    [0, 1, 2, 3, 4].map((i) => [[`key␀0${i}`], null]),
+    [0, 1, 2, 3, 4].map((i) => [[`key␀0${i}`], '␀0']),
   )
   const receipts = rows.map(({ receipt }) => receipt)
-  assert.equal(receipts[0], '{"ok":true,"result":"a\\u0000b"}')
+  assert.equal(receipts[0], { ok: true, result: 'a␀0b' })
   assert.equal(
     receipts.map((receipt) => typeof receipt),
-    ['string', 'string', 'string', 'string', 'object'],
+    ['object', 'object', 'object', 'string', 'object'],
   )
+  assert.equal(receipts[1], { ok: true, result: { 'k␀0': 1 } })
+  assert.equal(receipts[2], { ok: true, result: '␀d800' })
   assert.equal(receipts[4], { ok: true, result: 'fine' })
 })
 
@@ -172,10 +174,9 @@ test('every character gets through, in keys, payloads and receipts', async () =>
     `SELECT keys, json, receipt FROM ${prefix}_transactions ORDER BY index`,
   )
   texts.forEach((text, i) => {
-    const [key, json, receipt] = [text.replace('␀', '␀␀'), text, { ok: true, result: text }]
-    if (!text.includes('\0')) assert.equal(rows[i], { keys: [`k${key}😀`], json, receipt })
-    else
-      assert.equal(rows[i], { keys: [`k${text.replace('\0', '␀0')}😀`], json: null, receipt: JSON.stringify(receipt) })
+    const json = text.replace('\0', '␀0')
+    const key = text.replace('␀', '␀␀').replace('\0', '␀0')
+    assert.equal(rows[i], { keys: [`k${key}😀`], json, receipt: { ok: true, result: json } })
   })
 })
 

@@ -1,6 +1,6 @@
 /**
  * The tables of a PostgreSQL sink: the schema and its migrations, the SQL statements, and the
- * conversion of records to rows. `postgres-sink.ts` manages the connection and the position.
+ * conversion of records to rows. `postgres-sink.ts` manages the position.
  */
 import type { KeyNames, SinkRecord } from './sink-interface.js'
 
@@ -78,8 +78,8 @@ export function columnsOf(records: readonly SinkRecord[]): unknown[] {
     column(({ keys }) => arrayLiteral(keys.map(storedText))),
     column(({ client }) => client),
     column(({ payload }) => payload),
-    column(({ json }) => (json === undefined || !fitsJsonb(json) ? null : JSON.stringify(json))),
-    column(({ receipt }) => JSON.stringify(fitsJsonb(receipt) ? receipt : JSON.stringify(receipt))),
+    column(({ json }) => (json === undefined || !fitsJsonb(json) ? null : jsonbText(json))),
+    column(({ receipt }) => jsonbText(fitsJsonb(receipt) ? receipt : JSON.stringify(receipt))),
     column(({ path }) => path),
     column(({ ballot }) => ballot),
     column(({ time }) => time),
@@ -94,6 +94,27 @@ export function storedText(text: string): string {
   return text.replace(/[\0␀]/g, (character) => (character === '\0' ? '␀0' : '␀␀'))
 }
 
+/** Matches the escapes of JSON text that `jsonb` rejects, and skips escaped backslashes. */
+const REJECTED_ESCAPE = /\\\\|\\u(0000|d[89a-f]..)/g
+
+/**
+ * Applies `storedText` to the strings and names in a text that `JSON.stringify` could have written.
+ * Half a surrogate pair becomes `␀` and its four hex digits. The value keeps its shape, so that odd
+ * text from a customer cannot hide a row from a report.
+ */
+export function storedJson(text: string): string {
+  return storedText(text).replace(REJECTED_ESCAPE, (found, code?: string) =>
+    code === undefined ? found : `␀${code === '0000' ? '0' : code}`,
+  )
+}
+
+/** A value that `jsonb` accepts is stored unchanged, even if it contains `␀`. */
+function jsonbText(value: unknown): string {
+  const text = JSON.stringify(value)
+  const escaped = storedJson(text)
+  return escaped === storedText(text) ? text : escaped
+}
+
 /**
  * Maps keys to their stored names. In rows written by musig 0.1.0, NUL is stored as U+FFFD and `␀`
  * is not escaped.
@@ -106,15 +127,11 @@ export const KEY_NAMES: KeyNames = {
 /** The maximum nesting depth of a value, because PostgreSQL's JSON parser has a limited stack. */
 const MAX_DEPTH = 512
 
-/**
- * Whether `jsonb` can store a value: it must have no NUL character or lone surrogate, and must not
- * be nested too deeply. Without this check, a client's transaction could stop the sink.
- */
+/** Whether a value is shallow enough. Otherwise a client's transaction could stop the sink. */
 function fitsJsonb(value: unknown, depth = 0): boolean {
-  if (typeof value === 'string') return !/\0|\p{Surrogate}/u.test(value)
   if (typeof value !== 'object' || value === null) return true
   if (depth === MAX_DEPTH) return false
-  return Object.entries(value).every(([key, item]) => fitsJsonb(key) && fitsJsonb(item, depth + 1))
+  return Object.values(value).every((item) => fitsJsonb(item, depth + 1))
 }
 
 function arrayLiteral(items: readonly string[]): string {
