@@ -2,9 +2,11 @@
 import { toHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { type Manifest, type ManifestArgument, withThresholds } from '../core/model/manifest.js'
-import type { UserIdentity } from './connections/endpoints.js'
 import type { NodeConnectionsOptions, NodeRef } from './connections/node-connections.js'
+import { TicketRenewal } from './connections/ticket-renewal.js'
+import type { UserIdentity } from './connections/user-credential.js'
 import { platform } from './platform/node.js'
+import { isSigningKey, type SigningKey } from './signing-key.js'
 import type { Culprit } from './verifying/culprits.js'
 
 /**
@@ -17,8 +19,10 @@ import type { Culprit } from './verifying/culprits.js'
  * - `token`: the API token, which is needed for writes and for all requests to remote signers. With
  *   `clusterFile`, it defaults to the content of the file `token` in the cluster's folder. Of a
  *   token from `musig access add`, a remote signer gets only a credential that no other accepts.
- * - `user`: with a token of the role `user`, the Ed25519 key that the client proves to the signers.
+ * - `user`: with a ticket or a token of the role `user`, the Ed25519 key that the client proves.
  *   It is also the default `secretKey` of new transactions. This option needs a trusted manifest.
+ *   `fetchTicket` replaces `token`: it gets the public key in hex, and returns a ticket from your
+ *   login server. The client calls it again before that ticket expires.
  * - `connections`: the maximum number of concurrent requests to one node, 64 by default. Further
  *   requests wait.
  * - `manifest`: a manifest that you trust, so never one that a single node has sent. `addresses`
@@ -34,7 +38,12 @@ export type ClientOptions = (
   | { clusterFile: string }
 ) & {
   token?: string | undefined
-  user?: { secretKey: Uint8Array } | undefined
+  user?:
+    | {
+        secretKey: Uint8Array | SigningKey
+        fetchTicket?: ((publicKey: string) => Promise<string> | string) | undefined
+      }
+    | undefined
   connections?: number | undefined
   manifest?: ManifestArgument | undefined
   verify?: boolean | undefined
@@ -93,7 +102,7 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   if (!first && verify)
     throw new MusigError('BAD_INPUT', 'a client cannot verify without a trusted manifest; give the option “manifest”')
   const given = first && (() => manifest ?? file?.content.manifest ?? first)
-  const user = options.user && identityOf(options.user.secretKey, given)
+  const user = options.user && identityOf(options.user, token, given)
   return {
     nodes: { ...nodes, user },
     given,
@@ -102,10 +111,20 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   }
 }
 
-function identityOf(secretKey: unknown, manifest: (() => Manifest) | undefined): UserIdentity {
-  if (!(secretKey instanceof Uint8Array) || secretKey.length !== 32)
-    throw new MusigError('BAD_INPUT', 'the option “user” must be { secretKey }, with a Uint8Array of 32 bytes')
+function identityOf(
+  { secretKey, fetchTicket }: NonNullable<ClientOptions['user']>,
+  token: string | undefined,
+  manifest: (() => Manifest) | undefined,
+): UserIdentity {
+  if (!isSigningKey(secretKey) && !(secretKey instanceof Uint8Array && secretKey.length === 32))
+    throw new MusigError(
+      'BAD_INPUT',
+      'the option “user” must be { secretKey }, with a Uint8Array of 32 bytes, or { publicKey, sign } with such an array and a function',
+    )
+  if (fetchTicket !== undefined && (typeof fetchTicket !== 'function' || token !== undefined))
+    throw new MusigError('BAD_INPUT', '“fetchTicket” must be a function, and cannot be combined with “token”')
   if (!manifest)
     throw new MusigError('BAD_INPUT', 'a user’s credentials depend on the cluster; give the option “manifest”')
-  return { secretKey, manifest }
+  const publicKey = isSigningKey(secretKey) ? secretKey.publicKey : platform.ed25519.publicKey(secretKey)
+  return { secretKey, publicKey, manifest, tickets: fetchTicket && new TicketRenewal(fetchTicket, toHex(publicKey)) }
 }

@@ -6,6 +6,8 @@
 import { platform } from '../platform/node.js'
 import type { CallOptions } from '../platform/platform.js'
 import { ConnectionFailed } from './http-response.js'
+import { callAsUser } from './send-as-user.js'
+import type { UserCredential } from './user-credential.js'
 
 export { ConnectionFailed, errorIn, NO_RESPONSE, RequestUnread, Unauthorized } from './http-response.js'
 export type { CallOptions }
@@ -15,7 +17,14 @@ export type { CallOptions }
  * connection is repeated once on a new connection, which is safe because all requests are
  * idempotent. Throws the error that the node reports, `ConnectionFailed` or `TIMED_OUT`.
  */
-export async function call(options: CallOptions): Promise<unknown> {
+export function call(
+  options: Omit<CallOptions, 'token'> & { token?: string | UserCredential | undefined },
+): Promise<unknown> {
+  const { token } = options
+  return typeof token === 'object' ? callAsUser(token, options, callWithToken) : callWithToken({ ...options, token })
+}
+
+async function callWithToken(options: CallOptions): Promise<unknown> {
   const deadline = performance.now() + options.timeoutMs
   try {
     return await platform.send(options)

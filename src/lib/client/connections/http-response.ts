@@ -51,8 +51,8 @@ export class RequestUnread extends ConnectionFailed {
 
 /** The error of a node that does not accept the client's token. Other nodes may accept it. */
 export class Unauthorized extends MusigError {
-  constructor(host: string, reason: string) {
-    super('BAD_INPUT', `${host}: ${reason}`)
+  constructor(host: string, reason: string, cause?: unknown) {
+    super('BAD_INPUT', `${host}: ${reason}`, cause === undefined ? {} : { cause })
   }
 }
 

@@ -2,18 +2,20 @@
  * Builds, signs and submits a transaction in one call. With `deps: 'auto'`, it finds the keys first,
  * and starts over if they were not enough (protocol/clients.md, *Finding keys*).
  */
-import { utf8 } from '../../base/bytes.js'
+import { fromHex, utf8 } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { PLACEHOLDER_KEY } from '../../contract/dry-run.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import { signTransaction, type Transaction } from '../../core/model/transaction.js'
+import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
 import { unsignedTransaction } from '../../machines/new-transaction.js'
 import { isKeyedMachine, isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
 import { toStoredText } from '../../machines/stored-values.js'
 import { operationDraft, readTypedJson } from '../../machines/transaction-file-parser.js'
 import { resultThreshold } from '../../protocols/results/proof.js'
+import { awaitCallback } from '../await-callback.js'
 import { ignoreFailure } from '../connections/retry-policy.js'
 import { platform } from '../platform/node.js'
+import { isSigningKey, type SigningKey, signWith } from '../signing-key.js'
 import type { DepsFinder } from './deps-finder.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
 
@@ -27,7 +29,7 @@ export interface Submission {
   /** The input for the state machine. */
   payload: Uint8Array
   /** The client's Ed25519 secret key. Without it or the option `user`, the transaction is unsigned. */
-  secretKey?: Uint8Array | undefined
+  secretKey?: Uint8Array | SigningKey | undefined
   /** The seconds until the transaction expires, with the default of `newTransaction`. */
   expiresIn?: number | undefined
   /**
@@ -116,14 +118,24 @@ export async function prepareTransaction(
   content: Submission,
 ): Promise<Transaction> {
   const { deps, depsIfNone = isKeyedFile(manifest.machine) ? [PLACEHOLDER_KEY] : [], secretKey } = content
+  if (secretKey && !ArrayBuffer.isView(secretKey) && !isSigningKey(secretKey))
+    throw new MusigError(
+      'BAD_INPUT',
+      'secretKey must be a Uint8Array of 32 bytes, or { publicKey, sign } with such an array and a function',
+    )
   const ed25519 = platform.nativeEd25519 ?? (await platform.loadCrypto()).ed25519
   const transaction = unsignedTransaction(manifest, { ...content, deps: deps === 'auto' ? depsIfNone : deps })
   if (deps === 'auto') {
-    const client = secretKey ? ed25519.publicKey(secretKey) : null
+    const client = isSigningKey(secretKey) ? secretKey.publicKey : secretKey ? ed25519.publicKey(secretKey) : null
     const found = isKeyedFile(manifest.machine)
       ? await finder.suggest({ ...transaction, deps: [], client }, timeoutMs)
       : operationKeys(manifest.machine, transaction.payload)
     if (found.length > 0) transaction.deps = found
+  }
+  if (isSigningKey(secretKey)) {
+    const owned = { ...transaction, client: secretKey.publicKey }
+    const signing = signWith(secretKey, fromHex(transactionId(manifest.clusterId, owned)))
+    return { ...owned, signature: await awaitCallback(signing, 'the client key has not signed', { timeoutMs }) }
   }
   return secretKey ? signTransaction(ed25519, manifest.clusterId, secretKey, transaction) : transaction
 }

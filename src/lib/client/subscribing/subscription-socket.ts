@@ -8,7 +8,7 @@ import { safeReason } from '../../base/sanitize-output.js'
 import { capabilitiesOf } from '../../contract/capabilities.js'
 import type { Cursor } from '../../contract/cursor.js'
 import type { Endpoint } from '../connections/endpoints.js'
-import { platform } from '../platform/node.js'
+import { openSocket } from '../connections/send-as-user.js'
 import type { Socket, Timer } from '../platform/platform.js'
 
 const HANDSHAKE_MS = 5_000
@@ -93,7 +93,7 @@ export class SubscriptionSocket {
     const flags = `${prove ? '&prove' : ''}${brief ? '&brief' : ''}`
     const url = new URL(`/api/subscribe?after=${cursor?.reached ?? ''}${history}${flags}`, endpoint.url)
     const target = { url, agent: endpoint.oneShotAgent, token: endpoint.readToken, maxMessageBytes: MAX_LINE_BYTES }
-    return platform.openSocket(target, {
+    return openSocket(target, {
       opened: (headers) => {
         if (this.#isClosed) return
         const isUnverified = history !== '' && !capabilitiesOf(headers).includes('subscribe-history')

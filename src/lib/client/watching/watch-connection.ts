@@ -5,7 +5,7 @@ import { safeReason } from '../../base/sanitize-output.js'
 import { type ProvedValue, WATCH_PATH } from '../../contract/watch.js'
 import { MAX_VALUE_BYTES } from '../../machines/stored-values.js'
 import type { Endpoint } from '../connections/endpoints.js'
-import { platform } from '../platform/node.js'
+import { openSocket } from '../connections/send-as-user.js'
 import type { Socket } from '../platform/platform.js'
 import { readKeyValue } from '../reading/request-key.js'
 import { readRejection } from '../subscribing/subscription-socket.js'
@@ -41,6 +41,8 @@ export interface WatchConnectionEvents {
   opened(): void
   /** Gets a value whose proof may be any JSON, or undefined for a heartbeat. */
   received(value: ProvedValue | undefined): void
+  /** The connection has a ticket that was renewed since. */
+  outdated(): void
   failed(error: MusigError): void
 }
 
@@ -58,11 +60,13 @@ export class WatchConnection {
   ) {
     const url = new URL(`${WATCH_PATH}?${queryOf(keys)}`, endpoint.url)
     const target = { url, agent: endpoint.oneShotAgent, token: endpoint.readToken, maxMessageBytes: MAX_MESSAGE_BYTES }
-    this.#socket = platform.openSocket(target, {
+    this.#socket = openSocket(target, {
       opened: () => {
         if (!this.#isClosed) events.opened()
       },
       ponged() {},
+      outdated: () => this.#isClosed || events.outdated(),
+      lacksCredential: ({ message }) => this.#fail(new WatchRefused(401, message)),
       received: (message) => this.#receive(message),
       rejected: (status, body) => void readRefusal(status, body).then((error) => this.#fail(error)),
       closed: (reason) => this.#fail(new MusigError('UNREACHABLE', safeReason(reason || 'the connection was closed'))),

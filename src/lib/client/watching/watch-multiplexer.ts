@@ -137,6 +137,12 @@ export class WatchMultiplexer {
         if (connection.isComplete && !wasComplete) this.#schedule()
         wasComplete = connection.isComplete
       },
+      // The watches move before the node ends the connection, so a renewal interrupts none.
+      outdated: () =>
+        this.#open(
+          [...group.members].filter((member) => !member.next && !this.#waiting.has(member)),
+          0,
+        ),
       failed: (error) => this.#onFailure(group, error, members.length > 1),
     })
     const group: Group = { connection, members: new Set(members), gathersUntil: performance.now() + gatherMs }

@@ -1,0 +1,26 @@
+/** Limits the wait for a callback of the program, which may ask a person, a device or a server. */
+import { MusigError } from '../base/errors.js'
+import { platform } from './platform/node.js'
+
+/** After this long, the client gives up a call for a ticket or a credential, and may make another. */
+export const CALLBACK_TIMEOUT_MS = 30_000
+/** A timer with a longer delay fires at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+/**
+ * Throws a definite `TIMED_OUT`, whose message starts with `failure`. A wait in the background does
+ * not keep a process alive.
+ */
+export function awaitCallback<T>(
+  result: Promise<T>,
+  failure: string,
+  { timeoutMs, isBackground }: { timeoutMs: number; isBackground?: boolean | undefined },
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timeOut = () =>
+      reject(new MusigError('TIMED_OUT', `${failure} within ${Math.round(timeoutMs)} ms`, { isMaybe: false }))
+    const delayMs = Math.min(timeoutMs, MAX_TIMER_MS)
+    const timer = isBackground ? platform.setBackgroundTimeout(timeOut, delayMs) : setTimeout(timeOut, delayMs)
+    void result.then(resolve, reject).then(() => clearTimeout(timer))
+  })
+}

@@ -1,0 +1,95 @@
+/** Makes calls and opens sockets with a user's credential, and tries a new ticket after a refusal. */
+import { MusigError } from '../../base/errors.js'
+import { capabilitiesOf, Unsupported } from '../../contract/capabilities.js'
+import { awaitCallback } from '../await-callback.js'
+import { platform } from '../platform/node.js'
+import type { CallOptions, ResponseHeaders, Socket, SocketEvents, SocketTarget } from '../platform/platform.js'
+import { Unauthorized } from './http-response.js'
+import type { UserCredential } from './user-credential.js'
+
+export async function callAsUser(
+  credential: UserCredential,
+  options: Omit<CallOptions, 'token'>,
+  call: (options: CallOptions) => Promise<unknown>,
+): Promise<unknown> {
+  const { url, name = url.host, isBackground } = options
+  const deadline = performance.now() + options.timeoutMs
+  const leftMs = () => Math.max(1, deadline - performance.now())
+  const waitFor = <T>(result: Promise<T>) =>
+    awaitCallback(
+      result.catch((cause: Error) => Promise.reject(new Unauthorized(url.host, cause.message, cause.cause))),
+      'fetchTicket or the client key has not responded',
+      { timeoutMs: leftMs(), isBackground },
+    )
+  let headers: ResponseHeaders = {}
+  const onHeaders = (received: ResponseHeaders) => {
+    headers = received
+    options.onHeaders?.(received)
+  }
+  const token = credential.peek() ?? (await waitFor(credential.obtain()))
+  try {
+    return await call({ ...options, token, onHeaders, timeoutMs: leftMs() })
+  } catch (error) {
+    if (!(error instanceof Unauthorized) || !credential.needsTickets) throw error
+    if (!capabilitiesOf(headers).includes('tickets')) throw new Unsupported('tickets', [name])
+    const renewed = await waitFor(credential.replace(token))
+    if (renewed === undefined) throw error
+    // A Byzantine signer may have kept the request that it has refused.
+    options.onRepeat?.()
+    return call({ ...options, token: renewed, timeoutMs: leftMs() })
+  }
+}
+
+interface UserSocketEvents extends SocketEvents {
+  /** A callback of the program has failed. Without this event, the socket reports `closed`. */
+  lacksCredential?(error: MusigError): void
+  /** The user has a new ticket, and the node will close this socket when the old one expires. */
+  outdated?(): void
+}
+
+/** Like `Platform.openSocket`, for any kind of token. */
+export function openSocket(
+  { token: credential, ...target }: Omit<SocketTarget, 'token'> & { token: string | UserCredential | undefined },
+  events: UserSocketEvents,
+): Socket {
+  if (typeof credential !== 'object') return platform.openSocket({ ...target, token: credential }, events)
+  let socket: Socket | undefined
+  let isTerminated = false
+  let stopListening: (() => void) | undefined
+  const fail = (error: unknown) =>
+    error instanceof MusigError && events.lacksCredential ? events.lacksCredential(error) : events.closed(String(error))
+  const connect = (token: string, mayReplace: boolean): void => {
+    if (isTerminated) return
+    let isRefused = false
+    socket?.terminate()
+    socket = platform.openSocket(
+      { ...target, token },
+      {
+        ...events,
+        opened(headers) {
+          if (isTerminated) return
+          stopListening = credential.onRenewal(() => events.outdated?.())
+          events.opened(headers)
+          if (credential.peek() !== token) events.outdated?.()
+        },
+        closed: (reason) => isRefused || events.closed(reason),
+        rejected(status, body) {
+          if (status !== 401 || !mayReplace) return events.rejected(status, body)
+          isRefused = true
+          const retry = (renewed?: string) => (renewed ? connect(renewed, false) : events.rejected(status, body))
+          credential.replace(token).then(retry, fail)
+        },
+      },
+    )
+  }
+  credential.obtain().then((token) => connect(token, true), fail)
+  return {
+    ping: () => socket?.ping(),
+    setPaused: (isPaused) => socket?.setPaused(isPaused),
+    terminate() {
+      isTerminated = true
+      stopListening?.()
+      socket?.terminate()
+    },
+  }
+}

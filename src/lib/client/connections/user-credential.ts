@@ -1,0 +1,112 @@
+/** A user's credential for one signer. It is signed at its first use, and again for each ticket. */
+import { toHex } from '../../base/bytes.js'
+import { MusigError } from '../../base/errors.js'
+import {
+  type CredentialScope,
+  credentialFor,
+  isTicket,
+  type UnsignedCredential,
+  unsignedTicketCredential,
+  unsignedUserCredential,
+} from '../../contract/credentials.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { awaitCallback, CALLBACK_TIMEOUT_MS } from '../await-callback.js'
+import { platform } from '../platform/node.js'
+import { type SigningKey, signWith } from '../signing-key.js'
+import { checkTicket, type TicketRenewal } from './ticket-renewal.js'
+
+/** One signer causes a renewal only this often, or a Byzantine one could flood the login server. */
+const REFUSAL_PAUSE_MS = 10_000
+
+/** The client key that a user proves to the signers of a cluster. */
+export interface UserIdentity {
+  manifest: () => Manifest
+  secretKey: Uint8Array | SigningKey
+  publicKey: Uint8Array
+  tickets: TicketRenewal | undefined
+}
+
+export class UserCredential {
+  /** What the key signs: renewed tickets, one ticket, or the credential of a token. */
+  readonly #source: TicketRenewal | string
+  #signed: { basis: string; signing: Promise<string>; text?: string } | undefined
+  #refusal: { at: number; renewal: Promise<unknown> } | undefined
+
+  /** Throws `BAD_INPUT` if the user has neither tickets nor a suitable token. */
+  constructor(
+    private readonly user: UserIdentity,
+    token: string | undefined,
+    private readonly scope: CredentialScope,
+  ) {
+    this.#source = user.tickets ?? basisOf(token ?? '', user, scope)
+  }
+
+  get needsTickets(): boolean {
+    return typeof this.#source !== 'string' || isTicket(this.#source)
+  }
+
+  /** Returns the credential if that needs no waiting. */
+  peek(): string | undefined {
+    const basis = typeof this.#source === 'string' ? this.#source : this.#source.current()
+    return this.#signed?.basis === basis ? this.#signed?.text : undefined
+  }
+
+  /** Throws if a callback of the program fails. */
+  async obtain(): Promise<string> {
+    const source = this.#source
+    const basis = typeof source === 'string' ? source : (source.current() ?? (await source.renew()))
+    if (this.#signed?.basis !== basis) this.#signed = { basis, signing: this.#sign(basis) }
+    const signed = this.#signed
+    try {
+      signed.text = await signed.signing
+      return signed.text
+    } catch (error) {
+      // A key that was locked is asked again.
+      if (this.#signed === signed) this.#signed = undefined
+      throw error
+    }
+  }
+
+  /**
+   * Returns another credential after the signer has refused one, if there is any. The signer's clock
+   * may be ahead of this device's, or the login server may have a new token.
+   */
+  async replace(refused: string): Promise<string | undefined> {
+    const { tickets } = this.user
+    if (!tickets) return undefined
+    if ((await this.obtain()) === refused) {
+      if (!this.#refusal || Math.abs(Date.now() - this.#refusal.at) >= REFUSAL_PAUSE_MS)
+        this.#refusal = { at: Date.now(), renewal: tickets.renew() }
+      await this.#refusal.renewal
+    }
+    const text = await this.obtain()
+    return text === refused ? undefined : text
+  }
+
+  /** Like `TicketRenewal.onRenewal`. */
+  onRenewal(listener: () => void): (() => void) | undefined {
+    return this.user.tickets?.onRenewal(listener)
+  }
+
+  async #sign(basis: string): Promise<string> {
+    const { start, statement }: UnsignedCredential = isTicket(basis)
+      ? unsignedTicketCredential(basis, this.scope)
+      : unsignedUserCredential(basis, this.user.publicKey, this.scope)
+    const limit = { timeoutMs: CALLBACK_TIMEOUT_MS, isBackground: true }
+    const signing = signWith(this.user.secretKey, statement)
+    return start + toHex(await awaitCallback(signing, 'the client key has not signed', limit))
+  }
+}
+
+function basisOf(token: string, { publicKey }: UserIdentity, { linkKey }: CredentialScope): string {
+  if (isTicket(token)) {
+    checkTicket(token, toHex(publicKey))
+    return token
+  }
+  const credential = credentialFor(token, linkKey, platform.ed25519)
+  if (credential) return credential
+  throw new MusigError(
+    'BAD_INPUT',
+    'the option “user” needs a token that starts with musig_token1_, or tickets; create one with: musig access add NAME --role user',
+  )
+}
