@@ -110,6 +110,26 @@ for (const method of ['proveValues', 'proveTransaction'] as const)
       assert.match(await ask().then(JSON.stringify, String), 'has seen a later one')
   })
 
+for (const path of ['docs:g', 'doc:g,h'])
+  test(`READ-33: after a read of ${path}, no signer can prove an older value of its keys`, async () => {
+    const { manifest, addresses } = cluster.files
+    await Promise.all(['g', 'h'].map((id) => cluster.put(id, 'old')))
+    const body = await (await fetch(`${addresses[0]}/api/values?key=doc:g&prove&fresh`)).text()
+    await cluster.put('g', 'new')
+    cluster.liar.lies.respond = async (url, forward) => ({
+      ...(await forward()),
+      ...(readOf(url) === 'doc:g' && { body }),
+    })
+    const afterRange = async (ask: (client: Client) => Promise<unknown>) => {
+      const { client } = cluster.connect()
+      assert.match(JSON.stringify(await client.query(path, { fresh: true })), '"new"')
+      return ask(client).then(JSON.stringify, String)
+    }
+    assert.match(await afterRange((client) => client.read('doc:g')), '"new"')
+    assert.match(await afterRange((client) => client.read('doc:g', { from: 0 })), /has seen a later|"verified":false/)
+    assert.match(await afterRange((client) => client.proveValues(manifest, ['doc:g'], { from: 0 })), 'has seen a later')
+  })
+
 for (const proves of [true, false])
   test(`a range includes a transaction that a subscription has delivered ${proves ? 'with' : 'without'} a proof`, async () => {
     const id = `c-${proves}`

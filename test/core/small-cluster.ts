@@ -19,7 +19,6 @@ import {
 } from '../../src/lib/core/journal/snapshot.js'
 import { END_EPOCH_AFTER_LOSS } from '../../src/lib/core/membership/renewal-after-loss.js'
 import { type Tree, treeOf } from '../../src/lib/core/model/aggregation-tree.js'
-import { ExecutedWatermark } from '../../src/lib/core/model/executed-batches-watermark.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import {
   decodeMessage,
@@ -378,15 +377,9 @@ export class SmallCluster {
    * Starts a linearizable read of these keys at a signer, or of all keys if `keys` is null. Returns
    * a function that reports whether the read may proceed.
    */
-  read(
-    signer: number,
-    keys: readonly string[] | null,
-    limitMs = 60_000,
-    reached = (): ExecutedWatermark | undefined =>
-      (this.executed[signer] ?? []).reduce((all, { batch }) => all.with(batch), new ExecutedWatermark(0)),
-  ): () => boolean {
+  read(signer: number, keys: readonly string[] | null, limitMs = 60_000): () => boolean {
     const requestId = ++this.#number
-    this.#happen(signer, { type: 'level', now: this.now, requestId, keys, reached, limitMs })
+    this.#happen(signer, { type: 'level', now: this.now, requestId, keys, limitMs })
     return () => this.done.some(({ effect }) => effect.type === 'level' && effect.requestId === requestId)
   }
 

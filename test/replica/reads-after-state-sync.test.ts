@@ -14,7 +14,7 @@ test('READ-25: a peer that has started from a snapshot serves reads without keys
     for (const root of [1, 2]) {
       const { txId } = await s.commit(root)
       const replica = s.replica('peer 0')
-      assert.is(replica.executor.queue.orderedWatermark, undefined)
+      assert.is(replica.executor.queue.startedWatermark, undefined)
       assert.ok(await replica.readBarrier(null, 20_000))
       assert.ok(replica.journal.hasExecuted(txId))
     }

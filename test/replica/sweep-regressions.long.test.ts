@@ -72,4 +72,8 @@ test('seed 19223700512: a read fails, and the last reply is a Byzantine value th
   assert.equal((await simulateReplicas(sweptVariation(19223700512))).violations, [])
 })
 
+test('seed 10000000004: after a read of a range, a Byzantine signer proves an older value of its key', async () => {
+  assert.equal((await simulateReplicas(sweptVariation(10000000004, true))).violations, [])
+})
+
 test.run()

@@ -10,7 +10,6 @@ import type { Id } from '../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import type { Effect, Event } from '../../src/lib/core/events-and-effects.js'
 import { keysConflict } from '../../src/lib/core/model/dependency-keys.js'
-import { ExecutedWatermark } from '../../src/lib/core/model/executed-batches-watermark.js'
 import { boundsOf } from '../../src/lib/core/model/manifest.js'
 import type { MessageOf } from '../../src/lib/core/model/message.js'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
@@ -64,7 +63,7 @@ class Readers {
     const step = (event: Event): Effect[] => {
       const effects = signer.step(event)
       if (event.type !== 'start' && this.#random.upTo(RARITY - 1) === 0)
-        effects.push(...signer.step(this.#ask(signer, event.now, reads)))
+        effects.push(...signer.step(this.#ask(event.now, reads)))
       return effects.filter(
         (effect) => effect.type !== 'level' || this.#answer(signer, end, reads.get(effect.requestId)),
       )
@@ -72,7 +71,7 @@ class Readers {
     return wrapped(signer, step)
   }
 
-  #ask({ journal }: SimulatedSigner, now: number, reads: Map<number, Read>): Event {
+  #ask(now: number, reads: Map<number, Read>): Event {
     const all = [...this.#ends].flatMap(([end, other]) => (end < this.#signers && other.journal ? [other.journal] : []))
     const executed = new Map(
       all.flatMap(({ logs }) => logs.executed.map((batchId) => [batchId, logs.keysOf(batchId)] as const)),
@@ -85,29 +84,19 @@ class Readers {
       now,
       requestId: this.asked,
       keys,
-      reached: () => new ExecutedWatermark(journal?.manifest.epoch ?? 0),
       limitMs: LIMIT_MS,
     }
   }
 
   #answer({ journal }: SimulatedSigner, end: number, read: Read | undefined): false {
     this.answered++
-    // A read without keys can miss a batch whose root signer has used its number twice (guarantees.md).
-    const isHidden = (batchId: Id) =>
-      read?.keys === null && journal?.logs.executed.some((other) => this.#shareNumber(batchId, other))
-    const missing = read?.due.find((batchId) => journal?.isExecuted(batchId) !== true && !isHidden(batchId))
+    const missing = read?.due.find((batchId) => journal?.isExecuted(batchId) !== true)
     // A read need not include a batch that only one signer had executed and then rolled back.
     const isOwed = [...this.#ends].some(
       ([other, { journal: held }]) => other < this.#signers && missing !== undefined && held?.isExecuted(missing),
     )
     assert.not(isOwed, `${end} said that it is level, and lacks ${missing} (read of ${read?.keys ?? 'all keys'})`)
     return false
-  }
-
-  #shareNumber(...batchIds: [Id, Id]): boolean {
-    const journals = [...this.#ends.values()].flatMap(({ journal }) => journal ?? [])
-    const [a, b] = batchIds.map((id) => journals.flatMap((journal) => journal.get(id)?.batch ?? [])[0])
-    return !!a && !!b && a.epoch === b.epoch && a.initiator === b.initiator && a.sequence === b.sequence
   }
 }
 

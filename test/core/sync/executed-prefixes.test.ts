@@ -1,4 +1,4 @@
-/** READ-25: fresh reads without keys at a node that has no watermark. */
+/** READ-25: fresh reads without keys. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
@@ -17,7 +17,7 @@ function clusterWith(batches: number): SmallCluster {
   return cluster
 }
 
-const read = (cluster: SmallCluster) => cluster.read(READER, null, 60_000, () => undefined)
+const read = (cluster: SmallCluster) => cluster.read(READER, null)
 
 /** Commits a batch that does not reach the reader. */
 function commitHidden(cluster: SmallCluster): string {
@@ -56,14 +56,14 @@ test('a signer that has restarted does not believe a prefix of its earlier run',
   const cluster = clusterWith(2 * PAGE)
   assert.ok(cluster.runUntil(read(cluster)))
   const { message } = present(
-    cluster.sentOf('news-request').findLast(({ to }) => to === 0),
+    cluster.sentOf('news-request').findLast(({ from, to }) => from === READER && to === 0),
     'a request',
   )
   const listedFrom = () => {
     cluster.inject(READER, 0, message)
     return cluster.sentOf('news').at(-1)?.message.log?.from
   }
-  assert.is(listedFrom(), PAGE)
+  assert.ok(Number(listedFrom()) >= PAGE)
   cluster.restartEach()
   cluster.run(20 * HOP_MS)
   assert.is(listedFrom(), 0)
@@ -73,7 +73,11 @@ test('a response to a request of an earlier run does not move the prefix', () =>
   const cluster = clusterWith(2 * PAGE)
   assert.ok(cluster.runUntil(read(cluster)))
   cluster.run(10 * HOP_MS)
-  const stale = present(cluster.sentOf('news').at(-1), 'a response')
+  const stale = present(
+    cluster.sentOf('news').findLast(({ to }) => to === READER),
+    'a response',
+  )
+  cluster.delay = ({ message }) => (message.type === 'news' ? undefined : HOP_MS)
   cluster.crash(READER)
   cluster.restart(READER)
   cluster.run(20 * HOP_MS)
@@ -87,6 +91,34 @@ test('a read ends in a short epoch although the signers drop requests that have 
   const cluster = clusterWith(PAGE)
   cluster.delay = ({ message }) => (message.type === 'news-request' && message.prefix ? undefined : HOP_MS)
   assert.ok(cluster.runUntil(read(cluster)))
+})
+
+test('a response without a log does not replace one that lists a missed batch in its log', () => {
+  const cluster = clusterWith(1)
+  commitHidden(cluster)
+  const isLevel = read(cluster)
+  const number = cluster.lastReadNumber
+  cluster.run(4 * HOP_MS)
+  for (const signer of [0, 1, 2, 3]) cluster.inject(signer, READER, { type: 'news', number, ids: [], isAll: true })
+  assert.not(isLevel())
+})
+
+test('READ-34: a first read needs one request to each signer, also some time after a restart', () => {
+  const cluster = clusterWith(5 * PAGE)
+  for (const restarts of [false, true]) {
+    if (restarts) cluster.restartEach()
+    cluster.run(5_000)
+    cluster.forget()
+    assert.ok(cluster.runUntil(read(cluster)))
+    assert.is(cluster.sentOf('news-request').length, 4)
+  }
+})
+
+test('a read of a key does not wait behind a read without keys', () => {
+  const cluster = clusterWith(1)
+  cluster.delay = ({ message }) => (message.type === 'news-request' && message.reached ? undefined : HOP_MS)
+  read(cluster)
+  assert.ok(cluster.runUntil(cluster.read(READER, ['k0']), 10 * HOP_MS))
 })
 
 test.run()

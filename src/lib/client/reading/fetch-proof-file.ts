@@ -15,7 +15,7 @@ import { makeProofFile, type ProofFile, type ProvedValue, readProofFile } from '
 import { factsOfProofFile, type ProofVerdict, verifyProofFile } from '../../protocols/results/verify-proof-file.js'
 import { DEFAULT_TIMEOUT_MS, type ReadOptions } from '../client-options.js'
 import type { Endpoint } from '../connections/endpoints.js'
-import type { NodeConnections, NodeRequest } from '../connections/node-connections.js'
+import type { NodeConnections, NodeRef, NodeRequest } from '../connections/node-connections.js'
 import { platform } from '../platform/node.js'
 import { Unproved } from '../verifying/culprits.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
@@ -76,15 +76,21 @@ export class ProofFileFetcher {
       throw new MusigError('BAD_INPUT', `a proof needs 1 to ${MAX_KEYS_PER_READ} different keys, not ${keys.length}`)
     const { from } = this.options
     if (from === undefined) return this.#recordSeen((await this.#currentValues(keys)).file)
-    const floors = keys.map((key) => this.verifier?.heights.floorOf(key))
+    return this.#pinnedValues(keys, from, this.verifier?.heights.answersWithoutHeights ?? 0)
+  }
+
+  async #pinnedValues(keys: readonly string[], from: NodeRef, answers: number): Promise<ProofFile> {
+    const heights = this.verifier?.heights
+    const floors = keys.map((key) => heights?.floorOf(key))
+    const knowsFloors = !heights || keys.every((key) => heights.includesAnswers(key, answers))
     const { file, values } = await this.#values(keys, this.nodes.order(from))
     const older = values.find((value, i) => isBefore(value, floors[i]?.exact ?? value))
     if (older) throw olderValueError(this.nodes.endpointOf(from), older)
-    if (!values.some((value, i) => isBefore(value, floors[i] ?? value))) return this.#recordSeen(file)
-    // No proof shows that the node ran the barrier, so a majority must make the shared limit exact.
-    for (const value of (await this.#currentValues(keys)).values) this.verifier?.heights.recordLatest(value.key, value)
+    if (knowsFloors && !values.some((value, i) => isBefore(value, floors[i] ?? value))) return this.#recordSeen(file)
+    // No proof shows that the node ran the barrier, so a majority must make the limits exact.
+    for (const value of (await this.#currentValues(keys)).values) heights?.recordLatest(value.key, value, answers)
     this.nodes.session.recordUncovered()
-    return this.ofValues(keys)
+    return this.#pinnedValues(keys, from, answers)
   }
 
   /** Asks so many signers that one is honest, and has current values. Those of the others may be old. */

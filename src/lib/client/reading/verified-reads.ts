@@ -51,6 +51,8 @@ export interface VerifiedQuery extends StateQuery {
 /** A query in progress. `leftMs` returns the time until its deadline. */
 interface Read extends VerifiedQuery {
   leftMs: () => number
+  /** How many answers without heights the client had seen when the query began (READ-33). */
+  answers: number
 }
 
 /** A query of a path that reads one key. `floor` is what the client had seen when it began. */
@@ -85,7 +87,8 @@ export class VerifiedReads {
   /** Throws the errors of `Client.query`. */
   async read(query: VerifiedQuery): Promise<ReadResponse> {
     const deadline = performance.now() + query.timeoutMs
-    const read = { ...query, leftMs: () => Math.max(1, Math.round(deadline - performance.now())) }
+    const leftMs = () => Math.max(1, Math.round(deadline - performance.now()))
+    const read = { ...query, leftMs, answers: this.verifier.heights.answersWithoutHeights }
     read.fresh ||= !(await this.#coverUntracked(read.timeoutMs / 2))
     const pinned = read.from === undefined ? undefined : this.nodes.endpointOf(read.from)
     if (!pinned && read.verifyAge) await this.#confirm(read)
@@ -123,7 +126,8 @@ export class VerifiedReads {
   async #readAnywhere(read: Read): Promise<ReadResponse> {
     const keyRead = this.#keyReadOf(read)
     const [first] = this.nodes.order()
-    const triesProof = keyRead && first && !read.fresh && !read.verifyAge && !this.#meanings.needsSigners(read.path)
+    const needsSigners = read.fresh || read.verifyAge || this.#meanings.needsSigners(read.path)
+    const triesProof = keyRead && first && !needsSigners && this.#knowsFloor(keyRead)
     const reply = triesProof ? await this.#tryProof(first, keyRead) : undefined
     const proved = keyRead && reply && this.#answerFrom(reply, keyRead)
     if (proved && isRecent(proved.ageMs)) return proved
@@ -145,11 +149,15 @@ export class VerifiedReads {
 
   /** Reads from the node that the caller named. Without a proof, the result is not verified. */
   async #readPinned(read: Read, endpoint: Endpoint): Promise<ReadResponse> {
+    const leftMs = () => Math.min(SIGNERS_PATIENCE_MS, read.leftMs() / 2)
+    const initial = this.#keyReadOf(read)
+    if (initial && !this.#knowsFloor(initial)) await this.#readKey({ ...initial, leftMs }).catch(ignoreFailure)
     const keyRead = this.#keyReadOf(read)
-    const reply = keyRead && (await this.#prove(endpoint, keyRead).catch(unlessUnsupported))
+    const reply =
+      keyRead && this.#knowsFloor(keyRead) && (await this.#prove(endpoint, keyRead).catch(unlessUnsupported))
     if (keyRead && reply) {
       if (isBelow(reply.stored, keyRead.floor?.exact)) throw olderValueError(endpoint, reply.stored)
-      const brief = { ...keyRead, leftMs: () => Math.min(SIGNERS_PATIENCE_MS, read.leftMs() / 2) }
+      const brief = { ...keyRead, leftMs }
       if (reply.isProved && isBelow(reply.stored, keyRead.floor)) {
         // No proof shows that the node ran the barrier, so a majority must make the shared limit exact.
         if (await this.#readKey({ ...brief, fresh: true }).catch(ignoreFailure)) return this.#readPinned(read, endpoint)
@@ -165,6 +173,10 @@ export class VerifiedReads {
   #keyReadOf(read: Read): KeyRead | undefined {
     const key = this.#meanings.keyOf(read.path)
     return key === undefined ? undefined : { ...read, key, floor: this.verifier.heights.floorOf(key) }
+  }
+
+  #knowsFloor({ key, answers }: KeyRead): boolean {
+    return this.verifier.heights.includesAnswers(key, answers)
   }
 
   /** Returns what one signer says about a key, or undefined if it fails in any way or is slow. */
@@ -217,7 +229,7 @@ export class VerifiedReads {
       let agreed = await this.#askSigners(read)
       if (!read.fresh && isBelow(agreed.stored, read.floor)) agreed = await this.#askSigners({ ...read, fresh: true })
       if (keyOfPath(agreed.queries, read.path) !== read.key) return undefined
-      this.verifier.heights.recordLatest(read.key, agreed.stored)
+      this.verifier.heights.recordLatest(read.key, agreed.stored, read.answers)
       return { ...agreed, ageMs: this.#recordAges(agreed.ages) }
     } catch (error) {
       if (error instanceof MusigError && error.code === 'UNSUPPORTED') this.#meanings.useOnlyQueries()
@@ -254,6 +266,7 @@ export class VerifiedReads {
       executed = agreeing[0] && firstReplies.get(agreeing[0])?.executed
     }
     const value = await readMajorityValue(signers, readFrom, leftMs(), { needed, onAgreed })
+    this.verifier.heights.recordAnswerWithoutHeights()
     return { path, value, ageMs, executed, verified: true, verifiedBy: 'matching-replies' }
   }
 

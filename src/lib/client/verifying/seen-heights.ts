@@ -21,6 +21,8 @@ export interface Floor extends KeyVersion {
 /** `shared` is the limit of the key's bucket when the key returned to memory, perhaps with an old version. */
 interface Seen extends KeyVersion {
   shared: KeyVersion | undefined
+  /** How many of the answers without heights this version is known to include. */
+  answers: number
 }
 
 /** The number of keys in one generation. Two generations are remembered exactly. */
@@ -33,6 +35,7 @@ export class SeenHeights {
   #older = new Map<string, Seen>()
   /** For each bucket, the highest version of any forgotten key in it. */
   readonly #forgotten = new Map<number, KeyVersion>()
+  #answers = 0
 
   constructor(private readonly generationKeys = GENERATION_KEYS) {}
 
@@ -44,11 +47,34 @@ export class SeenHeights {
     return shared && { ...shared, exact: undefined }
   }
 
-  /** Records a version that is known to be at least as high as any forgotten one of this key. */
-  recordLatest(key: string, version: KeyVersion): void {
+  /** The number of verified answers that showed a state without its heights, as a range does. */
+  get answersWithoutHeights(): number {
+    return this.#answers
+  }
+
+  /** A custom query can read any key, so such an answer outdates the floors of all keys. */
+  recordAnswerWithoutHeights(): void {
+    this.#answers++
+  }
+
+  /**
+   * Whether the floor of a key includes the first `answers` answers without heights. If not, a node
+   * could prove a value that is above the floor, and yet older than what one of them has shown.
+   */
+  includesAnswers(key: string, answers: number): boolean {
+    return ((this.#recent.get(key) ?? this.#older.get(key))?.answers ?? 0) >= answers
+  }
+
+  /**
+   * Records a version that is known to be at least as high as any forgotten one of this key, and to
+   * include the first `answers` answers without heights.
+   */
+  recordLatest(key: string, version: KeyVersion, answers = 0): void {
     this.record(key, version)
     const seen = this.#recent.get(key) ?? this.#older.get(key)
-    if (seen) seen.shared = undefined
+    if (!seen) return
+    seen.shared = undefined
+    seen.answers = Math.max(seen.answers, answers)
   }
 
   /** Records a version that may be lower than a forgotten one of this key. */
@@ -61,7 +87,8 @@ export class SeenHeights {
     }
     const older = this.#older.get(key)
     const { epoch, height } = highest(version, older)
-    this.#recent.set(key, { epoch, height, shared: older ? older.shared : this.#forgotten.get(bucketOf(key)) })
+    const shared = older ? older.shared : this.#forgotten.get(bucketOf(key))
+    this.#recent.set(key, { epoch, height, shared, answers: older?.answers ?? 0 })
     if (this.#recent.size < this.generationKeys) return
     for (const [old, last] of this.#older) if (!this.#recent.has(old)) this.#forget(old, last)
     this.#older = this.#recent

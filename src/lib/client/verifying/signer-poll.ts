@@ -106,6 +106,7 @@ export class SignerPoll {
       for (const [node, reply] of this.replies) this.#tally(node, reply)
     }
     const result = this.#verified ?? this.#receiptOnly
+    if (result && !hasKeys(result.position)) this.verification.verifier.heights.recordAnswerWithoutHeights()
     if (result) this.#reportContradictions(result)
     return result
   }

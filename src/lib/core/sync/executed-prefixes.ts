@@ -1,7 +1,8 @@
 /**
- * Lets a node without a watermark tell each signer what it has executed: a prefix of that signer's
- * log (protocol/reads.md, READ-25). The positions of log synchronization would not do, because they
- * include unexecuted batches, and can outlast a change in the order of a signer's log.
+ * Lets a node tell each signer what it has executed: a prefix of that signer's log
+ * (protocol/reads.md, READ-25). A watermark would not do, because a Byzantine root signer can give two
+ * batches one sequence number. Nor would the positions of log synchronization, because they include
+ * unexecuted batches, and can outlast a change in the order of a signer's log.
  */
 import type { Id } from '../../base/bytes.js'
 import type { MessageOf } from '../model/message.js'

@@ -164,8 +164,8 @@ export class User {
     this.#see(key, ids.length)
     this.lastChecks.push(() => {
       assert.deepEqual(ids, history.listOf(key).slice(0, ids.length), `“${what}” returned a false value`)
-      // Tokens and ranges rely on sequence numbers (protocol/exceptions.md, *Reads and subscriptions*).
-      const isExcused = history.hasRepeatedSequence && (isRange || !fresh)
+      // Tokens rely on sequence numbers (protocol/exceptions.md, *Reads and subscriptions*).
+      const isExcused = history.hasRepeatedSequence && !fresh
       this.#expect(ids.length >= least || isExcused, `“${what}” went back from ${least} writes to ${ids.length}`)
     })
     return true
