@@ -1,6 +1,7 @@
 /** Renders tables: with a rule below the titles on a terminal, and as plain columns in a pipe. */
 import { createRequire } from 'node:module'
 import type Table from 'cli-table3'
+import { inChunks } from '../base/collections.js'
 import { joined, type Painted, paint, plain } from '../base/sanitize-output.js'
 import { columns } from '../base/terminal-width.js'
 import { textOptions } from './terminal-output.js'
@@ -29,6 +30,8 @@ const NO_LINES = Object.fromEntries([...EDGES, ...INNER].map((edge) => [edge, ''
 const GAP = '  '
 /** The minimum width of a truncated column. */
 const MIN_COLUMN_WIDTH = 8
+/** The time that cli-table3 takes grows with the square of the rows that it gets at once. */
+const ROWS_PER_LAYOUT = 20
 const BOLD = 1
 const DIM = 2
 
@@ -46,7 +49,7 @@ export function renderTable(
     (_, column) => rows.length > 0 && rows.every((row) => row[column] === undefined || typeof row[column] === 'number'),
   )
   const needed = head.map((title, column) =>
-    Math.max(columns(title), ...cells.map((row) => columns(row[column] ?? ''))),
+    cells.reduce((widest, row) => Math.max(widest, columns(row[column] ?? '')), columns(title)),
   )
   const spare = isPlain ? undefined : options.spare?.find((title) => head.includes(title))
   if (spare !== undefined && totalOf(needed) > width) {
@@ -55,17 +58,20 @@ export function renderTable(
     return renderTable(head.filter(isKept), keptRows, options)
   }
   const widths = isPlain ? needed : narrowed(head, needed, options.cut ?? [], width)
-  const table = new (loadTable())({
-    chars: { ...NO_LINES, middle: GAP },
-    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
-    colAligns: right.map((numbers) => (numbers ? 'right' : 'left')),
-    colWidths: widths,
-  })
-  table.push([...head], ...cells)
-  const [titles = '', ...lines] = table
-    .toString()
-    .split('\n')
-    .map((line) => line.trimEnd())
+  const layOut = (some: string[][]) => {
+    const table = new (loadTable())({
+      chars: { ...NO_LINES, middle: GAP },
+      style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
+      colAligns: right.map((numbers) => (numbers ? 'right' : 'left')),
+      colWidths: widths,
+    })
+    table.push(...some)
+    return table
+      .toString()
+      .split('\n')
+      .map((line) => line.trimEnd())
+  }
+  const [titles = '', ...lines] = [...inChunks([[...head], ...cells], ROWS_PER_LAYOUT)].flatMap(layOut)
   if (isPlain)
     return joined(
       [titles, ...lines].map((line) => paint(line)),
