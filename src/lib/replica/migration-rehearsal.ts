@@ -100,7 +100,7 @@ async function rehearseKeyed(
   function migrate(old: LevelValueStore, clockShiftMs: number) {
     const view = old.view()
     const source = state.type === 'snapshot' ? state : oldStateIn(view, running, old.snapshotBytes)
-    return store(migratedEntries({ ...code, clockShiftMs }, source)).finally(() => view.close())
+    return store(migratedEntries({ ...code, clockShiftMs }, source, old)).finally(() => view.close())
   }
 
   const tryTimers = (values: LevelValueStore) => rehearseTimers(code, values, (tried) => onProgress(tried, 'timers'))

@@ -25,6 +25,7 @@ import { isDependencyKey } from '../machines/stored-values.js'
 import { firingOf, TIMER_PREFIX } from '../machines/timers.js'
 import { type OpenVersion, openVersion } from './open-machine.js'
 import { PendingTimers } from './pending-timers.js'
+import { scratchInMemory } from './scratch-in-memory.js'
 import { type InitialValues, publicKeyOf } from './starting-state.js'
 
 const START_MS = Date.UTC(2030, 0, 1)
@@ -281,7 +282,9 @@ async function upgradedEntries(old: OpenVersion, next: OpenVersion, migrates: bo
   }
   const kept = introducesGrants(old.name, next.name) ? withoutGrantsKeys(entries()) : entries()
   const groups: (readonly StoredEntry[])[] = []
-  for await (const group of migrates ? migratedEntries(next.code, oldStateIn({ entries }, old.name)) : kept)
+  for await (const group of migrates
+    ? migratedEntries(next.code, oldStateIn({ entries }, old.name), scratchInMemory)
+    : kept)
     groups.push(group)
   return groups.flat()
 }

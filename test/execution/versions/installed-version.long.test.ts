@@ -7,6 +7,7 @@ import { readMachineCode } from '../../../src/lib/execution/machine-code.js'
 import { findMachineFile } from '../../../src/lib/execution/machine-files.js'
 import { migratedEntries } from '../../../src/lib/execution/versions/migrate-entries.js'
 import { rehearseMigration } from '../../../src/lib/replica/migration-rehearsal.js'
+import { scratchInMemory } from '../../../src/lib/test-kit/scratch-in-memory.js'
 import { batch, expectedResults, repair, tx, upgrade, type Version } from './history.js'
 import { RealDisk } from './real-disk.js'
 import { TestNode } from './test-node.js'
@@ -71,7 +72,10 @@ const ENDLESS = "(function* () { for (let i = 0; ; i++) yield ['k' + i, 'x'.repe
 test('a migration that never ends fails at the limit on its size', async () => {
   const { name, file } = await fileOf(new RealDisk(), keyed(1, { migration: ENDLESS }))
   const state = { type: 'snapshot', snapshot: Buffer.from('[]') } as const
-  const groups = migratedEntries(await readMachineCode(name, file), state, undefined, { bytes: 2_000_000, growth: 16 })
+  const groups = migratedEntries(await readMachineCode(name, file), state, scratchInMemory, undefined, {
+    bytes: 2_000_000,
+    growth: 16,
+  })
   const read = async () => {
     for await (const _ of groups);
   }

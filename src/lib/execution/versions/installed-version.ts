@@ -163,10 +163,10 @@ export class InstalledVersion implements RunningVersion {
       return this.#writing
     }
     if (code && !this.#isKeyed)
-      return write(migratedEntries(code, { type: 'snapshot', snapshot: await this.#snapshot() }, log))
+      return write(migratedEntries(code, { type: 'snapshot', snapshot: await this.#snapshot() }, values, log))
     const view = values.view()
     const entries = code
-      ? migratedEntries(code, oldStateIn(view, this.name, values.snapshotBytes), log)
+      ? migratedEntries(code, oldStateIn(view, this.name, values.snapshotBytes), values, log)
       : withoutGrantsKeys(view.entries())
     return write(entries).finally(() => view.close())
   }

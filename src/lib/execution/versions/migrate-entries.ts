@@ -7,7 +7,7 @@ import type { ValueView } from '../../storage/value-store.js'
 import { migrateEntries, migrateSnapshot } from '../keyed/keyed-migration.js'
 import type { MachineCode } from '../machine-code.js'
 import type { MachineLog } from '../state-machine-monitor.js'
-import { withChangedGrants, withoutGrantsKeys } from './migrate-grants.js'
+import { type ScratchSpace, withChangedGrants, withoutGrantsKeys } from './migrate-grants.js'
 
 type EntryGroups = AsyncIterable<readonly StoredEntry[]>
 
@@ -39,13 +39,14 @@ const MIGRATION_LIMITS = { bytes: 256 * 1024 * 1024, growth: 16 }
 export function migratedEntries(
   code: MachineCode,
   state: OldState,
+  scratch: ScratchSpace,
   log?: MachineLog,
   limits = MIGRATION_LIMITS,
 ): EntryGroups {
   if (code.version < QUICKJS4_RULES) return runMigration(code, state, log, limits)
-  if (state.type === 'snapshot') return withChangedGrants(runMigration(code, state, log, limits), [])
+  if (state.type === 'snapshot') return withChangedGrants(runMigration(code, state, log, limits), [], scratch)
   const others = { ...state, entries: withoutGrantsKeys(state.entries) }
-  return withChangedGrants(runMigration(code, others, log, limits), state.grants ?? [])
+  return withChangedGrants(runMigration(code, others, log, limits), state.grants ?? [], scratch)
 }
 
 async function* runMigration(
