@@ -2,11 +2,13 @@
 /** A worker of the sandbox fetches large values, and those of a search for keys, when it needs them. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { MessagePort } from 'node:worker_threads'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError, present } from '../../../src/lib/base/errors.js'
 import type { PooledKeyedRuntime } from '../../../src/lib/execution/keyed/pooled-keyed-runtime.js'
 import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
+import { controllerFor } from '../../../src/lib/system/fair-shares.js'
 import { until } from '../../until.js'
 import { Bench, newFolder, startPooled, TestBatch } from './runtime-bench.js'
 
@@ -75,6 +77,39 @@ test('one run of a search finds all keys, and a plain dry run stops at the first
   const { usedKeys, receipt } = await bench.runtime.dryRun({ ...task, isSearch: true }, [])
   assert.equal([usedKeys, receipt], [[...'czab'], { ok: true, result: [7, 0, 7] }])
   assert.is((await bench.runtime.dryRun(task, [])).undeclaredKey, 'c')
+})
+
+/** Runs one search for each of 40 callers at once, and counts the messages to the workers. */
+async function searchTogether(readBy: (caller: number) => string[]): Promise<number> {
+  const { postMessage } = MessagePort.prototype
+  let messages = 0
+  MessagePort.prototype.postMessage = function (...message) {
+    messages++
+    postMessage.apply(this, message)
+  }
+  const search = async (caller: number) => {
+    const read = readBy(caller)
+    const task = present(new TestBatch(0, [{ deps: ['z'], script: { read } }]).tasks[0], 'a task')
+    const transaction = { ...task.transaction, client: new Uint8Array(32).fill(caller) }
+    const { signal } = controllerFor(['page', String(caller)])
+    const { usedKeys, receipt } = await bench.runtime.dryRun({ ...task, transaction, isSearch: true }, [], signal)
+    assert.equal([usedKeys, receipt], [read, { ok: true, result: read.map((key) => (deps.includes(key) ? 7 : 0)) }])
+  }
+  await Promise.all(Array.from({ length: 40 }, (_, caller) => search(caller))).finally(() => {
+    MessagePort.prototype.postMessage = postMessage
+  })
+  return messages
+}
+
+test('concurrent searches find their keys with fewer messages than there are keys', async () => {
+  await resultsOf({ write: deps, length: 7 })
+  await searchTogether(() => deps.toReversed())
+  const readBy = (caller: number) => ['a', `own ${caller}`, 'b']
+  const messages = await searchTogether(readBy)
+  assert.ok(messages > 0 && messages < 120, `${messages} messages`)
+  loaded = []
+  await searchTogether(readBy)
+  assert.is(loaded.length, 120, 'a sender that uses the same keys again needs one run')
 })
 
 test('a value that the store cannot read never leads to a receipt', async () => {

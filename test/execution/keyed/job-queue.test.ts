@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { CallGroupBuilder } from '../../../src/lib/execution/keyed/call-group.js'
-import { Job, JobQueue, Line } from '../../../src/lib/execution/keyed/job-queue.js'
+import { Job, JobQueue, Line, ReadLine } from '../../../src/lib/execution/keyed/job-queue.js'
 
 /** The line of the jobs that name none. */
 let commonLine = new Line()
@@ -77,6 +77,15 @@ test('an abandoned job is dropped, and a paused line waits without stopping the 
   isPaused = false
   queue.retryPaused()
   assert.equal(take(queue), ['paused'])
+})
+
+test('the reads of many callers share a group, except those of a caller that has had far more time', () => {
+  const names = ['greedy', 'ann', 'bob', 'new']
+  const queue = queueOf(names.map((name) => new NamedJob(name, [], new ReadLine(['page', name]))))
+  for (const [name, microseconds] of Object.entries({ greedy: 500_000, ann: 3000, bob: 2000 }))
+    queue.readTime.add(['page', name], microseconds, 0)
+  const takeReads = () => queue.takeReads()?.jobs.map((job) => (job as NamedJob).name)
+  assert.equal([takeReads(), takeReads(), takeReads()], [['new', 'ann', 'bob'], ['greedy'], undefined])
 })
 
 test.run()

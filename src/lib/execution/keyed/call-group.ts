@@ -7,17 +7,28 @@ import { canonicalReceipt, isPackable, ReceiptText } from '../../base/receipt-te
 import type { Transaction } from '../../core/model/transaction.js'
 import type { StoredEntry, StoredValue } from '../../machines/keyed-state-machine.js'
 import { type Position, type Receipt, withTimeMs } from '../../machines/state-machine.js'
-import type { DryRunTask, Task } from '../machine-runtime.js'
+import type { Task } from '../machine-runtime.js'
 import { type PackedTransactions, packTransactions, unpackTransactions } from '../threads/packed-transactions.js'
 
 /** Stands for a value that the worker must fetch if it needs it (`value-loader.ts`). */
 export const NOT_SENT = false
 export type SentValue = StoredValue | typeof NOT_SENT
 
+/** The values of undeclared keys that travel with a search. */
+export interface SearchValues {
+  sent: readonly [key: string, value: SentValue][]
+  /** Whether the run stops at any other undeclared key, instead of fetching its value. */
+  stopsAtOthers: boolean
+}
+
+export interface DryRunCall extends Task {
+  search?: SearchValues | undefined
+}
+
 /** One call of the state machine. */
 export type Call =
   | { type: 'apply'; transaction: Transaction; position: Position; maxLength: number }
-  | { type: 'dryRun'; transaction: Transaction; position: Position; isSearch: boolean; entries: readonly StoredEntry[] }
+  | (DryRunCall & { type: 'dryRun'; entries: readonly StoredEntry[] })
   | { type: 'check'; transaction: Transaction }
   | { type: 'keysOf' | 'isDefaultPath'; path: string }
   | { type: 'query'; path: string; entries: readonly StoredEntry[] }
@@ -81,8 +92,9 @@ export class CallGroupBuilder {
   }
 
   /** A dry run has values of its own, so that no other call sees its writes. */
-  addDryRun({ transaction, position, isSearch = false }: DryRunTask, entries: readonly StoredEntry[]): void {
-    this.#fields.push('dryRun', position, isSearch)
+  addDryRun({ transaction, position }: Task, entries: readonly StoredEntry[], search?: SearchValues): void {
+    this.#fields.push('dryRun', position, search)
+    for (const [, value] of search?.sent ?? []) if (value) this.size += value.length
     this.#addEntries(entries)
     this.#addTransaction(transaction)
   }
@@ -136,7 +148,7 @@ export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<st
     else {
       const transaction = transactions[transactionIndex++] as Transaction
       if (type === 'check') calls.push({ type, transaction })
-      else if (type === 'dryRun') calls.push({ type, transaction, position: next(), isSearch: next(), entries: next() })
+      else if (type === 'dryRun') calls.push({ type, transaction, position: next(), search: next(), entries: next() })
       else {
         const heights = new Map<string, number>()
         const position: Position = { txId: next(), batchId: next(), index: next(), heights }

@@ -1,0 +1,73 @@
+/**
+ * Supplies a key search in the sandbox with the values of undeclared keys. A worker that fetches a
+ * value waits for a turn of the main thread, and so do all searches behind it. They would end one
+ * by one, their writes would make many small batches, and those would make the turns longer still.
+ * A search that has company therefore stops at a missing value, and is queued again with it.
+ */
+import { toHex } from '../../base/bytes.js'
+import { dropOldest } from '../../base/collections.js'
+import type { StoredEntry, StoredValue } from '../../machines/keyed-state-machine.js'
+import type { DryRunResult, DryRunTask } from '../machine-runtime.js'
+import { NOT_SENT, type SearchValues } from './call-group.js'
+import type { ClientCalls } from './client-calls.js'
+import { ValueLoader } from './value-loader.js'
+
+/** A run starts from the beginning, so a search fetches once its stopped runs reach one of these limits. */
+const MAX_STOPPED = { runs: 8, totalMs: 10 }
+const MAX_REMEMBERED = { senders: 4096, keys: 8 }
+
+export class SearchRunner {
+  /** The first keys of each sender's latest search. Its next one probably uses some of them again. */
+  readonly #latestKeys = new Map<string, readonly string[]>()
+  readonly #loader: ValueLoader
+  #running = 0
+
+  constructor(
+    private readonly calls: Pick<ClientCalls, 'read'>,
+    read: (key: string) => StoredValue,
+  ) {
+    this.#loader = new ValueLoader(read)
+  }
+
+  async run(task: DryRunTask, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> {
+    const { client, deps } = task.transaction
+    const sender = client ? toHex(client) : ''
+    const keys = (this.#latestKeys.get(sender) ?? []).filter((key) => !deps.includes(key))
+    let spentMs = 0
+    this.#running++
+    try {
+      for (let runs = 0; ; runs++) {
+        const mayStop = runs < MAX_STOPPED.runs && spentMs < MAX_STOPPED.totalMs
+        const values = () => ({ sent: this.#load(keys), stopsAtOthers: mayStop && this.#running > 1 })
+        const result = await this.calls.read<DryRunResult>(
+          (group) => group.addDryRun(task, entries, values()),
+          signal,
+          true,
+        )
+        if (result.stoppedAt === undefined) {
+          this.#remember(sender, result)
+          return result
+        }
+        keys.push(result.stoppedAt)
+        spentMs += result.durationMs ?? 0
+      }
+    } finally {
+      this.#running--
+    }
+  }
+
+  #load(keys: readonly string[]): SearchValues['sent'] {
+    const load = this.#loader.forTask()
+    try {
+      return keys.map((key) => [key, load(key)])
+    } catch {
+      // If the search does need the unreadable value, its fetch reports the error.
+      return keys.map((key) => [key, NOT_SENT])
+    }
+  }
+
+  #remember(sender: string, { usedKeys = [] }: DryRunResult): void {
+    this.#latestKeys.delete(sender)
+    dropOldest(this.#latestKeys.set(sender, usedKeys.slice(0, MAX_REMEMBERED.keys)), MAX_REMEMBERED.senders)
+  }
+}
