@@ -4,7 +4,7 @@
  * all versions.
  */
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -71,6 +71,8 @@ test('the packed package has a shrinkwrap file with the locked production packag
     const lock = read('package-lock.json')
     lock.packages['node_modules/ws'].resolved = 'https://mirror.example/ws.tgz'
     writeFileSync(join(folder, 'package-lock.json'), JSON.stringify(lock))
+    mkdirSync(join(folder, 'node_modules'))
+    writeFileSync(join(folder, 'node_modules/.package-lock.json'), JSON.stringify(lock))
     const run = (program: string, ...args: string[]): string =>
       execFileSync(program, args, { cwd: folder, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
     const tarball = run('npm', 'pack', '--silent', '--offline', '--ignore-scripts=false').trim()

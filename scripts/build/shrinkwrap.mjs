@@ -1,7 +1,9 @@
 /**
  * Puts `npm-shrinkwrap.json` into the packed package, so that an install from a registry or in the
  * unpacked folder gets the tested versions of all dependencies. npm ignores the file when it
- * installs the archive itself. The file is derived from `package-lock.json` before packing
+ * installs the archive itself, and npm 12 always does.
+ *
+ * The file is derived from `package-lock.json` before packing
  * (`write`) and is removed afterwards (`remove`), because npm would prefer it to the lock file in a
  * clone.
  */
