@@ -55,7 +55,7 @@ test('no two signers share a host, unless the operator allows it', async () => {
     return objects.map((object) => object.toJS()).find(({ kind }) => kind === 'StatefulSet').spec
   })
   assert.equal(apart.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution, [
-    { topologyKey: 'kubernetes.io/hostname', labelSelector: apart.selector },
+    { topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels: apart.template.metadata.labels } },
   ])
   assert.is(sharing.template.spec.affinity, undefined)
 })
