@@ -134,7 +134,7 @@ test('a peer whose receipts differ is named; failures and slow executions are re
   assert.match(
     after.lines,
     new RegExp(
-      `The state machine failed at signers 0-3 and peer 0, 5 times in all; the last time in apply of transaction ${thrown.slice(0, 16)}: as was asked`,
+      `The state machine failed at signers 0-3 and peer 0, once, in apply of transaction ${thrown.slice(0, 16)}: as was asked`,
     ),
   )
   assert.match(

@@ -107,15 +107,29 @@ export function divergedWarnings(status: NodeStates): string[] {
  * same failure.
  */
 function failureLines(reports: readonly NodeReport[]): string[] {
-  const failed = reports.flatMap(({ node, report: { lastFailure } }) =>
-    lastFailure ? [{ node, value: lastFailure }] : [],
+  const failed = reports.flatMap(
+    ({ node, report }): { node: ComparedNode; value: { call: string; txId: string | null; error: string } }[] => {
+      const { lastFailure, failedTimers } = report
+      if (!lastFailure) return []
+      if (lastFailure.call !== 'apply' || !failedTimers) return [{ node, value: lastFailure }]
+      // Nodes count an exception in `onTimer` under `apply`, and name only the last failed timer.
+      const isTimer = lastFailure.txId === failedTimers.txId
+      if (isTimer && countFailures(report) <= failedTimers.count) return []
+      return [{ node, value: { ...lastFailure, call: isTimer ? 'onTimer' : 'apply or onTimer' } }]
+    },
   )
   return grouped(failed).map(({ nodes, value: { call, txId, error } }) => {
-    const counts = reports.flatMap(({ node, report }) => (nodes.includes(node) ? Object.values(report.failures) : []))
-    const total = counts.reduce((sum, count) => sum + count, 0)
+    const most = Math.max(
+      ...reports.flatMap(({ node, report }) => (nodes.includes(node) ? [countFailures(report)] : [])),
+    )
     const where = txId === null ? call : `${call} of transaction ${txId.slice(0, SHOWN_ID_DIGITS)}`
-    return `The state machine failed at ${describeNodes(nodes)}, ${total} times in all; the last time in ${where}: ${error}`
+    const when = most === 1 ? 'once,' : `${most} times; the last time`
+    return `The state machine failed at ${describeNodes(nodes)}, ${when} in ${where}: ${error}`
   })
+}
+
+function countFailures({ failures }: MachineStatus): number {
+  return Object.values(failures).reduce((sum, count) => sum + count, 0)
 }
 
 /** Nodes that started at different times have different counts, so only the highest is shown. */
