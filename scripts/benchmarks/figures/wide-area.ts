@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { deploymentTiming } from '../../../src/lib/cluster/default-timeouts.js'
-import { deploymentFanout, type Fanout, treeFields } from '../../../src/lib/cluster/fanout.js'
+import { defaultFanout, type Fanout, treeFields } from '../../../src/lib/core/model/fanout.js'
 import { boundsOf, parseTolerance } from '../../../src/lib/core/model/manifest.js'
 import { proveResults } from '../../../src/lib/node/api/add-proofs.js'
 import { quantile } from '../../../src/lib/simulator/quantile.js'
@@ -50,7 +50,7 @@ async function timeWrites(s: Scenario): Promise<number[]> {
 
 export async function measureWideArea(n: number, fanout?: Fanout): Promise<WideAreaFigures> {
   const tolerance = parseTolerance(TOLERANCE)
-  const { tree, treeBytes } = treeFields('random', fanout ?? deploymentFanout(n, tolerance))
+  const { tree, treeBytes } = treeFields('random', fanout ?? defaultFanout(n, tolerance))
   const settings = { n, tolerance: TOLERANCE, fanout: tree.fanout, treeBytes, timing: deploymentTiming(DELAY_MS) }
   const figures: WideAreaFigures = { healthy: [], withheld: [], oneDown: [], messages: { ordering: 0, results: 0 } }
   await scenario({ ...settings, lateShare: 1, retentionSeconds: 0 }, async (s) => {

@@ -10,9 +10,12 @@ import { headerLine, type TraceLine, traceText } from '../../lib/simulator/forma
 import type { History } from '../../lib/simulator/history-of-simulated-run.js'
 import type { LoadResult } from '../../lib/simulator/measure-throughput-and-latency.js'
 import { type FinalOrder, finalOrder } from '../../lib/simulator/read-final-order.js'
-import { DEFAULT_SCENARIO } from '../../lib/simulator/scenario.js'
+import { DEFAULT_SCENARIO, type Scenario } from '../../lib/simulator/scenario.js'
 import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
 import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
+
+const START_NOTE =
+  'These counts include the signers’ start: with the guard, a signer asks all others about each certificate until it has caught up. For a running cluster, see docs/reference/large-clusters.md.'
 
 export default class SimRun extends MusigCommand {
   static override summary = 'Run the protocol in the simulator once, from a seed.'
@@ -48,14 +51,14 @@ export default class SimRun extends MusigCommand {
       }
       const result = simulate(scenario, { ...crypto, history, ...(file ? { trace: file.write } : {}) })
       if (result.safe === false || result.live === false) this.markCheckFailed()
-      this.show(result)
+      this.show(scenario, result)
       return { ...result, order }
     } finally {
       file?.close()
     }
   }
 
-  private show(result: RunResult): void {
+  private show({ n, tolerance, deltaMs, liars }: Scenario, result: RunResult): void {
     if (this.jsonEnabled()) return
     const { verdict, batches, load, latency, perSigner, busiest, faults, violations, unknown } = result
     this.log(
@@ -63,6 +66,10 @@ export default class SimRun extends MusigCommand {
     )
     for (const text of unknown) this.log(`  inconclusive: ${text}`)
     for (const { id, text } of violations) this.log(`  ${id}  ${text}`)
+    const guard = deltaMs > 0 ? `on (Δ = ${deltaMs} ms)` : 'off'
+    this.log(`signers: ${n}, of which ${liars} Byzantine; tolerance ${tolerance}; synchrony guard ${guard}`)
+    const names = result.convicted.map(({ signer, kinds }) => `signer ${signer} (${kinds.join(', ')})`)
+    if (liars + names.length > 0) this.log(`convicted by evidence: ${names.join(', ') || 'nobody'}`)
     if (faults.length > 0) this.log(`faults: ${faults.join('; ')}`)
     if (load) this.log(loadText(load))
     this.log(
@@ -74,6 +81,7 @@ export default class SimRun extends MusigCommand {
       round(busiest[name]),
     ])
     this.table(['per signer', 'mean', 'max'], rows)
+    if (deltaMs > 0) this.log(START_NOTE)
     this.log(`again: ${result.command}`)
   }
 }

@@ -165,6 +165,11 @@ export const SETTINGS: readonly Setting[] = [
     summary: 'How signers exchange votes; star and mesh are baselines for comparison.',
   },
   {
+    name: 'fanout',
+    kind: 'text',
+    summary: 'Number of children of a signer in a tree, or auto to follow the size of each batch.',
+  },
+  {
     name: 'tolerance',
     kind: 'text',
     summary: 'Fraction of Byzantine signers to tolerate: from 1/2 while messages arrive within Δ, or 1/3 without Δ.',

@@ -6,6 +6,7 @@
 import { MusigError } from '../base/errors.js'
 import type { Bls } from '../bls/backend.js'
 import { ATTACK_NAMES } from '../byzantine/attack-catalog.js'
+import { DEFAULT_FANOUT, readFanout } from '../core/model/fanout.js'
 import { type Manifest, parseTolerance } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { parseDelay } from './delay-distributions.js'
@@ -70,6 +71,7 @@ export const DEFAULT_SCENARIO: Scenario = {
   wrongClocks: 0,
   results: false,
   topology: 'tree',
+  fanout: String(DEFAULT_FANOUT),
   tolerance: '1/2',
   deltaMs: 0,
   liars: 0,
@@ -146,6 +148,8 @@ export function validateScenario(
   if (scenario.n > LIMITS.signers) reject(`n is ${scenario.n}; the maximum is ${LIMITS.signers} signers`)
   if (scenario.txs > MAX_TXS) reject(`txs is ${scenario.txs}; the maximum is ${MAX_TXS}`)
   if (!TOPOLOGIES.includes(scenario.topology)) reject(`topology must be one of ${TOPOLOGIES.join(', ')}`)
+  if (readFanout(scenario.fanout) !== DEFAULT_FANOUT && scenario.topology !== 'tree')
+    reject(`the ${scenario.topology} topology has no fanout; leave out --fanout or --topology`)
   for (const name of ['contention', 'invalid', 'loss', 'duplicate'] as const)
     if (!(scenario[name] >= 0 && scenario[name] <= 1))
       reject(`${name} is ${scenario[name]}; it must be a fraction from 0 to 1`)

@@ -9,6 +9,7 @@ import { fake, fakeEd25519 } from '../bls/fake-signatures.js'
 import type { FloodSize } from '../byzantine/byzantine-signer.js'
 import { type JournalMemory, PLAIN_MEMORY } from '../core/journal/storage-interfaces.js'
 import { type Evidence, verifyEvidence } from '../core/model/evidence.js'
+import { readFanout, treeFields } from '../core/model/fanout.js'
 import { boundsOf, type Manifest, parseTolerance, type Timing } from '../core/model/manifest.js'
 import type { Rules } from '../core/rules-that-tests-can-disable.js'
 import { Signer, type SignerOptions } from '../core/signer.js'
@@ -168,12 +169,13 @@ export function startRun(settings: Scenario, options: RunOptions = {}): Run {
 
 function signersFor(scenario: Scenario, { crypto, timing, treeBytes }: RunOptions): Signers {
   const { n, tolerance, deltaMs, topology, regions, tree, wideArea } = scenario
+  const chosen = treeFields(tree, readFanout(scenario.fanout))
   return getSigners(crypto ?? FAKE, {
     n,
     tolerance,
     deltaMs,
-    fanout: topology === 'star' ? Math.max(2, n - 1) : 2,
-    treeBytes,
+    fanout: topology === 'star' ? Math.max(2, n - 1) : chosen.tree.fanout,
+    treeBytes: treeBytes ?? chosen.treeBytes,
     regions: regions > 1 ? Array.from({ length: regions }, (_, i) => `region-${i}`) : [],
     tree,
     timing: { ...(wideArea ? WIDE_AREA_TIMING : {}), ...timing },

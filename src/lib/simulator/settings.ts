@@ -88,6 +88,8 @@ export interface Scenario {
   /** Whether the nodes request and announce result certificates (protocol/results.md). */
   results?: boolean
   topology: Topology
+  /** The number of children of a signer in the topology `tree`, or `auto`. Default: `2`. */
+  fanout?: string
   tolerance: string
   /** The message delay bound Δ of the synchrony guard. 0 turns the guard off. */
   deltaMs: number

@@ -4,6 +4,7 @@
  */
 
 import { compactMemory } from '../storage/indexes/indexes.js'
+import { convictionsIn } from './convictions.js'
 import type { History, Violation } from './history-of-simulated-run.js'
 import { findViolations } from './invariant-checkers.js'
 import { type LoadResult, measureLoad } from './measure-throughput-and-latency.js'
@@ -69,6 +70,8 @@ export interface RunResult {
   faults: readonly string[]
   lost: number
   suspicions: number
+  /** The signers that evidence proves faulty, with the kinds of that evidence. */
+  convicted: { signer: number; kinds: string[] }[]
   /** The duration of the run in virtual milliseconds. */
   virtualMs: number
   /** The number of scheduled actions, as a measure of the run's size. */
@@ -231,6 +234,7 @@ function resultOf(
     faults: world.fired,
     lost: world.lost,
     suspicions: world.suspicions,
+    convicted: convictionsIn(history),
     virtualMs,
     actions: world.timeline.planned,
   }

@@ -5,12 +5,12 @@
 import { MusigError, shellWord } from '../../base/errors.js'
 import { retentionText } from '../../base/retention-period.js'
 import { timeBoundText } from '../../base/time.js'
+import { chosenFanout } from '../../core/model/fanout.js'
 import { type Manifest, parseTolerance } from '../../core/model/manifest.js'
 import { loadCrypto } from '../../crypto/load-crypto.js'
 import { machineFileName } from '../../execution/state-machine-loader.js'
 import { isBuiltInVersion, parseMachineName } from '../../machines/state-machine-versions.js'
 import { type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
-import { chosenFanout } from '../fanout.js'
 import { orderModeOf } from '../order-mode.js'
 import { checkSeed, type RequestedSettings } from './create-cluster.js'
 

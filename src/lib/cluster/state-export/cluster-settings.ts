@@ -1,8 +1,8 @@
 /** The settings of a cluster that an export records, and how those of a new cluster differ. */
 
 import type { ExportHeader } from '../../contract/state-export.js'
+import { chosenFanout } from '../../core/model/fanout.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import { chosenFanout } from '../fanout.js'
 
 /** Lists the settings under their names in a manifest. `none` stands for an absent field. */
 export function settingsOf(manifest: Manifest): NonNullable<ExportHeader['settings']> {

@@ -1,8 +1,8 @@
 /** Converts between the fanout that an operator chooses and the tree fields of a manifest. */
-import { MusigError } from '../base/errors.js'
-import { excerpt } from '../base/normalize-user-input.js'
-import { isOneThird, type Manifest, type Tolerance } from '../core/model/manifest.js'
-import { LIMITS } from '../core/model/protocol-limits.js'
+import { MusigError } from '../../base/errors.js'
+import { excerpt } from '../../base/normalize-user-input.js'
+import { isOneThird, type Manifest, type Tolerance } from './manifest.js'
+import { LIMITS } from './protocol-limits.js'
 
 /** The number of children of a signer, or `auto` if it follows the size of each batch. */
 export type Fanout = number | 'auto'
@@ -30,12 +30,12 @@ export function readFanout(typed: string): Fanout {
   )
 }
 
-/** The start of the description of `--fanout`, to which each command adds its default. */
+/** The description of `--fanout` in the commands that create a cluster. */
 export const FANOUT_HELP =
-  'The number of children of a signer in an aggregation tree. With auto, small batches get flat trees and large ones deep trees; nodes and clients up to 0.5.0 cannot use such a cluster'
+  'The number of children of a signer in an aggregation tree. With auto, small batches get flat trees and large ones deep trees; nodes and clients up to 0.5.0 cannot use such a cluster. Choose auto for more than ten signers (default: 9, a flat tree, for up to ten signers with --tolerance 1/3; otherwise 2).'
 
-/** Returns the default of a deployment. A flat tree stays flat when the cluster grows to ten. */
-export function deploymentFanout(n: number, tolerance: Tolerance): number {
+/** Returns the default of a new cluster. A flat tree stays flat when the cluster grows to ten. */
+export function defaultFanout(n: number, tolerance: Tolerance): number {
   return isOneThird(tolerance) && n <= MAX_SIGNERS_IN_FLAT_TREE ? MAX_SIGNERS_IN_FLAT_TREE - 1 : DEFAULT_FANOUT
 }
 
