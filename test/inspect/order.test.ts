@@ -33,13 +33,13 @@ arrival position, first at the bottom
 signer    0    1    2    3    4
 
 Decided order: T1 → T3 → T4
-batch  score                  decided by      after
-T1     ███████████┃░░ 4 of 5  its votes
-T3     ███████████┃░░ 4 of 5  its votes       T1
-T4     ███████████┃░░ 4 of 5  its votes       T3
+batch  score                         decided by      after
+T1     ███████████┃░░ 80 % · 4 of 5  its votes
+T3     ███████████┃░░ 80 % · 4 of 5  its votes       T1
+T4     ███████████┃░░ 80 % · 4 of 5  its votes       T3
 
-Score: the counted votes that agree on the most disputed pair; 4 (the tick) skip
-phase 3.
+Score: the share of all signers, and the counted votes, that agree on the most
+disputed pair; 4 (the tick) skip phase 3.
 `
   assert.equal(drawOrderText(seedOrder(), PLAIN), expected.slice(1))
 })
@@ -105,9 +105,9 @@ Distinct votes  number of signers, and the batches they received earlier
 Pairs  votes that list the other as earlier; support for a first : for b first;
        decisive if 4 agree
  a       b       a lists b  b lists a      support
- T1      T3            1/5        4/5        8 : 2  ✓ decisive
- T1      T4            0/5        5/5       10 : 0  ✓ decisive
- T3      T4            1/5        4/5        8 : 2  ✓ decisive
+ T1      T3            1/5        4/5    80 : 20 %  ✓ decisive
+ T1      T4            0/5        5/5    100 : 0 %  ✓ decisive
+ T3      T4            1/5        4/5    80 : 20 %  ✓ decisive
 
 Predecessors  batches that 2 or more votes list as earlier
  T1 after none of these

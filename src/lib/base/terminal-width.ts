@@ -44,3 +44,20 @@ export function wrap(text: string, width: number): string[] {
   }
   return [...lines, line]
 }
+
+/** Like `wrap`, but also breaks a word that is too long for a line, such as a JSON document. */
+export function wrapWhole(text: string, width: number): string[] {
+  return wrap(text, width).flatMap((line) => {
+    if (stringWidth(line) <= width) return [line]
+    const parts: string[] = []
+    let part = ''
+    for (const character of line) {
+      if (part !== '' && stringWidth(part + character) > width) {
+        parts.push(part)
+        part = ''
+      }
+      part += character
+    }
+    return [...parts, part]
+  })
+}

@@ -1,10 +1,12 @@
 /** Renders the overview page of a cluster: health, network, load, signers and transactions. */
+
 import { networkLines } from '../cluster/local/inject-network-faults.js'
 import { type ClusterHealth, healthOf, rankOf } from '../cluster/status/cluster-health.js'
 import { Badge, Card, Icon, Notice, Table } from '../design/components.js'
 import { count } from '../inspect/drawing/terminal-formatting.js'
 import { stateName } from '../inspect/faults/state-names.js'
 import { boundsText } from '../inspect/manifest/format-fault-bounds.js'
+import { displayName } from '../machines/state-machine-versions.js'
 import { USAGE_FORMATS } from '../node/process/capacity-limit-warnings.js'
 import { ActionsCard } from './cluster-action-forms.js'
 import type { Overview } from './cluster-data-source.js'
@@ -75,7 +77,7 @@ function HealthCard({ overview: { status, reports }, health }: { overview: Overv
   const { verdict, tone, causes, warnings, voters } = health
   const { n, quorum, epoch, machine, ready, order } = status
   const failure = status.stalled ? 'Has a quorum, but accepted work waits too long' : 'Executes nothing'
-  const facts = [ready ? `Has a quorum, and ${marginOf(health, quorum)}` : failure, machine.name]
+  const facts = [ready ? `Has a quorum, and ${marginOf(health, quorum)}` : failure, displayName(machine.name)]
   return (
     <Card id="health" class={tone}>
       <Icon name={tone} />

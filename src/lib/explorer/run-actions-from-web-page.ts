@@ -10,11 +10,11 @@ import { changeLink, healCluster, partitionCluster } from '../cluster/local/inje
 import { killNodes, pauseNodes, restartNodes, resumeNodes } from '../cluster/local/kill-pause-restart.js'
 import type { ClusterLocation } from '../cluster/open-cluster-client.js'
 import { admitSigner, evictSigner } from '../cluster/reconfiguration/reconfigure-local-cluster.js'
-import { type SubmitResult, submitOne, type TransactionInput } from '../cluster/submission/submit-one.js'
+import { type OpenInput, type SubmitResult, submitOne } from '../cluster/submission/submit-one.js'
 import { deletePayload, documentsDraft } from '../machines/json-document-store.js'
 import { openPayload, transferPayload } from '../machines/ledger.js'
 import { typedName } from '../machines/parse-operation-payloads.js'
-import { parseMachineName } from '../machines/state-machine-versions.js'
+import { engineIn, parseMachineName } from '../machines/state-machine-versions.js'
 import { plainDraft, readTypedJson } from '../machines/transaction-file-parser.js'
 
 type Values = Readonly<Record<string, string>>
@@ -58,7 +58,7 @@ export interface Action {
 const SUBMIT_MS = 15_000
 
 const submitting =
-  (buildTransaction: (values: Values) => TransactionInput, machine?: string): ActionHandler =>
+  (buildTransaction: (values: Values) => OpenInput, machine?: string): ActionHandler =>
   async (location, values, signal) => {
     const getPassphrase = () => Promise.reject(new MusigError('BAD_INPUT', 'the cluster’s own key has no passphrase'))
     const result = await submitOne(
@@ -187,13 +187,16 @@ const RAW: Action = {
   label: 'Submit',
   command: 'tx submit PAYLOAD --deps DEPS',
   fields: { payload: 'hello', deps: 'greetings' },
-  work: submitting(({ payload = '', deps = '' }) =>
-    plainDraft(
+  work: submitting(({ payload = '', deps = '' }) => {
+    const draft = plainDraft(
       deps.split(',').filter((key) => key.trim() !== ''),
       utf8(payload),
-    ),
-  ),
+    )
+    return deps.trim() === 'auto' ? { deps: 'auto', payload: draft.payload } : draft
+  }),
 }
+
+const RAW_WITH_KEY_SEARCH: Action = { ...RAW, fields: { payload: '{}', deps: 'auto' } }
 
 const CLUSTER_ACTIONS: readonly Action[] = [
   {
@@ -332,7 +335,9 @@ function parseNumber(text: string | undefined, what: string): number {
  */
 export function clusterActions(machine: string): ActionGroups {
   return {
-    'Send a transaction': TRANSACTION_ACTIONS[parseMachineName(machine).machine] ?? [RAW],
+    'Send a transaction': TRANSACTION_ACTIONS[parseMachineName(machine).machine] ?? [
+      engineIn(machine) ? RAW_WITH_KEY_SEARCH : RAW,
+    ],
     'Change the network or the signers': CLUSTER_ACTIONS,
   }
 }

@@ -9,7 +9,12 @@ import { count } from '../inspect/drawing/terminal-formatting.js'
 import { stepSummaryOf } from '../inspect/manifest/step-summary.js'
 import { orderSentences } from '../inspect/order/order-explanations.js'
 import { drawOrderCountsSvg, orderDrawing } from '../inspect/order/order-svg.js'
-import { displayStatusOf, type TransactionData, transactionFacts } from '../inspect/report/format-transaction.js'
+import {
+  displayStatusOf,
+  type TransactionData,
+  timeOf,
+  transactionFacts,
+} from '../inspect/report/format-transaction.js'
 import { payloadText, type ReportBatch, type ReportTransaction } from '../inspect/report/report-data.js'
 import { drawTimelineSvg } from '../inspect/timeline/timeline-svg.js'
 import { treeDrawing } from '../inspect/tree/tree-svg.js'
@@ -55,9 +60,6 @@ export function Operation({ of }: { of: TransactionData }) {
   if (json === undefined && !payload) return <small>{payload === '' ? 'empty' : 'not shown'}</small>
   return <Fields value={json === undefined ? payloadText(payload ?? '') : json} />
 }
-
-/** Returns a transaction's time in Unix milliseconds, if the node still has its batch. */
-export const timeOf = ({ time, timeMs }: TransactionData) => timeMs ?? (time === undefined ? undefined : time * 1000)
 
 /** Who sent a transaction, when, and with which result. `proof` follows the result. */
 export function ResultCard({ one: { data, content }, proof }: { one: ReportTransaction; proof?: ComponentChildren }) {

@@ -2,9 +2,9 @@
 
 import type { TransactionPage } from '../contract/transactions.js'
 import { Card, Preformatted, Table } from '../design/components.js'
-import { PRUNED_NOTE, type TransactionData } from '../inspect/report/format-transaction.js'
+import { PRUNED_NOTE, type TransactionData, timeOf } from '../inspect/report/format-transaction.js'
 import { explorerPage } from './page-layout.js'
-import { Operation, Sender, Status, timeOf } from './transaction-cards.js'
+import { Operation, Sender, Status } from './transaction-cards.js'
 import { ageText, dateText, encoded, Fields, Id } from './values.js'
 
 interface ListProps {

@@ -5,9 +5,9 @@
  */
 
 import { agreementText, slowRoundsText } from '../batch/agreement.js'
-import type { OrderBatch, OrderData } from '../batch/diagram-data.js'
+import type { OrderBatch, OrderData, OrderPair } from '../batch/diagram-data.js'
 import { type Sentence, verdictOf } from '../batch/verdict.js'
-import { batchText, milliseconds } from '../drawing/terminal-formatting.js'
+import { batchText, count, milliseconds } from '../drawing/terminal-formatting.js'
 import {
   decidedText,
   fastQuorumOf,
@@ -84,7 +84,10 @@ function explainPair(data: OrderData, first: OrderLine, second: OrderLine): stri
   const start = `${first.name} before ${second.name}:`
   const pair = pairOf(data, first.batch.id, second.batch.id)
   if (!pair) return `${first.name} and ${second.name} share no key, so no vote compares them.`
-  const saw = `${pair.before[1]} of ${second.batch.votes || data.n} saw it first`
+  // Both batches need a fast quorum. If the second has one, the first explains the slow path.
+  const isFirstShort = !pair.decisive && pair.before[1] >= fastQuorumOf(data)
+  const shortfall = isFirstShort ? `, but ${votesOnFirstText(first, pair)}` : ''
+  const saw = `${pair.before[1]} of ${second.batch.votes || data.n} saw it first${shortfall}`
   const [support, against] = pair.support
   const end = pair.decisive
     ? `${fastQuorumOf(data)} are enough to skip ${slowRoundsText(data)}.`
@@ -96,6 +99,13 @@ function explainPair(data: OrderData, first: OrderLine, second: OrderLine): stri
   if (support === against)
     return `${start} ${saw}; both orders have equal support, so a stronger pair or ${tieBreakText(data)} decides; ${end}`
   return `${start} only ${saw}, but the majorities form a cycle, and stronger pairs in the cycle take precedence; ${end}`
+}
+
+function votesOnFirstText({ name, batch: { votes } }: OrderLine, { before: [against] }: OrderPair): string {
+  if (votes === 0) return `the votes on ${name} are not known`
+  return against === 0
+    ? `${name} had only ${count(votes, 'vote')}`
+    : `only ${votes - against} of the votes on ${name} say so`
 }
 
 /**

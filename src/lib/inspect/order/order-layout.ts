@@ -2,8 +2,9 @@
  * Prepares a group of conflicting batches for drawing: their final order, labels, arrival positions
  * and pairs. `order-explanations.ts` writes the explanations.
  */
+
 import { getOrAdd } from '../../base/collections.js'
-import { thresholdsText } from '../batch/agreement.js'
+import { percentText, thresholdsText } from '../batch/agreement.js'
 import {
   DIAGRAM_LIMITS,
   type Finding,
@@ -230,6 +231,13 @@ export function isDisputed(pair: OrderPair | undefined): boolean {
   return pair !== undefined && !pair.decisive && Math.min(...pair.support) > 0
 }
 
+/** Each signer votes on both batches, so counts would seem to exceed the number of signers. */
+export function supportText({ support: [first, second] }: OrderPair): string {
+  if (first + second === 0) return '–'
+  const percent = Math.round((100 * first) / (first + second))
+  return `${percent} : ${100 - percent} %`
+}
+
 /** Says whether the votes on a pair decide it. */
 export function decisiveText(pair: OrderPair): string {
   return pair.decisive ? '✓ decisive' : isDisputed(pair) ? '– not decisive' : '– too few votes'
@@ -304,9 +312,10 @@ export function scoreVotes(data: OrderData, batch: OrderBatch): number {
   return Math.round(batch.score * data.n)
 }
 
-/** Writes a batch's score as the number of counted votes that agree: “24 of 24”. */
+/** Writes a batch's score as a share of all signers, and in counted votes: “77 % · 24 of 24”. */
 export function scoreText(data: OrderData, batch: OrderBatch): string {
-  return batch.votes === 0 ? '–' : `${scoreVotes(data, batch)} of ${batch.votes}`
+  const agreeing = scoreVotes(data, batch)
+  return batch.votes === 0 ? '–' : `${percentText(agreeing, data.n)} · ${agreeing} of ${batch.votes}`
 }
 
 /** Groups columns with equal arrival orders: signers with a finding first, then by frequency. */

@@ -47,7 +47,7 @@ export function drawOrderText(data: OrderData, options: TextOptions): Painted {
   const label = (line: DiagramLine) => markOf(shape, line)
   const reasons = data.asked ? sentencesAbout(data, data.asked.batchId, label) : []
   const notes = [
-    `Score: the counted votes that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}.`,
+    `Score: the share of all signers, and the counted votes, that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}.`,
     ...orderNotes(data, shape, { group: '{ }', proof: '✗' }),
     ...(shape.hidden > 0 ? [`${shape.hidden} more batches are not drawn.`] : []),
   ]
@@ -125,7 +125,7 @@ function scores(data: OrderData, shape: OrderLayout): Line[] {
   const nameOf = (line: OrderLine) =>
     markOf(shape, line) === line.name ? line.name : `${line.letter} ${line.isRequested ? '' : ' '}${line.name}`
   const wide = Math.max(5, ...shape.lines.map((line) => columns(nameOf(line)))) + 2
-  const figures = ` ${data.n} of ${data.n}`.length
+  const figures = 1 + Math.max(0, ...shape.lines.map(({ batch }) => scoreText(data, batch).length))
   const needed = fastQuorumOf(data)
   const decider = Math.max(14, ...shape.lines.map(({ batch }) => deciderOf(data, batch).length)) + 2
   const rows = shape.lines.map((line): Line => {

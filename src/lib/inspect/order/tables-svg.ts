@@ -20,6 +20,7 @@ import {
   rankText,
   scoreText,
   scoreVotes,
+  supportText,
 } from './order-layout.js'
 
 const LEFT = 20
@@ -73,7 +74,7 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
   })
   return section(
-    `Scores: counted votes that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}`,
+    `Scores: signers and counted votes that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}`,
     rows,
     top,
     ROW,
@@ -160,7 +161,7 @@ export function pairRows(data: OrderData, shape: OrderLayout, top: number): Part
     const names = twoNames(byId.get(a), byId.get(b), shape, y, 'before')
     const total = Math.max(1, first + second)
     const bar = quorumBar(names.right + 20, y - 5, NARROW, 10, first, total / 2, total)
-    const words = textRow(`${first} : ${second} · ${decisiveText(pair)}`, names.right + NARROW + 34, y)
+    const words = textRow(`${supportText(pair)} · ${decisiveText(pair)}`, names.right + NARROW + 34, y)
     return { body: names.body + bar + words.body, right: words.right }
   })
   const head = `Pairs: support for this order : for the opposite order; decisive if ${fastQuorumOf(data)} agree`

@@ -22,6 +22,7 @@ import {
   orderedPairs,
   positionIn,
   rankText,
+  supportText,
 } from './order-layout.js'
 import { markOf } from './order-text.js'
 
@@ -129,7 +130,7 @@ function pairs(data: OrderData, shape: OrderLayout, width: number): Line[] {
   const rows = drawn.map((pair): Line => {
     const onA = `${pair.before[0]}/${votesOf.get(pair.a) ?? '?'}`
     const onB = `${pair.before[1]}/${votesOf.get(pair.b) ?? '?'}`
-    const support = `${pair.support[0]} : ${pair.support[1]}`
+    const support = supportText(pair)
     return [
       ` ${pad(shape.nameOf(pair.a), wide)}  ${pad(shape.nameOf(pair.b), wide)}  ${pad(onA, 9, 'right')}  ${pad(onB, 9, 'right')}  ${pad(support, 11, 'right')}  `,
       [pair.decisive ? 'good' : 'warn', decisiveText(pair)],

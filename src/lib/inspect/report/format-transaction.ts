@@ -4,7 +4,7 @@
  */
 
 import { type Painted, plain, reasonLines, reasonOnOneLine, type TextOptions } from '../../base/sanitize-output.js'
-import { wrap } from '../../base/terminal-width.js'
+import { wrapWhole } from '../../base/terminal-width.js'
 import { PHASES } from '../../diagnostics/phase-durations.js'
 import { type Agreement, agreementText, slowRoundsText } from '../batch/agreement.js'
 import { count, type Line, milliseconds, printLines, shortId } from '../drawing/terminal-formatting.js'
@@ -64,7 +64,7 @@ export const NARROW = { spare: ['phases', 'score'], cut: ['outcome', 'position']
 /** The maximum width of a position or outcome cell in a table, in columns. */
 const CELL = 44
 const LABEL = 10
-/** The most characters of a payload that the detailed view prints. */
+/** The most characters of a payload or a result that the detailed view prints. */
 const PAYLOAD_CHARACTERS = 1_000
 /** Explains the two unsuccessful statuses, which are easy to confuse. */
 const STATUS_NOTES: Readonly<Record<string, string>> = {
@@ -101,7 +101,7 @@ export function transactionFacts(data: TransactionData): [name: string, fact: st
     ['latency', data.latencyMs === null ? '' : milliseconds(data.latencyMs)],
     ['via', data.via === undefined ? '' : `signer ${data.via}`],
     ['verified', data.verified === undefined ? '' : data.verified ? 'yes' : 'no, this is the report of one node'],
-    [receipt?.ok === false || status === 'rejected' ? 'reason' : 'receipt', outcomeText(data)],
+    receipt?.ok === false || status === 'rejected' ? ['reason', outcomeText(data)] : ['receipt', resultText(data)],
   ]
   return facts.filter(([, fact]) => fact !== '')
 }
@@ -124,7 +124,7 @@ export function transactionText(data: TransactionData, options: TextOptions): Pa
 
 function wrapIndented(line: string, width: number): string[] {
   const indent = ' '.repeat(Math.min(line.length - line.trimStart().length, width >> 1))
-  return wrap(line.trimStart(), width - indent.length).map((part) => indent + part)
+  return wrapWhole(line.trimStart(), width - indent.length).map((part) => indent + part)
 }
 
 /**
@@ -161,9 +161,18 @@ function withinBatch({ index, position }: TransactionData): string {
   return index !== null && index > 0 && Object.keys(position).length > 0 ? ` (+${index} in its batch)` : ''
 }
 
+/**
+ * Returns a transaction's time in Unix milliseconds, if the node still has its batch. The time 0
+ * only means that no earlier batch had a time, as at the end of an empty first epoch.
+ */
+export function timeOf({ time = 0, timeMs }: TransactionData): number | undefined {
+  return (timeMs ?? 1000 * time) || undefined
+}
+
 /** No proof covers a time, so the text says so beside a verified result. */
-function timeText({ time, timeMs, verified }: TransactionData): string {
-  const date = new Date(timeMs ?? 1000 * (time ?? Number.NaN))
+function timeText(data: TransactionData): string {
+  const { timeMs, verified } = data
+  const date = new Date(timeOf(data) ?? Number.NaN)
   if (Number.isNaN(date.getTime())) return ''
   const text = timeMs === undefined ? date.toISOString().replace('.000', '') : date.toISOString()
   return verified ? `${text} (not verified)` : text
@@ -214,6 +223,11 @@ function outcomeText({ receipt, reason, status }: TransactionData): string {
   if (receipt === null) return status === 'pending' || status === 'committed' ? 'not executed yet' : ''
   if (!receipt.ok) return receipt.reason
   return receipt.result === null || receipt.result === undefined ? 'done' : JSON.stringify(receipt.result)
+}
+
+function resultText(data: TransactionData): string {
+  const text = outcomeText(data)
+  return text.length <= PAYLOAD_CHARACTERS ? text : `${text.slice(0, PAYLOAD_CHARACTERS)}… (--json prints all)`
 }
 
 function clipped(text: string): string {

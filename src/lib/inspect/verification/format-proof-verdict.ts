@@ -1,6 +1,7 @@
 /** Says in plain words what a proof file proves, for a terminal and for the explorer. */
+import { fromHex, fromUtf8, shorten, utf8Length } from '../../base/bytes.js'
 import { type Painted, plain, type TextOptions } from '../../base/sanitize-output.js'
-import { wrap } from '../../base/terminal-width.js'
+import { wrapWhole } from '../../base/terminal-width.js'
 import type {
   ProofSigners,
   ProofVerdict,
@@ -11,8 +12,8 @@ import { signerRanges, toNumber } from '../drawing/signer-numbers.js'
 import { count, type Line, printLines, shortId } from '../drawing/terminal-formatting.js'
 
 const LABEL = 13
-/** The most characters of a payload that are shown. `--json` has all of it. */
-const MAX_PAYLOAD_CHARACTERS = 400
+/** The most characters of a payload, receipt or value that are shown. `--json` has all of it. */
+const MAX_CHARACTERS = 400
 
 type Row = [label: string, text: string]
 
@@ -25,7 +26,7 @@ export function proofVerdictText(verdict: ProofVerdict, options: TextOptions, nu
     ...signerRows({ ...verdict, signers: verdict.signers.map(toNumber({ numbers })) }),
   ]
   const lines = rows.flatMap(([label, text]) =>
-    wrap(plain(text), width).map((part, i): Line => [['faint', (i === 0 ? label : '').padEnd(LABEL)], part]),
+    wrapWhole(plain(text), width).map((part, i): Line => [['faint', (i === 0 ? label : '').padEnd(LABEL)], part]),
   )
   return printLines([[['good', 'Valid'], `: ${headline(verdict)}`], ...lines], options)
 }
@@ -48,7 +49,7 @@ function receiptRows({ txId, transaction, batchId, batchEpoch, index, position, 
       ? [['not proved', 'its receipt, because a transaction without keys may be executed in more than one batch']]
       : [
           ['position', heights.join(', ')],
-          ['receipt', JSON.stringify(receipt)],
+          ['receipt', limited(JSON.stringify(receipt))],
         ]
   return [
     ['transaction', txId],
@@ -59,22 +60,22 @@ function receiptRows({ txId, transaction, batchId, batchEpoch, index, position, 
   ]
 }
 
-/** Shows a payload as text if it is printable ASCII, and otherwise in hex. */
+/** Shows a payload as text if it is UTF-8 without unusual control characters, and otherwise in hex. */
 function payloadText(hex: string): string {
-  const codes = (hex.match(/../g) ?? []).map((byte) => Number.parseInt(byte, 16))
-  const isText = codes.every((code) => code >= 0x20 && code < 0x7f)
-  const text = isText ? codes.map((code) => String.fromCharCode(code)).join('') : `0x${hex}`
-  if (text === '') return 'empty'
-  return text.length > MAX_PAYLOAD_CHARACTERS
-    ? `${text.slice(0, MAX_PAYLOAD_CHARACTERS)}… (${codes.length} bytes)`
-    : text
+  if (hex === '') return 'empty'
+  const text = fromUtf8(fromHex(hex))
+  return limited(text === undefined || /[^\P{Cc}\t\r\n]/u.test(text) ? `0x${hex}` : text, hex.length / 2)
+}
+
+function limited(text: string, bytes = utf8Length(text)): string {
+  return text.length > MAX_CHARACTERS ? `${shorten(text, MAX_CHARACTERS)} (${bytes} bytes; --json prints all)` : text
 }
 
 function valueRows({ values }: ProvedValues): Row[] {
   return [
     ...values.flatMap(({ key, epoch, height, value }): Row[] => [
       ['key', `${key}, at height ${height} in epoch ${epoch}`],
-      ['value', value === null ? 'none' : JSON.stringify(value)],
+      ['value', value === null ? 'none' : limited(JSON.stringify(value))],
     ]),
     [
       'not proved',
