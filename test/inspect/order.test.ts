@@ -283,6 +283,13 @@ test('a sentence says for which batch phase 3 ran, and in which ballot and how l
     assert.ok(orderSentences(data)[0]?.endsWith(end), `${orderSentences(data)[0]} / ${end}`)
 })
 
+test('if the second batch has a fast quorum, the sentence says what the first one lacked', () => {
+  const sentence = (votes: number, against: number) =>
+    orderSentences(withPhase3({ ...slow(0), votes }, { path: 'fast', votes: 31 }, { before: [against, 31] })).join()
+  assert.match(sentence(3, 0), /31 of 31 saw it first, but \w+ had only 3 votes;/)
+  assert.match(sentence(5, 2), /31 of 31 saw it first, but only 3 of the votes on \w+ say so;/)
+})
+
 test('the sentences about a batch concern its nearest conflicting batches, whatever lies between them', () => {
   const data = seedOrder()
   const apart = {
