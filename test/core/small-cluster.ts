@@ -37,6 +37,7 @@ import {
 } from '../../src/lib/core/model/write-ahead-log-records.js'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { Signer } from '../../src/lib/core/signer.js'
+import type { RootShares } from '../../src/lib/core/voting/root-shares.js'
 import { PruningPolicy } from '../../src/lib/protocols/pruning/pruning-policy.js'
 import { getSigners, type SecretKeys, type SignersOptions } from '../../src/lib/simulator/signer-keys.js'
 import type { DiskSnapshot } from '../../src/lib/simulator/virtual-disk.js'
@@ -68,6 +69,7 @@ export interface SmallClusterOptions extends Partial<SignersOptions> {
   /** An additional admission check that a signer applies to client transactions. */
   objection?: (signer: number, transaction: Transaction) => string | undefined
   earlyRenewal?: (signer: number) => EarlyRenewalPolicy | undefined
+  rootShares?: readonly (RootShares | undefined)[]
   /**
    * Whether a signer goes on in the next epoch, whose signers must be the same. Otherwise a signer's
    * request to end the epoch after a loss of records is not delivered.
@@ -196,6 +198,7 @@ export class SmallCluster {
       check,
       objection: (transaction) => objection?.(self, transaction),
       earlyRenewal: this.#options.earlyRenewal?.(self),
+      rootShares: this.#options.rootShares?.[self],
       renewalAllowance: this.#allowances[self],
       rules,
       ...(batchSize !== undefined && { batchSize }),

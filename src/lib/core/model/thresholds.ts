@@ -33,6 +33,10 @@ export const THRESHOLDS = {
    * its signers costs little.
    */
   smallClusterSigners: 16,
+  /** How many admitted transactions of one root signer may lack a receipt: two full batches. */
+  rootShare: 2048,
+  /** The estimated memory of one root signer's uncommitted batches at which further ones wait. */
+  rootShareBytes: 24 * 1024 * 1024,
   /** The size of the recovery window. It holds all undecided batches of an honest root signer. */
   recoveryWindow: 32,
   /** The memory for the messages of each ignored signer. */

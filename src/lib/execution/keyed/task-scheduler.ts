@@ -150,7 +150,9 @@ export class TaskScheduler implements BusyKeys {
     this.state.addReceipt(open, job.index, receipt)
     for (const key of task.transaction.deps) if (this.#last.get(key) === job) this.#last.delete(key)
     this.#wakeReaders(job)
-    this.monitor.applied(task.position.txId, job.loadMs + microseconds / 1000)
+    const durationMs = job.loadMs + microseconds / 1000
+    this.monitor.applied(task.position.txId, durationMs)
+    this.monitor.onBatchWork?.(job.batch.batchId, durationMs)
     if (timerFailure) this.monitor.onTimerFailed(firedNameOf(task.transaction), task.position.txId, timerFailure)
     job.batch.onReceipt(task, receipt)
     this.#deactivate(1)

@@ -1,0 +1,96 @@
+/**
+ * Holds back the batches that do not fit their root signer's share (protocol/shares.md). To the
+ * protocol, a batch that waits here is a delayed message, and a dropped one is a lost message.
+ */
+import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
+import { isTimestampChecked, timestampMsOf } from '../model/batch-time.js'
+import { isReconfiguration } from '../model/dependency-keys.js'
+import { LIMITS } from '../model/protocol-limits.js'
+import { type Batch, sizeOf } from '../model/transaction.js'
+import type { SignerContext } from '../shared-signer-state.js'
+import type { ChainLimiter } from './chain-limiter.js'
+import type { RootShares } from './root-shares.js'
+
+/** Twice the default window. Further batches are fetched again when they time out (PROPOSE-13). */
+const MAX_WAITING_PER_ROOT = 8
+/** At this age, in time bounds, a batch is untimely even at a signer whose clock lags a little. */
+const IDLE_AGE = 1.5
+/** Receipts cause a `tick`. Room that comes with time alone is noticed at this interval. */
+export const SHARE_RECHECK_MS = 250
+
+export class ShareGate {
+  /** By root signer. No inner map is empty. */
+  readonly #waiting = new Map<number, Map<Id, Batch>>()
+
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly shares: RootShares,
+    private readonly limiter: ChainLimiter,
+    private readonly admit: (batch: Batch) => void,
+  ) {}
+
+  get isHolding(): boolean {
+    return this.#waiting.size > 0
+  }
+
+  get(batchId: Id): Batch | undefined {
+    for (const waiting of this.#waiting.values()) if (waiting.has(batchId)) return waiting.get(batchId)
+    return undefined
+  }
+
+  /** Returns whether a valid batch may be admitted now. Otherwise it is offered again later. */
+  passes(batch: Batch): boolean {
+    if (this.#fits(batch)) return true
+    const waiting = getOrAdd(this.#waiting, batch.initiator, () => new Map())
+    if (waiting.size < MAX_WAITING_PER_ROOT) waiting.set(batch.id, batch)
+    this.ctx.upcalls.rounds.onVotePostponed(batch.id)
+    this.#recheckLater()
+    return false
+  }
+
+  onBatchArrived(batch: Batch): void {
+    const { manifest, now, self } = this.ctx
+    this.#remove(batch)
+    this.shares.onArrived(manifest, batch, now)
+    if (batch.initiator !== self && isOverfilled(batch))
+      this.ctx.suspect(batch.initiator, 'a larger batch than any honest signer proposes', batch.id, 'flood')
+  }
+
+  /** Offers the waiting batches that fit by now. */
+  recheck(): void {
+    for (const waiting of [...this.#waiting.values()])
+      for (const batch of [...waiting.values()].sort((a, b) => a.sequence - b.sequence))
+        if (this.#fits(batch) && this.#remove(batch)) this.admit(batch)
+    this.#recheckLater()
+  }
+
+  #recheckLater(): void {
+    const { timers, now } = this.ctx
+    if (this.isHolding) timers.setIfEarlier('shares', now + SHARE_RECHECK_MS, () => this.recheck())
+  }
+
+  #remove({ id, initiator }: Batch): boolean {
+    const waiting = this.#waiting.get(initiator)
+    if (!waiting?.delete(id)) return false
+    if (waiting.size === 0) this.#waiting.delete(initiator)
+    return true
+  }
+
+  #fits(batch: Batch): boolean {
+    const { journal, manifest, now, timeMs } = this.ctx
+    // A needed batch has passed the gate of some honest signer, and other batches may wait for it.
+    if (isReconfiguration(batch.keys) || this.limiter.isNeeded(batch.id)) return true
+    // A timestamp in the future is no excuse, because its batch can still become timely.
+    const isOld = timeMs - timestampMsOf(batch) > IDLE_AGE * (manifest.timeBoundMs ?? 0)
+    return this.shares.hasRoomFor(journal, batch, now, isOld && isTimestampChecked(manifest, batch.keys))
+  }
+}
+
+/** No client can cause this, because `prefixThatFits` fills only half of a batch (SHARE-8). */
+function isOverfilled({ bytes, transactions }: Batch): boolean {
+  const limit = LIMITS.batchBytes / 2
+  return (
+    bytes.length > limit && transactions.length > 1 && transactions.reduce((sum, one) => sum + sizeOf(one), 0) > limit
+  )
+}

@@ -1,0 +1,47 @@
+/** Tells a signer's `RootShares` what its state machine and its disk do (protocol/shares.md). */
+import type { Id } from '../../base/bytes.js'
+import { checksTimestamps } from '../../core/model/batch-time.js'
+import type { Signer } from '../../core/signer.js'
+import { RootShares } from '../../core/voting/root-shares.js'
+import { isMachineFile } from '../../machines/state-machine-versions.js'
+import { diskOf } from '../../system/disk.js'
+import type { Replica } from '../replica.js'
+
+/** Returns undefined with the guard, which needs timely messages, and with fair order. */
+export function openRootShares(replica: Replica, signer: () => Signer): RootShares | undefined {
+  const { executor, options } = replica
+  const { manifest, store } = options.config
+  if (!manifest.hasLockRound || manifest.order === 'fair') return undefined
+  const shares = new RootShares({
+    // Without a time bound, a batch that exceeds a shrunk share could not be given up.
+    limitsWork: () => checksTimestamps(manifest) && isMachineFile(signer().journal.manifest.machine),
+    freeBytes: watchFreeBytes(store),
+  })
+  const onBatchWork = (batchId: Id, durationMs: number) => shares.onApplied(batchId, durationMs, options.clock.now())
+  executor.queue.onCommit(({ batch }) => shares.onCommitted(batch.id))
+  executor.queue.onProgress(() => {
+    // An upgrade can replace the monitor.
+    executor.machine.watch.onBatchWork = onBatchWork
+    if (signer().awaitsShare) replica.epochs.driver.tick()
+  })
+  return shares
+}
+
+/** Each call returns the previous measurement and starts another, so no step waits for the disk. */
+function watchFreeBytes(folder: string): () => number {
+  let freeBytes = Number.POSITIVE_INFINITY
+  let isMeasuring = false
+  const measure = async () => {
+    isMeasuring = true
+    // The store reports a failing disk itself. Some file systems report no size at all.
+    const space = await diskOf(folder)
+      .fs.promises.statfs(folder)
+      .catch(() => undefined)
+    if (space && space.blocks !== 0) freeBytes = space.bavail * space.bsize
+    isMeasuring = false
+  }
+  return () => {
+    if (!isMeasuring) void measure()
+    return freeBytes
+  }
+}
