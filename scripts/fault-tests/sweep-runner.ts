@@ -1,6 +1,7 @@
 /** Runs a range of seeds of a sweep, and adds up their results. */
 import { setImmediate } from 'node:timers/promises'
 import { MusigError } from '../../src/lib/base/errors.js'
+import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import type { Verdict } from '../../src/lib/simulator/simulate.js'
@@ -70,11 +71,16 @@ function increment(counts: Record<string, number>, names: readonly string[]): vo
 
 /** Runs one seed. An exception counts as an unsafe run. */
 async function outcomeOf(sweep: Sweep, seed: number, options: SweepOptions): Promise<Outcome> {
+  const { without, ...withAllRules } = options
+  // Replicas have no setting for rules, and every sweep must be able to run without this one.
+  ALL_RULES.backstop = without !== 'backstop'
   try {
-    return await sweep.run(seed, options)
+    return await sweep.run(seed, ALL_RULES.backstop ? options : withAllRules)
   } catch (error) {
     if (error instanceof MusigError && error.code === 'BAD_INPUT') throw error
     return { verdict: 'unsafe', violations: [`BUG ${error instanceof Error ? error.stack : error}`], count: 0 }
+  } finally {
+    ALL_RULES.backstop = true
   }
 }
 

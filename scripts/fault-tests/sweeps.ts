@@ -6,8 +6,9 @@ import { replicaSweep } from '../../test/replica/simulation/run.js'
 import { timerSweep } from '../../test/replica/simulation/timer-sweep.js'
 import { coreSweep, type SweepPlan, sweepOfSizes } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
-import { simulateGeneral } from './general/core-cluster.js'
+import { simulateGeneral, simulateStaying } from './general/core-cluster.js'
 import { drawsPacer, drawsPreparer, nthPreparedSeed, withFocus } from './general/focus.js'
+import { stayingPlanOf, stayingVariationOf } from './general/staying-course.js'
 import { variationOf } from './general/variation.js'
 import { drawsOneThird, LARGE_SIZES, MEDIUM_SIZES } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
@@ -114,6 +115,26 @@ const general: SweepPlan = {
   }),
 }
 
+const staying: SweepPlan = {
+  description: 'Attackers that stay, with a deadline for a write and for their replacement',
+  runOf: (seed) => ({ scenario: stayingVariationOf(seed).scenario, rules: {} }),
+  simulate: simulateStaying,
+  goal: 'executed batches',
+  evaluate({ scenario }, history) {
+    const { n, jammedType, hasStock, hasMutations, orderAfterMs } = stayingPlanOf(scenario.seed)
+    return {
+      count: executedBatches(history).size,
+      traits: {
+        [`${n} signers`]: true,
+        'an unknown attack': jammedType !== undefined,
+        'private batches': hasStock,
+        'an operator’s order': orderAfterMs !== undefined,
+        [MUTATING]: hasMutations,
+      },
+    }
+  },
+}
+
 const crashes = orderingSweep('none', 'Crashes, state loss and network faults')
 const byzantine = orderingSweep('async', 'f_a Byzantine signers in any network')
 
@@ -149,6 +170,7 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
     run: (index, options) =>
       coreSweep(general).run(nthPreparedSeed(index), { ...options, ...(index % 2 === 0 && { isOneThird: true }) }),
   },
+  staying: coreSweep(staying),
   replicas: replicaSweep,
   timers: timerSweep,
 }

@@ -35,6 +35,10 @@ export interface Cluster {
   isVoting(host: number): boolean
   /** The signers that are cut off, or have not caught up since. They count as faulty. */
   readonly absent: Set<number>
+  /** The hosts that an honest signer hears, and those that it suspects of a stall. */
+  viewOf(host: number): { heard: number[]; suspects: number[] }
+  /** Gives a signer its operator's order to ignore the Byzantine signers. */
+  ignoreAttackers(host: number, durationMs: number): void
   kill(host: number): void
   start(host: number): void
   /** Deletes a signer's store, and starts it again at once. Its operator accepts the loss. */

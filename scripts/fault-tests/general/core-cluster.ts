@@ -11,6 +11,7 @@ import { rankOf } from '../../../src/lib/core/model/certificate.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
 import { transactionId } from '../../../src/lib/core/model/transaction.js'
+import { Signer } from '../../../src/lib/core/signer.js'
 import { chooseByzantineSigners } from '../../../src/lib/simulator/choose-byzantine-signers.js'
 import type { Execution, History, Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
 import { findViolations } from '../../../src/lib/simulator/invariant-checkers.js'
@@ -35,6 +36,7 @@ import { Dice } from './dice.js'
 import { withFocus } from './focus.js'
 import { addMutators } from './mutators.js'
 import { Scheduler } from './scheduler.js'
+import { stayingCourse, stayingVariationOf } from './staying-course.js'
 import { type Moves, type Variation, variationOf, withThresholds } from './variation.js'
 
 export type SweptRun = Pick<RunResult, 'verdict' | 'violations' | 'unknown' | 'command' | 'faults'>
@@ -52,6 +54,8 @@ class CoreCluster implements Cluster {
   readonly #dice: Dice
   /** The hosts that have ever crashed or been cut off. */
   readonly #disturbed = new Set<number>()
+  /** The latest core of each honest signer. */
+  readonly #signers = new Map<number, Signer>()
   #nextHost: number
   #codec: Codec<Message> | undefined
 
@@ -83,6 +87,7 @@ class CoreCluster implements Cluster {
       wrap: (signer, host) => {
         // Otherwise a Byzantine signer would take the forged signatures for a loss of its records.
         if (this.byzantine.has(host)) signer.journal?.apply({ type: 'rejoin' })
+        if (signer instanceof Signer) this.#signers.set(host, signer)
         return signer
       },
       viewer: {
@@ -136,6 +141,20 @@ class CoreCluster implements Cluster {
 
   isVoting(host: number): boolean {
     return this.world.hosts[host]?.isVoting === true && !this.absent.has(host)
+  }
+
+  viewOf(host: number): { heard: number[]; suspects: number[] } {
+    const core = this.#signers.get(host)
+    if (!core) return { heard: [], suspects: [] }
+    const hostOf = (signer: number) => this.world.signerIndexes.hostOf(core.journal.manifest, signer)
+    return {
+      heard: [...core.connected].map(hostOf),
+      suspects: core.backstop.suspects.map(({ signer }) => hostOf(signer)),
+    }
+  }
+
+  ignoreAttackers(host: number, durationMs: number): void {
+    for (const signer of this.byzantine) this.world.hosts[host]?.deliver({ type: 'ignore', signer, durationMs })
   }
 
   kill(host: number): void {
@@ -266,12 +285,22 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?:
     scenario,
     ...(moves && { moves }),
   }
+  return simulateCourse('general', course, variation, options)
+}
+
+export function simulateStaying(scenario: Scenario, options: RunOptions): SweptRun {
+  return simulateCourse('staying', stayingCourse, { ...stayingVariationOf(scenario.seed), scenario }, options)
+}
+
+function simulateCourse(sweep: string, play: typeof course, variation: Variation, options: RunOptions): SweptRun {
+  const { scenario } = variation
+  const isOneThird = scenario.tolerance === '1/3'
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)
     if (variation.moves.hasMutations) addMutators(cluster, scenario.seed, variation.focus, options.trace)
     let isOver = false
     function* whole(): Script {
-      yield* course(cluster, variation, cluster.scheduler)
+      yield* play(cluster, variation, cluster.scheduler)
       isOver = true
     }
     spawn(cluster, whole())
@@ -296,7 +325,7 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?:
       violations,
       unknown,
       faults: cluster.world.fired,
-      command: `npm run sweep -- general --first ${scenario.seed} --seeds 1 --priority ${scenario.priority}${isOneThird ? ' --tolerance 1/3' : ''}`,
+      command: `npm run sweep -- ${sweep} --first ${scenario.seed} --seeds 1 --priority ${scenario.priority}${isOneThird ? ' --tolerance 1/3' : ''}`,
     }
   })
 }

@@ -14,7 +14,7 @@ import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { approve, makeReconfigurationTransaction } from '../../../src/lib/core/model/reconfiguration.js'
 import { timeoutDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
-import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import type { Batch, Transaction } from '../../../src/lib/core/model/transaction.js'
 import { type Observer, type Script, until } from './cluster.js'
 import type { Forger } from './forger.js'
 import { Rigger } from './rigger.js'
@@ -55,7 +55,8 @@ export class Preparer implements Observer {
     for (const { id } of batches) for (const host of warned) if (dice.chance(0.7)) this.#mention([id], host)
     if (dice.chance(0.2)) this.#flood()
     yield idleMs
-    if (dice.chance(0.7)) batches.push(...(yield* this.#obtainFence()))
+    const fence = dice.chance(0.7) && (yield* obtainFence(forger, this.#insiders))
+    if (fence) batches.push(forger.batch(fence))
     this.#supply(batches)
     yield 4 * DELTA_MS
     for (const certificate of yield* this.#decideSome(batches))
@@ -107,31 +108,6 @@ export class Preparer implements Observer {
         forger.supply(forger.batch(forger.transaction([]), { epoch: manifest.epoch + 1 }), forger.honest)
   }
 
-  /** Claims a loss of records, for which the insiders approve a new epoch (LOSS-33). */
-  *#obtainFence(): Script<Batch[]> {
-    const { forger } = this
-    const { cluster, manifest, dice } = forger
-    const liar = dice.pick(forger.liars)
-    const { crypto } = forger.keysOf(liar)
-    const step = { type: 'renew', time: cluster.journalOf(dice.pick(forger.honest))?.epochs.renewedAt ?? 0 } as const
-    const approvals = new Map<number, Uint8Array>()
-    for (const { self, blsSecretKey } of forger.liars.map((host) => forger.keysOf(host)))
-      approvals.set(self, approve(crypto.bls, manifest, step, blsSecretKey, 2))
-    const collector: Observer = {
-      onSent(from, to, message) {
-        if (to === liar && message.type === 'renewal-approval')
-          approvals.set(forger.keysOf(from).self, message.signature)
-      },
-    }
-    cluster.observers.add(collector)
-    for (const time of [END_EPOCH_AFTER_LOSS, step.time])
-      forger.send({ type: 'renewal-request', epoch: manifest.epoch, time }, this.#insiders, liar)
-    const isApproved = yield* until(() => approvals.size >= manifest.quorum, DELTA_MS)
-    cluster.observers.delete(collector)
-    const fence = isApproved && makeReconfigurationTransaction(crypto, manifest, step, approvals, dice.bytes(16), 2)
-    return fence ? [forger.batch(fence)] : []
-  }
-
   /** Two camps get opposite orders, so that the attackers' votes decide each pair. */
   #supply(batches: readonly Batch[]): void {
     const { forger } = this
@@ -180,4 +156,26 @@ export class Preparer implements Observer {
       for (const text of cluster.pending()) cluster.report({ id: 'L1', text: `after the attackers have left, ${text}` })
     }
   }
+}
+
+/** Claims a loss of records, for which honest signers approve a new epoch (LOSS-33). */
+export function* obtainFence(forger: Forger, approvers: readonly number[]): Script<Transaction | undefined> {
+  const { cluster, manifest, dice } = forger
+  const liar = dice.pick(forger.liars)
+  const { crypto } = forger.keysOf(liar)
+  const step = { type: 'renew', time: cluster.journalOf(dice.pick(forger.honest))?.epochs.renewedAt ?? 0 } as const
+  const approvals = new Map<number, Uint8Array>()
+  for (const { self, blsSecretKey } of forger.liars.map((host) => forger.keysOf(host)))
+    approvals.set(self, approve(crypto.bls, manifest, step, blsSecretKey, 2))
+  const collector: Observer = {
+    onSent(from, to, message) {
+      if (to === liar && message.type === 'renewal-approval') approvals.set(forger.keysOf(from).self, message.signature)
+    },
+  }
+  cluster.observers.add(collector)
+  for (const time of [END_EPOCH_AFTER_LOSS, step.time])
+    forger.send({ type: 'renewal-request', epoch: manifest.epoch, time }, approvers, liar)
+  const isApproved = yield* until(() => approvals.size >= manifest.quorum, DELTA_MS)
+  cluster.observers.delete(collector)
+  return isApproved ? makeReconfigurationTransaction(crypto, manifest, step, approvals, dice.bytes(16), 2) : undefined
 }

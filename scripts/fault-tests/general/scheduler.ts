@@ -23,6 +23,8 @@ export class Scheduler {
   areAttackersSilent = false
   /** Whether every message is late. */
   isStalling = false
+  /** Selects further messages that are dropped, whoever sends them. */
+  isJammed: ((to: number, message: Message) => boolean) | undefined
   /** The batches of the running contest, about which the attackers are always silent. */
   #contested: readonly Id[] = []
   /** The batches about which the attackers are silent for the rest of the run. */
@@ -70,6 +72,7 @@ export class Scheduler {
 
   /** Returns undefined for a message that is dropped. */
   delayMs(from: number, to: number, message: Message): number | undefined {
+    if (this.isJammed?.(to, message)) return undefined
     const batchId = batchIdOf(message)
     const isSilenced =
       this.areAttackersSilent || this.#contested.includes(batchId ?? '') || this.abandoned.has(batchId ?? '')

@@ -1,0 +1,127 @@
+/**
+ * The sweep `staying`. It checks the bound of the backstop (protocol/backstop.md): f signers attack
+ * for the whole run, and a write and their replacement each have a deadline meanwhile.
+ */
+import { present } from '../../../src/lib/base/errors.js'
+import { isFence } from '../../../src/lib/core/model/dependency-keys.js'
+import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
+import { Adversary } from './adversary.js'
+import { type Cluster, honestHosts, type Script, spawn, until } from './cluster.js'
+import { Dice } from './dice.js'
+import type { Forger } from './forger.js'
+import { Monitor } from './monitor.js'
+import { Pacer } from './pacer.js'
+import { obtainFence } from './preparer.js'
+import type { Scheduler } from './scheduler.js'
+import { ATTACKED_KEY, Stayer } from './stayer.js'
+import { type Variation, variationOf } from './variation.js'
+
+/** By the number of signers. */
+const BOUNDS_MS: Readonly<Record<number, number>> = { 4: 150_000, 5: 165_000, 6: 180_000, 7: 400_000 }
+const KNOWN_ATTACK_MS = 60_000
+const UNRELATED_KEY_MS = 20_000
+/** The bounds assume that one cut is enough to recover from whatever the attackers have left. */
+const CUT_MS = 10_000
+
+export function stayingPlanOf(seed: number) {
+  const dice = new Dice(`staying/${seed}`)
+  const isJammed = dice.chance(0.5)
+  return {
+    n: dice.pick([4, 4, 4, 4, 4, 7, 7, dice.pick([5, 6])]),
+    /** Stands for an unknown attack: a signer misses these messages while it hears an attacker. */
+    jammedType: isJammed ? dice.pick(['order', 'lock', 'endorse', 'accept'] as const) : undefined,
+    /** The others are silent except for their attacks, and so leave no fast path. */
+    hasMutations: !isJammed && dice.chance(0.4),
+    hasStock: !isJammed || dice.chance(0.5),
+    hasFence: dice.chance(0.3),
+    hasPacer: dice.chance(0.5),
+    /** When the operators order their signers to ignore the attackers, if they do. */
+    orderAfterMs: dice.chance(0.25) ? dice.upTo(isJammed ? 60_000 : 5000) : undefined,
+  }
+}
+
+/** The bound holds for the real timeouts and limits, so nothing is lowered. */
+export function stayingVariationOf(seed: number): Variation {
+  const { n, hasMutations } = stayingPlanOf(seed)
+  const broad = variationOf(seed, true, n)
+  return {
+    ...broad,
+    scenario: {
+      ...broad.scenario,
+      ...{ liars: Math.floor((n - 1) / 3), lie: 'mislead-peers', order: 'default' },
+      ...{ retentionSeconds: seed % 2 === 0 ? 0 : 86_400, peers: 0 },
+    },
+    ...{ timing: {}, limits: {}, thresholds: {} },
+    moves: { ...broad.moves, hasMutations },
+  }
+}
+
+export function* stayingCourse(cluster: Cluster, { scenario }: Variation, scheduler: Scheduler): Script {
+  const plan = stayingPlanOf(scenario.seed)
+  const dice = new Dice(`course/${scenario.seed}`)
+  const adversary = new Adversary(cluster, new Dice(`adversary/${scenario.seed}`), scheduler)
+  const write = (key: string) => cluster.submit(dice.pick(honestHosts(cluster)), [key])
+  cluster.observers.add(new Monitor(cluster))
+  cluster.avoidByzantineSigners()
+  scheduler.heal()
+  write(ATTACKED_KEY)
+  // The attack may begin in any turn of the rota.
+  const boundMs = present(BOUNDS_MS[plan.n], 'a bound')
+  yield 10_000 + dice.upTo(boundMs)
+  const forger = present(adversary.forger, 'a Byzantine signer')
+  // The adversary's own attacks leave evidence, which spares the honest signers the rota.
+  cluster.observers.add(plan.hasMutations ? adversary : forger)
+  const stayer = new Stayer(forger)
+  scheduler.areAttackersSilent = !plan.hasMutations
+  scheduler.isJammed = (to, message) => isJammed(forger, plan.jammedType, to, message)
+  const attacks = [...(plan.hasStock ? [stayer] : []), ...(plan.hasPacer ? [new Pacer(cluster, adversary, dice)] : [])]
+  for (const attack of attacks) {
+    cluster.observers.add(attack)
+    spawn(cluster, attack.run())
+  }
+  spawn(cluster, checkSuspects(cluster))
+  yield dice.upTo(6000)
+  const limitMs = plan.jammedType ? boundMs : KNOWN_ATTACK_MS
+  if (plan.hasFence) {
+    const fence = yield* obtainFence(forger, forger.honest)
+    if (fence) forger.supply(forger.batch(fence, { sequence: stayer.nextSequence() }), forger.honest)
+  } else if (!plan.hasMutations) {
+    write('unrelated')
+    yield* serves(cluster, UNRELATED_KEY_MS, 'on an unrelated key')
+  }
+  write(ATTACKED_KEY)
+  if (plan.orderAfterMs === undefined) yield* serves(cluster, limitMs, 'during the attack')
+  else {
+    yield plan.orderAfterMs
+    // The orders of a real signer outlast its epoch.
+    spawn(cluster, keepIgnoring(cluster))
+    yield* serves(cluster, CUT_MS, 'after the operators’ orders')
+  }
+  cluster.reconfigure('replace', dice.pick(forger.liars))
+  yield* serves(cluster, limitMs, 'during the attack')
+}
+
+function* serves(cluster: Cluster, limitMs: number, when: string): Script {
+  yield* until(() => cluster.pending().length === 0, limitMs, 200)
+  for (const text of cluster.pending()) cluster.report({ id: 'L1', text: `${limitMs / 1000} s ${when}, ${text}` })
+}
+
+function* keepIgnoring(cluster: Cluster): Script {
+  for (; ; yield 500) for (const host of honestHosts(cluster)) cluster.ignoreAttackers(host, 1000)
+}
+
+function* checkSuspects(cluster: Cluster): Script {
+  for (; ; yield 1000)
+    for (const host of honestHosts(cluster))
+      for (const suspect of cluster.viewOf(host).suspects)
+        if (!cluster.byzantine.has(suspect))
+          cluster.report({ id: 'K2', text: `signer ${host} suspects the honest signer ${suspect} of a stall` })
+}
+
+function isJammed({ cluster, liars, manifest }: Forger, type: string | undefined, to: number, sent: Message): boolean {
+  const message = sent.type === 'forwarded' ? sent.message : sent
+  const batch = message.type === type && cluster.journalOf(to)?.get(batchIdOf(message) ?? '')?.batch
+  if (!batch || batch.epoch !== manifest.epoch) return false
+  const isAttacked = isFence(batch.keys) || batch.keys.includes(ATTACKED_KEY)
+  return isAttacked && cluster.viewOf(to).heard.some((host) => liars.includes(host))
+}
