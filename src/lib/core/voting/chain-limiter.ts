@@ -44,6 +44,8 @@ export class ChainLimiter {
   readonly #listed = new Set<Id>()
   /** For each signer, the missing batches that it claims to hold. */
   readonly #heldBy = new Map<number, Set<Id>>()
+  /** For each root signer, its batches that were turned away, except fences and with the guard. */
+  readonly #turnedAway = new Map<number, Set<Id>>()
   /** By supplier and root signer, the excess batches that have passed since the first fence. */
   readonly #suppliedAfterFence = new Map<string, Set<Id>>()
   /** The first fence that each signer has supplied and that this signer did not hold. */
@@ -58,7 +60,8 @@ export class ChainLimiter {
 
   onBatchArrived({ id }: Batch): void {
     this.#arrivedAt.set(id, this.ctx.now)
-    for (const ids of [this.#named, this.#listed, ...this.#heldBy.values()]) ids.delete(id)
+    for (const ids of [this.#named, this.#listed, ...this.#heldBy.values(), ...this.#turnedAway.values()])
+      ids.delete(id)
   }
 
   onBatchesExecuted(ids: readonly Id[]): void {
@@ -93,7 +96,22 @@ export class ChainLimiter {
 
   /** Whether to turn a batch away for now. */
   refuses(batch: Batch, delivery: Delivery): boolean {
-    return !this.isNeeded(batch.id) && this.#exceedsLimits(batch, delivery)
+    const { id, initiator, keys } = batch
+    if (this.isNeeded(id) || !this.#exceedsLimits(batch, delivery)) return false
+    if (!isFence(keys) && !this.ctx.isGuarded)
+      dropOldest(getOrAdd(this.#turnedAway, initiator, () => new Set()).add(id), MAX_REMEMBERED_BATCHES)
+    return true
+  }
+
+  /**
+   * Whether another copy of a batch from this signer would change nothing. The copy of a further
+   * holder does count, because enough holders make the batch needed.
+   */
+  wouldRefuseAgain(batchId: Id, signer: number): boolean {
+    if (!this.#heldBy.get(signer)?.has(batchId)) return false
+    for (const [root, ids] of this.#turnedAway)
+      if (ids.has(batchId)) return !this.isNeeded(batchId) && this.isAtLimit(root, 0)
+    return false
   }
 
   #exceedsLimits(batch: Batch, delivery: Delivery): boolean {
