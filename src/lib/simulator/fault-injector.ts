@@ -81,6 +81,13 @@ export class FaultInjector {
     for (const [a, b] of links) if (!this.#cuts.has(linkName(a, b))) this.#cutLink(a, b, false)
   }
 
+  /** Closes a link and opens it again, unless it is cut. */
+  reopen(a: number, b: number): void {
+    if (this.#cuts.has(linkName(a, b))) return
+    this.#cutLink(a, b, false)
+    this.#restoreLink(a, b, false)
+  }
+
   /** Restores all cut links. */
   heal(): void {
     for (const [a, b] of this.cut) this.#restoreLink(a, b, false)

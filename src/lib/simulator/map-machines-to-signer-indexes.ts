@@ -76,7 +76,7 @@ export class SignerIndexes {
   toSignerIndexes(manifest: Manifest, event: Event): Event {
     if (this.#mappingOf(manifest).isIdentity) return event
     if (event.type === 'message') return { ...event, from: this.linkIndexOf(manifest, event.from) }
-    if (event.type === 'connected' || event.type === 'disconnected')
+    if (event.type === 'connected' || event.type === 'disconnected' || event.type === 'ignore')
       return { ...event, signer: this.linkIndexOf(manifest, event.signer) }
     return event
   }
@@ -85,7 +85,8 @@ export class SignerIndexes {
   toHostNumbers(manifest: Manifest, effect: Effect): Effect {
     if (this.#mappingOf(manifest).isIdentity) return effect
     if (effect.type === 'send') return { ...effect, to: this.hostOf(manifest, effect.to) }
-    if (effect.type === 'suspect') return { ...effect, signer: this.hostOf(manifest, effect.signer) }
+    if (effect.type === 'suspect' || effect.type === 'reopen-link')
+      return { ...effect, signer: this.hostOf(manifest, effect.signer) }
     return effect
   }
 }

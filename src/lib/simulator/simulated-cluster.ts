@@ -567,6 +567,9 @@ export class World {
           manifest: this.hosts[signer]?.manifest ?? this.#options.signers.manifest,
         })
         return
+      case 'reopen-link':
+        this.timeline.at(this.timeline.now, () => this.faultInjector.reopen(signer, effect.signer))
+        return
       case 'start-over':
         // Restart the signer only after the current step has ended.
         this.timeline.at(this.timeline.now, () => this.#rollBack(signer))

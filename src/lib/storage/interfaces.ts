@@ -66,5 +66,7 @@ export interface Transport {
    * protocol retransmits important messages. `isPushed` marks a batch that no peer has requested.
    */
   send(to: number, frame: Uint8Array, isPushed?: boolean): void
+  /** Closes the link to a signer, and lets it open again. Both ends are told of both changes. */
+  reopen?(signer: number): void
   stop(): Promise<void>
 }

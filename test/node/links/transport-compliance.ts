@@ -67,6 +67,16 @@ export function transportCompliance(test: Test, linked: (n: number) => MeshOptio
     )
   })
 
+  test('either end can reopen a link, also both at once', async () => {
+    const { nodes } = await mesh(2)
+    for (const [round, ends] of [[0], [1], [0, 1]].entries()) {
+      for (const end of ends) nodes[end]?.transport.reopen?.(1 - end)
+      await until('a new link', () => nodes.every(({ transport }) => transport.metrics.connects === round + 2))
+      for (const [end, { transport }] of nodes.entries()) transport.send(1 - end, frame('again'))
+      await until('both frames', () => nodes.every(({ received }) => received.length === round + 1))
+    }
+  })
+
   test('when a link is cut both ends are notified and no frame passes, and it works again once restored', async () => {
     const { nodes } = await mesh(3)
     const [a, b, c] = nodes

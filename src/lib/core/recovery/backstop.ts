@@ -41,6 +41,11 @@ export interface BackstopState {
   readonly cuts: number
 }
 
+interface Turn {
+  readonly cut: readonly IgnoredSigner[]
+  readonly endsAt: number
+}
+
 /** Returns all sets of f signers. With f > 2 they are too many, and only cover each signer once. */
 export function rotaOf(n: number, f: number): number[][] {
   const all = [...Array(n).keys()]
@@ -52,8 +57,9 @@ export function rotaOf(n: number, f: number): number[][] {
 export class Backstop {
   readonly #detector: StallDetector
   readonly #orderedUntil = new Map<number, number>()
-  /** The signers of the current cut, which may include this one. */
-  #cut: readonly IgnoredSigner[] = []
+  #turn: Turn | undefined
+  /** The signers of the current cut, which may include this one, and since when. */
+  #cut = { signers: '', since: 0 }
   #state: BackstopState = { stall: undefined, ignored: [], skippedOrders: [], suspects: [], cuts: 0 }
   #checkedAt = 0
 
@@ -101,14 +107,15 @@ export class Backstop {
     const suspects = stall ? this.#detector.suspects : []
     for (const [signer, until] of this.#orderedUntil) if (until <= now) this.#orderedUntil.delete(signer)
     const ordered = [...this.#orderedUntil.keys()]
-    const wanted = [...because('order', ordered), ...(stall ? this.#cutOfTurn(stall, suspects) : [])]
-    this.#cut = this.#keepingQuorum(wanted)
-    const ignored = this.#cut.filter(({ signer }) => signer !== self)
+    const cut = this.#keepingQuorum([...because('order', ordered), ...this.#cutOfTurn(stall, suspects)])
+    const signers = signersOf(cut).join()
+    if (signers !== this.#cut.signers) this.#cut = { signers, since: now }
+    const ignored = cut.filter(({ signer }) => signer !== self)
     const skippedOrders = ordered.filter((signer) => !signersOf(ignored).includes(signer))
     const isNewCut = ignored.some(isAutomatic) && !this.#state.ignored.some(isAutomatic)
     this.#state = { stall, ignored, skippedOrders, suspects, cuts: this.#state.cuts + Number(isNewCut) }
     this.links.ignoreOnly(signersOf(ignored))
-    this.#requestBallots(stall !== undefined && this.#cut.length > 0)
+    this.#requestBallots(cut.length > 0)
     this.#report(suspects)
   }
 
@@ -121,22 +128,39 @@ export class Backstop {
     else this.#detector.reset()
   }
 
-  /** Returns whom to ignore now. Suspects get only the first turn, because a guess may be wrong. */
-  #cutOfTurn({ waitedMs }: Stall, suspects: readonly StallSuspect[]): IgnoredSigner[] {
-    const { manifest, timeMs, byzantineBound } = this.ctx
+  /**
+   * Returns whom the current turn ignores. A cut that works ends the stall with the oldest batches.
+   * It still runs to its end, or the younger ones would have to wait for the next round.
+   */
+  #cutOfTurn(stall: Stall | undefined, suspects: readonly StallSuspect[]): readonly IgnoredSigner[] {
+    const { now, manifest } = this.ctx
+    const gapMs = (TURN_TIMEOUTS - CUT_TIMEOUTS) * manifest.timing.recoveryTimeoutMs
+    if (this.#detector.waits.size === 0 || (this.#turn && now >= this.#turn.endsAt)) this.#turn = undefined
+    if (stall) this.#turn ??= this.#beginTurn(stall, suspects)
+    return this.#turn && now < this.#turn.endsAt - gapMs ? this.#turn.cut : []
+  }
+
+  /** Suspects get only the first turn, because a guess may be wrong. */
+  #beginTurn({ waitedMs }: Stall, suspects: readonly StallSuspect[]): Turn | undefined {
+    const { manifest, now, timeMs, byzantineBound } = this.ctx
     const { recoveryTimeoutMs } = manifest.timing
-    const cutMs = CUT_TIMEOUTS * recoveryTimeoutMs
     const turnMs = TURN_TIMEOUTS * recoveryTimeoutMs
     const overdueMs = waitedMs - this.#detector.overdueAfterMs
-    // A cut that works decides the oldest batches first. It goes on, or the rest would stall again.
-    if (overdueMs < cutMs) return [...this.#cut.filter(isAutomatic), ...because('suspect', signersOf(suspects))]
-    if (overdueMs < turnMs) return []
+    if (overdueMs < turnMs) {
+      const cut = because('suspect', signersOf(suspects))
+      return cut.length > 0 ? { cut, endsAt: now + turnMs - overdueMs } : undefined
+    }
     const rota = rotaOf(manifest.n, byzantineBound)
     // The cause may be a slow network, which needs time without any cut.
     const roundMs = (1 + rota.length + SPARE_TURNS) * turnMs
     const restMs = Math.max(roundMs, MIN_REST_TIMEOUTS * recoveryTimeoutMs)
-    if (overdueMs % (roundMs + restMs) >= roundMs || timeMs % turnMs >= cutMs) return []
-    return because('rota', present(rota[Math.floor(timeMs / turnMs) % rota.length], 'a turn of the rota'))
+    if (overdueMs % (roundMs + restMs) >= roundMs) return undefined
+    const number = Math.floor(timeMs / turnMs)
+    const set = present(rota[number % rota.length], 'a turn of the rota')
+    // While other signers are down, the quorum needs the last ones of the set, so these change.
+    const first = Math.floor(number / rota.length) % set.length
+    const cut = because('rota', [...set.slice(first), ...set.slice(0, first)])
+    return { cut, endsAt: now + turnMs - (timeMs % turnMs) }
   }
 
   /** Returns as many of these signers as a linked quorum can do without, the first ones first. */
@@ -152,8 +176,12 @@ export class Backstop {
    * backoff, the window and the early recoveries, which an attacker may have left in any state.
    */
   #requestBallots(isCut: boolean): void {
-    const { journal, manifest, self, connected, timeoutFactor } = this.ctx
-    const maxBallotMs = BALLOT_HOPS * timeoutFactor * manifest.timing.hopTimeoutMs
+    const { journal, manifest, self, connected, timeoutFactor, now } = this.ctx
+    // An order has no rests. On a slow network, a fixed limit would end every ballot while it lasts.
+    const maxBallotMs = Math.max(
+      BALLOT_HOPS * timeoutFactor * manifest.timing.hopTimeoutMs,
+      (now - this.#cut.since) / 4,
+    )
     const announceMs = ANNOUNCE_TIMEOUTS * timeoutFactor * manifest.timing.recoveryTimeoutMs
     const room = { paced: THRESHOLDS.recoveryWindow, announced: THRESHOLDS.recoveryWindow / 2 }
     for (const [batchId, { heldMs, publicMs, ballot, ballotMs }] of this.#detector.waits) {

@@ -35,11 +35,13 @@ export interface Wait {
 interface BallotView {
   ballotOf(batchId: Id): number
   hasQuorumTimedOut(batchId: Id): boolean
+  isBehindOn(batchId: Id): boolean
 }
 
 export class StallDetector {
   /** The oldest batch comes first. */
   readonly waits = new Map<Id, Wait>()
+  #executed = 0
 
   constructor(
     private readonly ctx: SignerContext,
@@ -61,13 +63,17 @@ export class StallDetector {
     return longest && longest.waitedMs >= this.overdueAfterMs ? longest : undefined
   }
 
-  /** An honest root signer answers a TIMEOUT with a certificate, except within its window. */
+  /**
+   * An honest root signer answers a TIMEOUT with a certificate, except within its window. A signer
+   * that is catching up cannot use the certificate yet, and would suspect every busy root signer.
+   */
   get suspects(): StallSuspect[] {
     const { journal, manifest, faultySigners, self } = this.ctx
     const counts = new Map<number, number>()
     for (const [batchId, { heldMs }] of this.waits) {
       const known = heldMs >= this.overdueAfterMs && journal.undecided.has(batchId) && journal.get(batchId)
-      if (known) counts.set(known.batch.initiator, (counts.get(known.batch.initiator) ?? 0) + 1)
+      if (!known || this.ballots.isBehindOn(batchId)) continue
+      counts.set(known.batch.initiator, (counts.get(known.batch.initiator) ?? 0) + 1)
     }
     return manifest.signers
       .map((_, signer) => ({ signer, isProved: faultySigners.has(signer), oldBatches: counts.get(signer) ?? 0 }))
@@ -76,12 +82,16 @@ export class StallDetector {
 
   /** Adds `elapsedMs` to the waits that go on, and starts those of new batches. */
   advance(elapsedMs: number): void {
-    const { journal } = this.ctx
+    const { journal, upcalls } = this.ctx
+    // A cut would only interrupt the download. A false log alone does not stop the clock.
+    const isCatchingUp = upcalls.certificates.isFarBehind && journal.logs.count > this.#executed
+    this.#executed = journal.logs.count
     const open = new Set([...journal.fences, ...journal.undecided, ...journal.waiting.keys()])
     for (const [batchId, wait] of this.waits) {
       if (!open.has(batchId)) this.waits.delete(batchId)
-      wait.heldMs += elapsedMs
       wait.ballotMs += elapsedMs
+      if (isCatchingUp) continue
+      wait.heldMs += elapsedMs
       if (wait.publicMs !== undefined) wait.publicMs += elapsedMs
     }
     const awaited = new Set([...journal.fences, ...journal.waiting.keys()])

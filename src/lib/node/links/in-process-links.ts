@@ -61,6 +61,12 @@ export class LocalLinks {
     })
   }
 
+  /** Links a signer again to the one with this key, if both still run in this process. */
+  reconnect(signer: LocalSigner, key: Id): void {
+    const other = this.#present.get(key)
+    if (other && this.#isPresent(signer)) connect(signer, other)
+  }
+
   /** Unregisters a stopping signer. The signer closes its links itself. */
   leave(signer: LocalSigner): void {
     if (this.#isPresent(signer)) this.#present.delete(signer.key)
