@@ -5,7 +5,7 @@
  * The code runs in a sandbox, without Node's modules and globals. It may import other files and
  * packages, which `npm run build` bundles.
  */
-import type { KeyedState, Receipt, Transaction } from 'musig-paxos'
+import type { Receipt, SandboxState, Transaction } from 'musig-paxos'
 
 /** Raise this number, and export `migrate`, when you change the format of the stored values. */
 export const dataVersion = 1
@@ -20,7 +20,7 @@ export function check(transaction: Transaction): string | undefined {
 }
 
 /** Executes a transaction. It can use only the keys that it declares, and a failure changes none. */
-export function apply(transaction: Transaction, state: KeyedState): Receipt {
+export function apply(transaction: Transaction, state: SandboxState): Receipt {
   const { op, counter, amount } = parse(transaction)
   const isAdmin = () => transaction.client !== null && transaction.client.toHex() === state.get('admin')
   if (op === 'set' && !isAdmin()) return { ok: false, reason: 'only the administrator may set a counter' }
