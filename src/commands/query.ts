@@ -5,6 +5,7 @@ import { MusigError } from '../lib/base/errors.js'
 import { excerpt, typedText } from '../lib/base/normalize-user-input.js'
 import { jsonText } from '../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
+import { readClientPublicKey } from '../lib/cli/client-public-key.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
 import { staleStateWarning } from '../lib/cli/stale-state-warning.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../lib/cli/transaction-flags.js'
@@ -29,6 +30,7 @@ export default class Query extends MusigCommand {
     '<%= config.bin %> query acct:alice --watch',
     '<%= config.bin %> query doc:1 --from 3',
     '<%= config.bin %> query docs:order.',
+    `<%= config.bin %> query 'invoice:bob:*' --user bob`,
     '<%= config.bin %> query acct:alice --proof proof.json && <%= config.bin %> verify proof proof.json',
   ]
   static override args = {
@@ -48,6 +50,12 @@ export default class Query extends MusigCommand {
         'Print the current value, and then each newer one, until Ctrl-C. Each is one line of JSON, or null if there is no value; with --json, the line also has its position and proof. Values in between may be skipped. The path must read one key; for your own state machine, give the key itself.',
       exclusive: ['proof'],
     }),
+    user: Flags.string({
+      description:
+        'Show what this user would get, or why it would be refused, according to one node. Give its public key in hex, or the name of a client key. The path musig:reader:PUBLICKEY lists the user’s own grants.',
+      helpValue: 'CLIENT',
+      exclusive: ['proof', 'watch'],
+    }),
     ...fromFlag,
     ...verifyFlag,
     ...clusterFlag,
@@ -61,8 +69,13 @@ export default class Query extends MusigCommand {
     if (flags.watch) return withCluster(location, (connection) => this.#watch(connection, args.path, from))
     const { proof: file } = flags
     if (file !== undefined) return withCluster(location, (connection) => this.#prove(connection, args.path, file, from))
+    const user = flags.user === undefined ? undefined : await readClientPublicKey(location.home, flags.user)
+    const read = async (client: Client, path: string): Promise<ReadResponse> => {
+      if (user) return { path, value: await client.queryAs(user, path, { from }), ageMs: 0, verified: false }
+      return fresh ? client.read(path, { from, fresh }) : readLatest(client, path, from)
+    }
     const { path, value, ageMs, verified, verifiedBy, at } = await withCluster(location, ({ client }) =>
-      readAsTyped(args.path, (path) => (fresh ? client.read(path, { from, fresh }) : readLatest(client, path, from))),
+      readAsTyped(args.path, (path) => read(client, path)),
     )
     const warning = staleStateWarning('this value', ageMs)
     if (warning) this.warn(warning)

@@ -4,10 +4,13 @@
 import { Flags } from '@oclif/core'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { readClientPublicKey } from '../../lib/cli/client-public-key.js'
 import type { Cell } from '../../lib/cli/render-table.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
+import type { Client, ListOptions } from '../../lib/client/client.js'
+import { collectPages } from '../../lib/client/reading/collect-pages.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import type { TransactionResult } from '../../lib/contract/transactions.js'
+import type { TransactionPage, TransactionResult } from '../../lib/contract/transactions.js'
 import {
   NARROW,
   PRUNED_NOTE,
@@ -17,6 +20,8 @@ import {
 
 /** How many digits of an id are shown. */
 const SHORT_ID_DIGITS = 8
+const MIN_SENDER_DIGITS = 6
+const SEARCH_MS = 60_000
 const [TRANSACTION, ...OTHERS] = TRANSACTION_COLUMNS
 const COLUMNS = [TRANSACTION, 'batch', ...OTHERS]
 
@@ -29,6 +34,7 @@ export default class TxList extends MusigCommand {
     '<%= config.bin %> tx list --limit 100 --from 3 --json',
     '<%= config.bin %> tx list --before 3f2a91',
     '<%= config.bin %> tx list --key acct:alice',
+    '<%= config.bin %> tx list --sender 8a88e3dd',
   ]
   static override flags = {
     limit: Flags.integer({
@@ -44,6 +50,11 @@ export default class TxList extends MusigCommand {
       helpValue: 'ID',
     }),
     key: Flags.string({ description: 'List only executed transactions with this dependency key.', helpValue: 'KEY' }),
+    sender: Flags.string({
+      description:
+        'List only transactions of this client: the name of a client key, or at least 6 hex digits from the start of a public key.',
+      helpValue: 'CLIENT',
+    }),
     ...fromFlag,
     ...clusterFlag,
   }
@@ -52,24 +63,47 @@ export default class TxList extends MusigCommand {
     const { flags } = await this.parse(TxList)
     const { cluster, from, limit, key } = flags
     const before = flags.before === undefined ? undefined : idPrefix(flags.before, 'transaction')
+    const sender =
+      flags.sender === undefined
+        ? undefined
+        : await readClientPublicKey(this.home(flags), flags.sender, MIN_SENDER_DIGITS)
     const page = await withCluster({ home: this.home(flags), cluster }, ({ client }) =>
-      client.listPage({ limit, before, key, from }),
+      sender === undefined
+        ? client.listPage({ limit, before, key, from })
+        : search(client, { limit, before, key, from, client: sender }),
     )
     const { isCutByPruning = false } = page
     const transactions = page.transactions.map((result) => ({ ...result, verified: false }))
     if (transactions.length > 0) this.table(COLUMNS, transactions.map(rowOf), NARROW)
-    else if (!this.jsonEnabled()) this.log(emptyListText(key, before, isCutByPruning))
+    else if (!this.jsonEnabled()) this.log(emptyListText({ key, before, client: sender }, isCutByPruning))
     if (isCutByPruning && !this.jsonEnabled()) this.log(PRUNED_NOTE)
     return { transactions, ...(isCutByPruning && { isCutByPruning }) }
   }
+}
+
+/** A node searches only a part of its history for each page. */
+async function search(
+  client: Client,
+  options: ListOptions & { limit: number },
+): Promise<Omit<TransactionPage, 'next'>> {
+  const { limit, before } = options
+  let isCutByPruning = false
+  const transactions = await collectPages({ limit, before, timeoutMs: SEARCH_MS }, async (position) => {
+    const page = await client.listPage({ ...options, ...position })
+    isCutByPruning = page.isCutByPruning === true
+    return page
+  })
+  return { transactions, isCutByPruning }
 }
 
 /**
  * Returns the message for an empty list. It names the filters that matched nothing, because the
  * cluster may have other transactions.
  */
-function emptyListText(key: string | undefined, before: string | undefined, isCutByPruning: boolean): string {
+function emptyListText({ key, before, client }: ListOptions, isCutByPruning: boolean): string {
   const earlier = before === undefined ? '' : ` before transaction ${before.slice(0, SHORT_ID_DIGITS)}`
+  if (client !== undefined)
+    return `No transactions found from the sender ${client}${key === undefined ? '' : ` with the key “${key}”`}${earlier}.`
   if (key === undefined)
     return before === undefined && !isCutByPruning ? 'No transactions yet.' : `No transactions found${earlier}.`
   const hint = key.includes(':') ? '' : ' Give the whole key: an account has acct:NAME, a document has doc:ID.'

@@ -84,6 +84,26 @@ export class InspectionClient {
     return (await this.#read(`/api/timelines/${encodeURIComponent(id)}`, options, true)) as TimelineResponse
   }
 
+  /**
+   * Returns what a linearizable query would give the user with this public key in hex. Throws
+   * `BAD_INPUT` with the reason if the node would refuse that user. A user cannot call this.
+   */
+  async queryAs(
+    publicKey: string,
+    path: string,
+    { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions = {},
+  ): Promise<unknown> {
+    const parameters = new URLSearchParams({ path, user: publicKey, timeoutMs: String(Math.round(timeoutMs)) })
+    const response = await this.#nodes.request({
+      method: 'GET',
+      path: `/api/query?${parameters}&fresh`,
+      timeoutMs,
+      order: this.#nodes.order(from),
+      needs: 'query-as-user',
+    })
+    return (response as { value: unknown }).value
+  }
+
   /** Returns statistics on how the signers participate in decisions, as one node sees them. */
   async conduct(options: ReadOptions = {}): Promise<ParticipationResponse> {
     return (await this.#read('/api/conduct', options)) as ParticipationResponse

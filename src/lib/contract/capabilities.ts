@@ -39,6 +39,7 @@ export const CAPABILITIES = {
   'query-header': 'query parameters in a header',
   tickets: 'tickets of users',
   'watch-queries': 'watching queries',
+  'query-as-user': 'reading as a given user',
   'large-messages': 'messages of more than 8 MiB between nodes',
 } as const
 

@@ -28,7 +28,10 @@ import { listExecutedBatches } from './serve-executed-batches.js'
 import { readOpenApiDescription } from './serve-openapi-description.js'
 import { listTransactions } from './serve-transaction-list.js'
 import { keysIn, readValues } from './serve-values.js'
+import { withUserParameter } from './users/read-as-user.js'
 import { checkedByHandler, ifGranted, ifOwnTransaction, isPublic, type UserGuard } from './users/route-guards.js'
+
+const ifPathGranted = ifGranted((url) => [pathIn(url)])
 
 /** A route of the API. */
 export interface Route {
@@ -114,8 +117,8 @@ export const ROUTES: readonly Route[] = [
     method: 'GET',
     path: '/api/query',
     summary: 'Read a value from the state machine.',
-    handler: json(queryState),
-    forUsers: ifGranted((url) => [pathIn(url)]),
+    handler: withUserParameter(ifPathGranted, json(queryState)),
+    forUsers: ifPathGranted,
     servesResults: true,
     needsCurrentState: true,
   },
