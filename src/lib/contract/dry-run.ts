@@ -44,6 +44,8 @@ export interface DryRunResponse {
   ageMs: number | null
   /** What the state machine threw, or why a key that it used is invalid. */
   exception: MachineException | null
+  /** The first 100 lines that the application printed, if any, with up to 500 characters each. */
+  log?: string[]
   /** Null outside the sandbox. */
   budget: {
     /** What `apply` used, or `check` if it gave a reason. */
@@ -53,10 +55,20 @@ export interface DryRunResponse {
   } | null
 }
 
+/** Why a signer would reject a transaction. */
+export interface ExpectedRejection {
+  /** Whether the expiry is wrong, or the application's `check` refuses the transaction. */
+  kind: 'expiry' | 'invalid'
+  /** The reason, as in a rejection. */
+  reason: string
+}
+
 /** The keys that a transaction would use on the state of one signer. Nothing in it is proved. */
 export interface SuggestedDepsResponse {
   /** The dependency keys, sorted. */
   deps: string[]
+  /** Present if the signer would reject the transaction with these keys. */
+  rejection?: ExpectedRejection
   /** The age of the state in milliseconds, as in a query. Null if the signer does not know it. */
   ageMs: number | null
 }
@@ -68,6 +80,8 @@ export const MAX_KEY_SEARCHES = 64
 export interface KeySearchesResponse {
   /** The sorted keys of each transaction, or null if its search has failed or is slow. */
   found: (string[] | null)[]
+  /** Why the signer would reject each transaction, or null. Absent if it would reject none. */
+  rejections?: (ExpectedRejection | null)[]
   /** The age of the state in milliseconds, as in a query. Null if the signer does not know it. */
   ageMs: number | null
 }

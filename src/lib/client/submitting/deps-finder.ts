@@ -7,6 +7,7 @@ import { fromJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { Unsupported } from '../../contract/capabilities.js'
 import type { DepsCheckResponse, SuggestedDepsResponse } from '../../contract/dry-run.js'
+import { REJECTION_PREFIX, Rejection } from '../../contract/rejection.js'
 import { EPOCH_KEY } from '../../core/model/dependency-keys.js'
 import { dependencyKeys, type Transaction } from '../../core/model/transaction.js'
 import { namesUndeclaredKey } from '../../machines/isolated-keyed-state.js'
@@ -20,7 +21,9 @@ import type { ClientResult } from '../verifying/verify-results.js'
 import type { KeySearches } from './key-searches.js'
 
 /** The keys that a signer has suggested, or why it has not. */
-type Suggestion = { signer: Endpoint; deps: string[]; isCutOff: boolean } | { signer: Endpoint; error: unknown }
+type Suggestion =
+  | { signer: Endpoint; deps: string[]; isCutOff: boolean; rejection: Rejection | undefined }
+  | { signer: Endpoint; error: unknown }
 
 /** Serves the attempts of one submission. */
 export class DepsFinder {
@@ -38,18 +41,23 @@ export class DepsFinder {
   /**
    * Returns the first keys that a signer suggests, but those of a signer that is cut off only if no
    * other has any. No error of one signer ends the search, and every error that this method throws
-   * is definite, because nothing is submitted.
+   * is definite, because nothing is submitted. With `check`, it throws a `Rejection` if enough
+   * signers expect the same one. A single signer could otherwise stop any payment (CLIENT-23).
    */
-  async suggest(transaction: Transaction, timeoutMs: number): Promise<string[]> {
+  async suggest(transaction: Transaction, timeoutMs: number, check = false): Promise<string[]> {
     const startedAt = performance.now()
     const refusals = this.verifier?.replies()
+    const rejections = this.verifier?.replies()
     const tooOld: string[] = []
-    let stale: string[] | undefined
+    let doubtful: string[] | undefined
     let best: MusigError | undefined
     for await (const suggestion of this.#askInTurn(transaction, timeoutMs)) {
       if ('deps' in suggestion) {
-        if (!suggestion.isCutOff) return suggestion.deps
-        stale ??= suggestion.deps
+        const rejection = check ? suggestion.rejection : undefined
+        if (rejection && (rejections?.add(suggestion.signer, rejection.kind + rejection.message) ?? true))
+          throw rejection
+        if (!rejection && !suggestion.isCutOff) return suggestion.deps
+        doubtful ??= suggestion.deps
         continue
       }
       const { signer, error } = suggestion
@@ -59,7 +67,7 @@ export class DepsFinder {
       if (error instanceof Unsupported) tooOld.push(signer.name)
       else if (errorPriority(error) >= errorPriority(best)) best = error
     }
-    if (stale) return stale
+    if (doubtful) return doubtful
     if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE'))
       throw notSubmitted(withWholeTimeout(best, timeoutMs, startedAt))
     throw new Unsupported('auto-deps', tooOld.sort(), 'the keys must be listed until then')
@@ -108,7 +116,7 @@ export class DepsFinder {
     if (deps.includes(EPOCH_KEY)) throw this.nodes.culprits.report(signer, `it suggests the reserved key ${EPOCH_KEY}`)
     const isCurrent =
       isRecent(ageIn(response as object)) || (await this.nodes.canCommit(this.nodes.indexOf(signer), CHECK_MS))
-    return { signer, deps, isCutOff: !isCurrent }
+    return { signer, deps, isCutOff: !isCurrent, rejection: expectedRejectionIn(response as SuggestedDepsResponse) }
   }
 
   /**
@@ -141,6 +149,11 @@ export class DepsFinder {
     })
     return (response as Partial<DepsCheckResponse> | null)?.usedUndeclaredKey === true
   }
+}
+
+function expectedRejectionIn({ rejection }: SuggestedDepsResponse): Rejection | undefined {
+  if (typeof rejection?.reason !== 'string') return undefined
+  return new Rejection(rejection.kind === 'expiry' ? 'expiry' : 'invalid', REJECTION_PREFIX + rejection.reason)
 }
 
 function notSubmitted(cause: MusigError): MusigError {

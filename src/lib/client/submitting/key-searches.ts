@@ -53,7 +53,7 @@ export class KeySearches {
     group: readonly Transaction[],
     timeoutMs: number,
   ): Promise<Map<Transaction, unknown>> {
-    const { found, ageMs } = (await this.nodes.request({
+    const { found, rejections, ageMs } = (await this.nodes.request({
       method: 'POST',
       path: `/api/key-searches?timeoutMs=${timeoutMs}`,
       body: { transactions: group.map(unsigned) },
@@ -62,6 +62,10 @@ export class KeySearches {
       needs: 'key-searches',
       inSession: true,
     })) as Partial<KeySearchesResponse>
-    return new Map(group.flatMap((transaction, i) => (found?.[i] ? [[transaction, { deps: found[i], ageMs }]] : [])))
+    return new Map(
+      group.flatMap((transaction, i) =>
+        found?.[i] ? [[transaction, { deps: found[i], rejection: rejections?.[i], ageMs }]] : [],
+      ),
+    )
   }
 }

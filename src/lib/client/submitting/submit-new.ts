@@ -18,6 +18,7 @@ import { platform } from '../platform/node.js'
 import { isSigningKey, type SigningKey, signWith } from '../signing-key.js'
 import type { DepsFinder } from './deps-finder.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
+import { withClockAdvice } from './wrong-clock.js'
 
 /** The fields from which `Client.submitNew` creates a transaction. */
 export interface Submission {
@@ -70,7 +71,7 @@ export class SubmissionError extends MusigError {
   }
 }
 
-const DEFAULT_ATTEMPTS = 8
+const BASE_ATTEMPTS = 8
 const MAX_ATTEMPTS = 100
 /** The longest pause between two attempts. */
 const MAX_PAUSE_MS = 5_000
@@ -84,9 +85,13 @@ interface Submitter {
   pause(delayMs: number): Promise<void>
 }
 
+export function defaultAttemptsOf(manifest: Manifest): number {
+  return BASE_ATTEMPTS + Math.min(MAX_ATTEMPTS / 2, resultThreshold(manifest) - 1)
+}
+
 export async function submitNew(submitter: Submitter, content: Submission): Promise<SubmissionResult> {
   const { manifest, finder, timeoutMs } = submitter
-  const { maxAttempts = DEFAULT_ATTEMPTS + Math.min(MAX_ATTEMPTS / 2, resultThreshold(manifest) - 1) } = content
+  const { maxAttempts = defaultAttemptsOf(manifest) } = content
   if (!Number.isInteger(maxAttempts) || maxAttempts < 1 || maxAttempts > MAX_ATTEMPTS)
     throw new MusigError('BAD_INPUT', `maxAttempts is ${maxAttempts}, not a whole number from 1 to ${MAX_ATTEMPTS}`)
   let transaction = await prepareTransaction(submitter, content)
@@ -116,6 +121,7 @@ async function send({ submit }: Submitter, transaction: Transaction): Promise<Su
 export async function prepareTransaction(
   { manifest, finder, timeoutMs }: Omit<Submitter, 'submit' | 'pause'>,
   content: Submission,
+  check = false,
 ): Promise<Transaction> {
   const { deps, depsIfNone = isKeyedFile(manifest.machine) ? [PLACEHOLDER_KEY] : [], secretKey } = content
   if (secretKey && !ArrayBuffer.isView(secretKey) && !isSigningKey(secretKey))
@@ -128,7 +134,9 @@ export async function prepareTransaction(
   if (deps === 'auto') {
     const client = isSigningKey(secretKey) ? secretKey.publicKey : secretKey ? ed25519.publicKey(secretKey) : null
     const found = isKeyedFile(manifest.machine)
-      ? await finder.suggest({ ...transaction, deps: [], client }, timeoutMs)
+      ? await finder
+          .suggest({ ...transaction, deps: [], client }, timeoutMs, check)
+          .catch((error: Error) => Promise.reject(withClockAdvice(error, transaction, manifest)))
       : operationKeys(manifest.machine, transaction.payload)
     if (found.length > 0) transaction.deps = found
   }
@@ -140,7 +148,7 @@ export async function prepareTransaction(
   return secretKey ? signTransaction(ed25519, manifest.clusterId, secretKey, transaction) : transaction
 }
 
-const isKeyedFile = (machine: string) => isMachineFile(machine) && isKeyedMachine(machine)
+export const isKeyedFile = (machine: string) => isMachineFile(machine) && isKeyedMachine(machine)
 const hasOperations = (machine: string) => ['ledger', 'documents'].includes(parseMachineName(machine).machine)
 
 /** Whether `deps: 'auto'` can find keys for this state machine and payload. */

@@ -22,6 +22,7 @@ import { hasCode, type SignerPoll } from '../verifying/signer-poll.js'
 import type { Verification } from '../verifying/verify-results.js'
 import { encodingError, type Outcome, type PendingTransaction } from './pending-transaction.js'
 import { asUncertain } from './unknown-outcome.js'
+import { withClockAdvice } from './wrong-clock.js'
 
 /**
  * Returns the error that every honest signer has for this transaction, if the client can tell.
@@ -71,10 +72,11 @@ export function errorWithoutResult(
     return wasReceived && reported instanceof MusigError ? asUncertain(reported) : reported
   }
   if (rejection && poll.isRejected) {
+    const explained = withClockAdvice(rejection, first.transaction, verifier.manifest)
     // One signer's `definite: false` must not keep the code `REJECTED` for a transaction that has lapsed.
     if (mayHaveExpired && isAboutExpiry(rejection) && mayHaveTakenEffect(rejection))
-      return new MusigError('TIMED_OUT', rejection.message, { cause: rejection, isMaybe: true })
-    return refusal(rejection, mayHaveLapsed(first.transaction, rejection))
+      return new MusigError('TIMED_OUT', explained.message, { cause: explained, isMaybe: true })
+    return refusal(explained, mayHaveLapsed(first.transaction, rejection))
   }
   if (nodes.isClosed) return clientClosedError(mayBeAdmitted || wasReceived)
   const lies = new Set([first.bestError, ...all].flatMap((error) => (error instanceof Unproved ? [error.message] : [])))

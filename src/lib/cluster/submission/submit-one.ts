@@ -124,7 +124,8 @@ export function dryRunOne(settings: SubmitSettings, content: OpenInput): Promise
   return withCluster(settings, async (connection) => {
     const { client } = connection
     const submission = await submissionOf(connection, settings, content)
-    const transaction = 'nonce' in submission ? submission : await client.prepare(submission, { timeoutMs })
+    const transaction =
+      'nonce' in submission ? submission : await client.prepare(submission, { timeoutMs, check: false })
     const trial = await readDryRun(client, transaction, { from: to === 'any' ? undefined : to, timeoutMs })
     return content.deps === 'auto' ? { ...trial, deps: transaction.deps } : trial
   })
