@@ -1,7 +1,7 @@
 /** State machines for a `SmallCluster` that take virtual time, and report it to the root shares. */
 import type { Id } from '../../src/lib/base/bytes.js'
 import type { Batch } from '../../src/lib/core/model/transaction.js'
-import type { RootShares } from '../../src/lib/core/voting/root-shares.js'
+import type { RootShares } from '../../src/lib/core/shares/root-shares.js'
 import type { SmallCluster } from './small-cluster.js'
 
 const SLICE_MS = 50

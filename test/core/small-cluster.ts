@@ -36,8 +36,8 @@ import {
   recordCodec,
 } from '../../src/lib/core/model/write-ahead-log-records.js'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import type { RootShares } from '../../src/lib/core/shares/root-shares.js'
 import { Signer } from '../../src/lib/core/signer.js'
-import type { RootShares } from '../../src/lib/core/voting/root-shares.js'
 import { PruningPolicy } from '../../src/lib/protocols/pruning/pruning-policy.js'
 import { getSigners, type SecretKeys, type SignersOptions } from '../../src/lib/simulator/signer-keys.js'
 import type { DiskSnapshot } from '../../src/lib/simulator/virtual-disk.js'

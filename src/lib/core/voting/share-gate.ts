@@ -9,8 +9,8 @@ import { isReconfiguration } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { type Batch, sizeOf } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import type { RootShares } from '../shares/root-shares.js'
 import type { ChainLimiter } from './chain-limiter.js'
-import type { RootShares } from './root-shares.js'
 
 /** Twice the default window. Further batches are fetched again when they time out (PROPOSE-13). */
 const MAX_WAITING_PER_ROOT = 8

@@ -1,8 +1,8 @@
 /** Tells a signer's `RootShares` what its state machine and its disk do (protocol/shares.md). */
 import type { Id } from '../../base/bytes.js'
 import { checksTimestamps } from '../../core/model/batch-time.js'
+import { RootShares } from '../../core/shares/root-shares.js'
 import type { Signer } from '../../core/signer.js'
-import { RootShares } from '../../core/voting/root-shares.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
 import { diskOf } from '../../system/disk.js'
 import type { Replica } from '../replica.js'
