@@ -97,7 +97,8 @@ export class LyingProxy {
     const reject = (status = 502) => void socket.end(`HTTP/1.1 ${status} Rejected\r\nconnection: close\r\n\r\n`)
     socket.on('error', () => {})
     if (typeof url === 'number') return reject(url)
-    const node = new WebSocket(url)
+    const { authorization } = incoming.headers
+    const node = new WebSocket(url, { headers: authorization ? { authorization } : {} })
     socket.on('close', () => node.terminate())
     node.on('error', () => socket.destroy())
     node.on('unexpected-response', (_, { statusCode }) => reject(statusCode))

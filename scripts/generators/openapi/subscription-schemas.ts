@@ -21,8 +21,8 @@ const heartbeat = untypedComponent('Heartbeat', 'Tells a watcher that the node k
 /** The data of one event of a watch. */
 export const watchEvent = named<unknown>(
   'WatchEvent',
-  'The `data` of one event. An event without a name is a `ProvedValue`, `heartbeat` is a `Heartbeat`, and `end` is a `StreamEnd`.',
-  anyOf(derived('ProvedValue'), heartbeat, streamEnd),
+  'The `data` of one event. An event without a name is a `ProvedValue` or a `Hint`, `heartbeat` is a `Heartbeat`, and `end` is a `StreamEnd`.',
+  anyOf(derived('ProvedValue'), derived('Hint'), heartbeat, streamEnd),
 )
 
 /** The data of one Server-Sent Event. */

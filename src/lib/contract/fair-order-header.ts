@@ -2,7 +2,6 @@
  * The response header by which the nodes of a cluster with fair order tell a client without a
  * manifest to send its transactions to all signers.
  */
-import type { IncomingHttpHeaders } from 'node:http'
 import type { Manifest } from '../core/model/manifest.js'
 
 export const FAIR_ORDER_HEADER = 'musig-fair-order'
@@ -15,7 +14,7 @@ export function formatFairOrderHeader({ n, quorum }: OrderRules): string {
 }
 
 /** Returns undefined if the header is absent or malformed. */
-export function readFairOrderHeader(headers: IncomingHttpHeaders): OrderRules | undefined {
+export function readFairOrderHeader(headers: Readonly<Record<string, unknown>>): OrderRules | undefined {
   const value = headers[FAIR_ORDER_HEADER]
   const match = typeof value === 'string' ? /^n=(\d{1,4}), quorum=(\d{1,4})\b/.exec(value) : null
   return match ? { order: 'fair', n: Number(match[1]), quorum: Number(match[2]) } : undefined

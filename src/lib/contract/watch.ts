@@ -16,6 +16,32 @@ export interface ProvedValue extends KeyValue {
   proof: Proof
 }
 
+/** The query parameter that names what a watch follows: stored keys, or query paths. */
+export type WatchParameter = 'key' | 'path'
+
+/** A message of a watch of query paths. */
+export interface Hint {
+  /** The paths that the client should read again. */
+  changed: string[]
+}
+
+/** The most keys that the paths of one connection may read. A range counts as one. */
+export const MAX_HINTED_KEYS = 256
+/** The status for a well-formed path that a node cannot watch. */
+export const UNWATCHABLE_STATUS = 422
+
+/** Throws `BAD_INPUT` unless one watch can have these query paths. */
+export function checkWatchedPaths(paths: readonly string[]): void {
+  if (paths.length > MAX_KEYS_PER_READ)
+    throw new MusigError('BAD_INPUT', `cannot watch ${paths.length} paths; give each watch 1 to ${MAX_KEYS_PER_READ}`)
+  for (const path of paths)
+    if (typeof path !== 'string' || !/^\P{Cs}{1,512}$/u.test(path))
+      throw new MusigError(
+        'BAD_INPUT',
+        `cannot watch “${excerpt(String(path))}”; give one query path of 1 to 512 characters`,
+      )
+}
+
 /** Throws `BAD_INPUT` unless one watch can have these keys. */
 export function checkWatchedKeys(keys: readonly string[]): void {
   if (!Array.isArray(keys)) throw new MusigError('BAD_INPUT', 'give the keys to watch as a list, as in ["acct:alice"]')

@@ -31,7 +31,8 @@ export async function callAsUser(
     return await call({ ...options, token, onHeaders, timeoutMs: leftMs() })
   } catch (error) {
     if (!(error instanceof Unauthorized) || !credential.needsTickets) throw error
-    if (!capabilitiesOf(headers).includes('tickets')) throw new Unsupported('tickets', [name])
+    if (!capabilitiesOf(headers).includes('tickets'))
+      throw new Unauthorized(url.host, new Unsupported('tickets', [name]).message)
     const renewed = await waitFor(credential.replace(token))
     if (renewed === undefined) throw error
     // A Byzantine signer may have kept the request that it has refused.

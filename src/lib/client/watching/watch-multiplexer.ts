@@ -8,11 +8,11 @@
  */
 import type { MusigError } from '../../base/errors.js'
 import { MAX_KEYS_PER_READ } from '../../contract/proofs.js'
-import type { ProvedValue } from '../../contract/watch.js'
+import type { WatchParameter } from '../../contract/watch.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { Timer } from '../platform/platform.js'
 import type { Culprits } from '../verifying/culprits.js'
-import { mayBeAboutKeys, queryOf, WatchConnection } from './watch-connection.js'
+import { mayBeAboutKeys, queryOf, WatchConnection, type WatchUpdate } from './watch-connection.js'
 
 /** The longest time for which new watches gather while an earlier connection starts. */
 const GATHER_MS = 1_000
@@ -29,7 +29,7 @@ export interface WatchReceiver {
   /** Whether the node has refused its keys before, so that it must not delay other watches. */
   readonly wasRefused: boolean
   /** Called for every message, with the value if that is of one of the keys. */
-  receive(value: ProvedValue | undefined): void
+  receive(value: WatchUpdate | undefined): void
   /** The connection has ended, and another one is being opened. */
   interrupt(): void
   /** Must remove the receiver. */
@@ -61,6 +61,7 @@ export class WatchMultiplexer {
   constructor(
     private readonly endpoint: Endpoint,
     private readonly culprits: Culprits,
+    private readonly parameter: WatchParameter = 'key',
   ) {}
 
   /** Returns the function that removes the receiver. */
@@ -121,37 +122,43 @@ export class WatchMultiplexer {
   #open(members: readonly Member[], gatherMs: number): void {
     if (members.length === 0) return
     let wasComplete = false
-    const connection: WatchConnection = new WatchConnection(this.endpoint, keysOf(members), this.culprits, {
-      opened: () => {
-        for (const member of group.members) {
-          this.#leave(member, 'current')
-          member.current = group
-          member.next = undefined
-          member.hasTriedToMove = false
-        }
+    const connection: WatchConnection = new WatchConnection(
+      this.endpoint,
+      this.parameter,
+      keysOf(members),
+      this.culprits,
+      {
+        opened: () => {
+          for (const member of group.members) {
+            this.#leave(member, 'current')
+            member.current = group
+            member.next = undefined
+            member.hasTriedToMove = false
+          }
+        },
+        received: (value) => {
+          for (const { receiver } of group.members)
+            receiver.receive(value && receiver.keys.includes(value.key) ? value : undefined)
+          if (value) this.#regroup(group, value)
+          if (connection.isComplete && !wasComplete) this.#schedule()
+          wasComplete = connection.isComplete
+        },
+        // The watches move before the node ends the connection, so a renewal interrupts none.
+        outdated: () =>
+          this.#open(
+            [...group.members].filter((member) => !member.next && !this.#waiting.has(member)),
+            0,
+          ),
+        failed: (error) => this.#onFailure(group, error, members.length > 1),
       },
-      received: (value) => {
-        for (const { receiver } of group.members)
-          receiver.receive(value && receiver.keys.includes(value.key) ? value : undefined)
-        if (value) this.#regroup(group, value)
-        if (connection.isComplete && !wasComplete) this.#schedule()
-        wasComplete = connection.isComplete
-      },
-      // The watches move before the node ends the connection, so a renewal interrupts none.
-      outdated: () =>
-        this.#open(
-          [...group.members].filter((member) => !member.next && !this.#waiting.has(member)),
-          0,
-        ),
-      failed: (error) => this.#onFailure(group, error, members.length > 1),
-    })
+    )
     const group: Group = { connection, members: new Set(members), gathersUntil: performance.now() + gatherMs }
     this.#groups.add(group)
     for (const member of members) member.next = group
   }
 
   /** Moves watches away from the values of a watch that has ended, or that has large ones. */
-  #regroup({ connection, members }: Group, { key }: ProvedValue): void {
+  #regroup({ connection, members }: Group, { key }: WatchUpdate): void {
     const owners = [...members].filter(({ receiver }) => receiver.keys.includes(key))
     if (owners.some((owner) => kindOf(owner) !== 'large')) return
     const mayLargeMove = owners.length === 0 && connection.lengthOf([key]) > LARGE_LENGTH / MAX_KEYS_PER_READ

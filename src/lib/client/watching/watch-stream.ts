@@ -2,9 +2,9 @@
 import { MusigError } from '../../base/errors.js'
 import { safeReason } from '../../base/sanitize-output.js'
 import type { KeyValue } from '../../contract/proofs.js'
-import type { ProvedValue } from '../../contract/watch.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import { isBefore } from '../verifying/seen-heights.js'
+import type { WatchUpdate } from './watch-connection.js'
 import type { WatchMultiplexer } from './watch-multiplexer.js'
 
 export interface WatchStreamOptions {
@@ -14,8 +14,8 @@ export interface WatchStreamOptions {
   wasRefused: boolean
   /** Returns the latest values of the watch. */
   latest(): readonly KeyValue[]
-  /** Gets one value at a time, whose proof may be any JSON. A rejection ends the stream. */
-  accept(value: ProvedValue): Promise<void>
+  /** Gets one update at a time. A rejection ends the stream. */
+  accept(value: WatchUpdate): Promise<void> | void
   /** Called when a value of every key has been accepted. */
   completed(): void
   /** Called at most once, and not after `close`. */
@@ -26,9 +26,10 @@ export class WatchStream {
   /** Times of `performance.now()`. */
   readonly startedAt = performance.now()
   heardAt = this.startedAt
-  #accepted = new Map<string, KeyValue>()
+  /** A query path has no value here. */
+  #accepted = new Map<string, KeyValue | undefined>()
   /** Only the latest value of a key waits, so a fast node cannot fill the client's memory. */
-  readonly #waiting = new Map<string, ProvedValue>()
+  readonly #waiting = new Map<string, WatchUpdate>()
   #isAccepting = false
   #isClosed = false
   /** The values that the watch had before the node ran its read barrier. */
@@ -85,7 +86,7 @@ export class WatchStream {
     this.options.failed(error)
   }
 
-  #receive(value: ProvedValue | undefined): void {
+  #receive(value: WatchUpdate | undefined): void {
     this.heardAt = performance.now()
     if (!value) return
     this.#waiting.set(value.key, value)
@@ -101,7 +102,7 @@ export class WatchStream {
         const accepted = this.#accepted
         await this.options.accept(value)
         const wasComplete = this.isComplete
-        accepted.set(key, { key, epoch: value.epoch, height: value.height, text: value.text })
+        accepted.set(key, value.proof && { key, epoch: value.epoch, height: value.height, text: value.text })
         if (!wasComplete && this.isComplete && !this.#isClosed) this.options.completed()
       }
     } catch (cause) {

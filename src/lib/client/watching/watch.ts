@@ -5,9 +5,9 @@
  */
 import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
-import { excerpt } from '../../base/normalize-user-input.js'
 import { API_LIMITS } from '../../contract/api-constants.js'
 import type { KeyValue } from '../../contract/proofs.js'
+import type { WatchParameter } from '../../contract/watch.js'
 import { DEFAULT_TIMEOUT_MS } from '../client-options.js'
 import type { Endpoint, NodeRef } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
@@ -16,10 +16,9 @@ import { platform } from '../platform/node.js'
 import type { Timer } from '../platform/platform.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import { ADDRESSES_ADVICE } from '../verifying/signer-finder.js'
-import { mayBeAboutKeys, WatchRefused } from './watch-connection.js'
+import { mayBeAboutKeys, WatchRefused, type WatchUpdate } from './watch-connection.js'
 import { WatchMultiplexer } from './watch-multiplexer.js'
 import { WatchStream } from './watch-stream.js'
-import { type WatchedValue, WatchedValues } from './watched-values.js'
 
 /** How often the connections are checked. A node has one such period to send what it owes. */
 const CHECK_MS = 2_000
@@ -37,7 +36,7 @@ const WARN_MS = 5_000
 const LAGGING = 'it is silent, or has not sent the latest values'
 const GONE_BACK = 'its state has gone back (if the cluster was restored from a backup, open a new client)'
 
-/** Options of `Client.watch`. */
+/** Options of `Client.watch` and `Client.watchQuery`. */
 export interface WatchOptions {
   /** The only node to ask. Its values are verified, but it could withhold newer ones. */
   from?: NodeRef | undefined
@@ -58,7 +57,19 @@ export interface WatchOptions {
 export interface WatchContext {
   nodes: NodeConnections
   verifier: ResultVerifier | undefined
-  multiplexers: Map<Endpoint, WatchMultiplexer>
+  multiplexers: Record<WatchParameter, Map<Endpoint, WatchMultiplexer>>
+}
+
+/** What a watch follows, and delivers to its caller: the values of keys, or the result of a query. */
+export interface WatchSubject {
+  readonly parameter: WatchParameter
+  /** The values that every node must send. */
+  readonly latest: readonly KeyValue[]
+  /** Throws if the update is forged. */
+  accept(sender: Endpoint, update: WatchUpdate): Promise<void> | void
+  /** Delivers the first values, once enough nodes serve the watch. */
+  start(keys: readonly string[]): Promise<void> | void
+  stop(): void
 }
 
 /** Why one node does not serve a watch. Problems with the same `cause` need only one warning. */
@@ -79,8 +90,9 @@ interface Shortage {
 export class Watch {
   /** Resolves when the first values have been delivered. */
   readonly started: Promise<void>
-  #starting: { resolve: () => void; reject: (error: unknown) => void; timer: Timer } | undefined
-  readonly #values: WatchedValues
+  #starting:
+    | { resolve: (delivery: Promise<void> | void) => void; reject: (error: unknown) => void; timer: Timer }
+    | undefined
   readonly #streams = new Map<Endpoint, WatchStream>()
   readonly #failures = new Map<Endpoint, { error: MusigError; retryAt: number }>()
   /** The latest values at the last check, and those at the one before, which every node owes. */
@@ -93,17 +105,10 @@ export class Watch {
   constructor(
     private readonly context: WatchContext,
     private readonly keys: readonly string[],
-    private readonly onValue: (value: WatchedValue) => void,
+    private readonly subject: WatchSubject,
     private readonly options: WatchOptions,
   ) {
     const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
-    this.#values = new WatchedValues(context.verifier, context.nodes.session)
-    const pattern = keys.find((key) => key.endsWith('*'))
-    // This is no case for `warning`, which tells a program that its values may be out of date.
-    if (pattern !== undefined)
-      platform.warn(
-        `a watch has no patterns, so it follows only the one key “${excerpt(pattern)}”; list the keys, or subscribe to a prefix`,
-      )
     this.started = new Promise((resolve, reject) => {
       const timeOut = () => this.close(this.#problem(`cannot start the watch within ${timeoutMs} ms`, 'TIMED_OUT'))
       this.#starting = { resolve, reject, timer: setTimeout(timeOut, timeoutMs) }
@@ -116,7 +121,7 @@ export class Watch {
     clearInterval(this.#timer)
     clearTimeout(this.#starting?.timer)
     this.#starting?.reject(error)
-    this.#values.stop()
+    this.subject.stop()
     for (const stream of this.#streams.values()) this.#leave(stream)
   }
 
@@ -148,7 +153,7 @@ export class Watch {
 
   #check(): void {
     this.#owed = this.#checked
-    this.#checked = this.#starting ? [] : this.#values.latest
+    this.#checked = this.#starting ? [] : this.subject.latest
     for (const stream of [...this.#streams.values()])
       if (performance.now() - stream.heardAt > DEAD_MS)
         stream.fail(new MusigError('UNREACHABLE', `it has sent nothing for ${DEAD_MS} ms`))
@@ -214,19 +219,23 @@ export class Watch {
   #deliverFirstValues(): void {
     if (!this.#starting) return
     clearTimeout(this.#starting.timer)
-    this.#values.start(this.keys, this.onValue)
-    this.#starting.resolve()
+    this.#starting.resolve(this.subject.start(this.keys))
     this.#starting = undefined
   }
 
   #connect(endpoint: Endpoint): void {
     const { nodes, multiplexers } = this.context
+    const { parameter } = this.subject
     const stream = new WatchStream(endpoint, {
       keys: this.keys,
-      multiplexer: getOrAdd(multiplexers, endpoint, () => new WatchMultiplexer(endpoint, nodes.culprits)),
+      multiplexer: getOrAdd(
+        multiplexers[parameter],
+        endpoint,
+        () => new WatchMultiplexer(endpoint, nodes.culprits, parameter),
+      ),
       wasRefused: mayBeAboutKeys(this.#failures.get(endpoint)?.error),
-      latest: () => this.#values.latest,
-      accept: (value) => this.#values.accept(endpoint, value),
+      latest: () => this.subject.latest,
+      accept: (value) => this.subject.accept(endpoint, value),
       completed: () => {
         this.#failures.delete(endpoint)
         this.#adjust()

@@ -7,6 +7,8 @@ import type { Session } from '../connections/session.js'
 import { valueFact } from '../reading/request-key.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import { isBefore } from '../verifying/seen-heights.js'
+import type { WatchSubject } from './watch.js'
+import type { WatchUpdate } from './watch-connection.js'
 
 /** How long a node may take to show the reconfigurations that its proof needs, in milliseconds. */
 const VERIFY_MS = 2_000
@@ -27,13 +29,15 @@ export interface WatchedValue<T = unknown> {
   verified: boolean
 }
 
-export class WatchedValues {
+export class WatchedValues implements WatchSubject {
+  readonly parameter = 'key'
   readonly #latest = new Map<string, WatchedValue>()
-  #onValue: ((value: WatchedValue) => void) | undefined
+  #isDelivering = false
 
   constructor(
     private readonly verifier: ResultVerifier | undefined,
     private readonly session: Session,
+    private readonly onValue: (value: WatchedValue) => void,
   ) {}
 
   get latest(): WatchedValue[] {
@@ -43,9 +47,9 @@ export class WatchedValues {
   /**
    * Takes a value if it is newer than the latest one of its key. Throws if its proof is invalid.
    */
-  async accept(sender: Endpoint, proved: ProvedValue): Promise<void> {
+  async accept(sender: Endpoint, proved: WatchUpdate): Promise<void> {
+    if (!proved.proof || !this.#isNewer(proved)) return
     const { key, text } = proved
-    if (!this.#isNewer(proved)) return
     await this.verifier?.verify(sender, [valueFact(proved)], proved.proof, VERIFY_MS)
     // Another node may have sent a later value in the meantime.
     if (!this.#isNewer(proved)) return
@@ -56,13 +60,13 @@ export class WatchedValues {
   }
 
   /** Delivers the latest values of these keys, and from now on every change. */
-  start(keys: readonly string[], onValue: (value: WatchedValue) => void): void {
-    this.#onValue = onValue
+  start(keys: readonly string[]): void {
+    this.#isDelivering = true
     for (const key of keys) this.#deliver(key)
   }
 
   stop(): void {
-    this.#onValue = undefined
+    this.#isDelivering = false
   }
 
   #isNewer(value: ProvedValue): boolean {
@@ -72,11 +76,11 @@ export class WatchedValues {
 
   #deliver(key: string): void {
     const value = this.#latest.get(key)
-    if (!value || !this.#onValue) return
+    if (!value || !this.#isDelivering) return
     // Later reads of this client must include the value (READ-10, CLIENT-13).
     this.verifier?.heights.record(key, value)
     this.session.recordUncovered()
     // An exception in the user's callback must not count as a failure of the node.
-    queueMicrotask(() => this.#onValue?.({ ...value }))
+    queueMicrotask(() => this.#isDelivering && this.onValue({ ...value }))
   }
 }

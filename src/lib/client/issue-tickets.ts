@@ -1,8 +1,8 @@
 /** Tickets, with which a company's login server decides who is a customer. */
 import { fromHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
-import { nobleEd25519 } from '../bls/noble-backend.js'
 import { ticketFor as signTicket } from '../contract/credentials.js'
+import { platform } from './platform/node.js'
 
 const DEFAULT_LIFETIME_MS = 15 * 60_000
 
@@ -36,5 +36,5 @@ export function ticketFor(
     throw new MusigError('BAD_INPUT', 'the account of a ticket must be a text of 1 to 1,024 characters')
   if (!Number.isInteger(expiresAtMs) || expiresAtMs < 10 ** 12 || expiresAtMs >= 2 ** 48)
     throw new MusigError('BAD_INPUT', `expiresAtMs is ${expiresAtMs}, not a time such as Date.now() + 900_000`)
-  return signTicket(String(token).trim(), { publicKey: key, account, expiresAtMs }, nobleEd25519)
+  return signTicket(String(token).trim(), { publicKey: key, account, expiresAtMs }, platform.ed25519)
 }

@@ -1,0 +1,120 @@
+/** Reads a query again after each hint that it may have changed, one read at a time (WATCH-10). */
+import { canonicalJson, type Json } from '../../base/canonical-json.js'
+import { MusigError } from '../../base/errors.js'
+import { platform } from '../platform/node.js'
+import type { Timer } from '../platform/platform.js'
+import type { WatchOptions, WatchSubject } from './watch.js'
+
+/** The pause between reads doubles while they find nothing new, so false hints cost little. */
+const [MIN_PAUSE_MS, MAX_PAUSE_MS] = [250, 1_500]
+
+export class WatchedQuery implements WatchSubject {
+  readonly parameter = 'path'
+  /** No signer owes a value. One of those that serve the watch is honest, and sends every hint. */
+  readonly latest = []
+  #text: string | undefined
+  #isDue = false
+  /** Whether a read or the pause after it is running, or the first read is still to come. */
+  #isBusy = true
+  #isStopped = false
+  #pauseMs = MIN_PAUSE_MS
+  #timer: Timer | undefined
+  #lacksHints = false
+  #hasFailed = false
+  /** The codes of the warnings since the watch was last current. */
+  readonly #warned = new Set<string>()
+
+  /** `read` must be linearizable, or it could miss the change that a hint was about. */
+  constructor(
+    private readonly read: () => Promise<unknown>,
+    private readonly onValue: (value: unknown) => void,
+    private readonly options: WatchOptions,
+  ) {}
+
+  /** The options of the `Watch` that gets the hints. Only a further read ends a warning. */
+  get hintOptions(): WatchOptions {
+    return {
+      timeoutMs: this.options.timeoutMs,
+      warning: (problem) => {
+        this.#lacksHints = true
+        this.#warn(problem)
+      },
+      recovered: () => {
+        this.#lacksHints = false
+        this.accept()
+      },
+    }
+  }
+
+  accept(): void {
+    this.#isDue = true
+    if (!this.#isBusy && !this.#isStopped) this.#refresh().catch((error: unknown) => this.#onFailure(error))
+  }
+
+  start(): Promise<void> {
+    return this.#refresh()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    clearTimeout(this.#timer)
+  }
+
+  async #refresh(): Promise<void> {
+    const hadHints = !this.#lacksHints
+    this.#isBusy = true
+    this.#isDue = false
+    this.#pauseMs = Math.min(MAX_PAUSE_MS, 2 * this.#pauseMs)
+    try {
+      this.#deliver(await this.read().catch(undefinedIfNotFound))
+      this.#hasFailed = false
+      if (hadHints && !this.#lacksHints) this.#reportRecovery()
+    } finally {
+      const resume = () => {
+        this.#isBusy = false
+        if (this.#isDue) this.accept()
+      }
+      if (!this.#isStopped) this.#timer = setTimeout(resume, this.#pauseMs)
+    }
+  }
+
+  #deliver(value: unknown): void {
+    const text = value === undefined ? '' : canonicalJson(value as Json)
+    if (text === this.#text) return
+    this.#text = text
+    this.#pauseMs = MIN_PAUSE_MS
+    this.#notify(() => this.onValue(value))
+  }
+
+  /** One failure, such as a busy signer's, deserves no warning. */
+  #onFailure(cause: unknown): void {
+    const { code, message } = cause instanceof MusigError ? cause : new MusigError('CHECK_FAILED', String(cause))
+    if (this.#hasFailed && !this.#warned.has(code))
+      this.#warn(new MusigError(code, `the watch may be out of date, because its query fails: ${message}`, { cause }))
+    this.#hasFailed = true
+    this.#isDue = true
+  }
+
+  #warn(problem: MusigError): void {
+    const { warning = ({ message }) => platform.warn(message) } = this.options
+    this.#warned.add(problem.code)
+    this.#notify(() => warning(problem))
+  }
+
+  #reportRecovery(): void {
+    if (this.#warned.size === 0) return
+    this.#warned.clear()
+    const { warning, recovered = () => warning || platform.warn('the watch is current again') } = this.options
+    this.#notify(recovered)
+  }
+
+  /** An exception in the user's callback must not count as a failed read. */
+  #notify(callback: () => void): void {
+    queueMicrotask(() => this.#isStopped || callback())
+  }
+}
+
+function undefinedIfNotFound(error: unknown): undefined {
+  if (error instanceof MusigError && error.code === 'NOT_FOUND') return undefined
+  throw error
+}
