@@ -226,6 +226,29 @@ groups:
         annotations:
           summary: "The cluster of the job {{ $labels.job }} is stalled: accepted work has waited too long at {{ $value }} signers"
           description: musig cluster status shows what waits for whom, and what to do
+      - alert: MusigRecentStall
+        expr: count by (job) (max by (job, instance) (increase(musig_stalls_total[30m])) > 0) >= quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster of the job {{ $labels.job }} has stalled in the last 30 minutes, although it had a quorum
+          description: musig inspect faults shows whether a signer is suspected, and why
+      - alert: MusigCostlyBatches
+        expr: count by (job, root) (max by (job, instance, root) (musig_root_held_back) == 1) >= on (job) group_left () quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The batches that come through the signer with the index {{ $labels.root }} are held back for their cost
+          description: its clients can cause that too; musig cluster status shows the cost, and what to do
+      - alert: MusigOrderSkipped
+        expr: musig_skipped_orders > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the signer skips an order to ignore another, because it has no quorum without it"
+          description: musig cluster status shows the order and the missing signers
       - alert: MusigNoProgress
         expr: musig_undecided_batches > 0 unless on (job, instance) rate(musig_batches_total[5m]) > 0
         for: 5m

@@ -115,6 +115,17 @@ else {
     })
   })
 
+  test('a stall that has ended, and costly batches, need the reports of enough signers', () => {
+    const signer = (instance: string, values: string) => [
+      ...series({ instance }, { musig_stalls_total: values, musig_stall_threshold_signers: '2x14' }),
+      ...series({ instance, root: '3' }, { musig_root_held_back: values }),
+    ]
+    testRules({
+      input_series: [...signer('liar', '0 1x13'), ...signer('a', '0x5 1x8'), ...signer('b', '0x14')],
+      promql_expr_test: [firing('4m'), firing('9m', 'MusigCostlyBatches', 'MusigRecentStall')],
+    })
+  })
+
   test('a failed timer is reported for an hour, even before the first scrape, and so is an overdue one', () => {
     testRules({
       input_series: series({}, { musig_timer_failures_total: '1x69 2x70', musig_timer_overdue_seconds: '0x124 90x15' }),

@@ -23,6 +23,7 @@ const VALUES: Record<LimitRule['unit'], string> = {
 }
 
 const DISK = '{limit="disk-space"}'
+const ENOUGH_SIGNERS = 'quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))'
 
 /** The alerts that do not follow from a node's own warnings. */
 const OTHER_ALERTS = [
@@ -124,13 +125,44 @@ const OTHER_ALERTS = [
   {
     alert: 'MusigStalled',
     // Each target counts once, whatever series it exports, and the threshold is their median.
-    expr: 'count by (job) (max by (job, instance) (musig_overdue) == 1) >= quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))',
+    expr: `count by (job) (max by (job, instance) (musig_overdue) == 1) >= ${ENOUGH_SIGNERS}`,
     for: '1m',
     labels: { severity: 'critical' },
     annotations: {
       summary:
         'The cluster of the job {{ $labels.job }} is stalled: accepted work has waited too long at {{ $value }} signers',
       description: 'musig cluster status shows what waits for whom, and what to do',
+    },
+  },
+  {
+    alert: 'MusigRecentStall',
+    // The backstop ends most stalls before MusigStalled fires, but their cause remains.
+    expr: `count by (job) (max by (job, instance) (increase(musig_stalls_total[30m])) > 0) >= ${ENOUGH_SIGNERS}`,
+    labels: { severity: 'warning' },
+    annotations: {
+      summary: 'The cluster of the job {{ $labels.job }} has stalled in the last 30 minutes, although it had a quorum',
+      description: 'musig inspect faults shows whether a signer is suspected, and why',
+    },
+  },
+  {
+    alert: 'MusigCostlyBatches',
+    expr: `count by (job, root) (max by (job, instance, root) (musig_root_held_back) == 1) >= on (job) group_left () ${ENOUGH_SIGNERS}`,
+    for: '1m',
+    labels: { severity: 'warning' },
+    annotations: {
+      summary:
+        'The batches that come through the signer with the index {{ $labels.root }} are held back for their cost',
+      description: 'its clients can cause that too; musig cluster status shows the cost, and what to do',
+    },
+  },
+  {
+    alert: 'MusigOrderSkipped',
+    expr: 'musig_skipped_orders > 0',
+    for: '1m',
+    labels: { severity: 'warning' },
+    annotations: {
+      summary: `${NODE}: the signer skips an order to ignore another, because it has no quorum without it`,
+      description: 'musig cluster status shows the order and the missing signers',
     },
   },
   {

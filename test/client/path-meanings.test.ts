@@ -33,10 +33,11 @@ const claiming = (isDefaultPath: boolean | undefined): Lies => ({
   respond: async (_, forward) => withDocument(await forward(), (found: object) => ({ ...found, isDefaultPath })),
 })
 
-test('a plain key keeps its proof between custom queries', async () => {
+test('a plain key has its proof again after custom queries and one read from a majority', async () => {
   const { client } = cluster.connect()
   await until('one signer proves the key', async () => {
     assert.equal([await client.query('count'), await client.query('doc:shaped')], [3, 1])
+    assert.is((await client.read('doc:plain')).verifiedBy, 'matching-replies')
     const { value, verifiedBy } = await client.read('doc:plain')
     assert.is(value, 'stored')
     return verifiedBy === 'proof'

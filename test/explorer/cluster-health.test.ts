@@ -3,6 +3,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { healthOf } from '../../src/lib/cluster/status/cluster-health.js'
+import { haltWarnings } from '../../src/lib/cluster/status/state-machine-warnings.js'
+import type { MachineStatus } from '../../src/lib/contract/machine-status.js'
 import type { Overview } from '../../src/lib/explorer/cluster-data-source.js'
 import { marginOf } from '../../src/lib/explorer/overview-page.js'
 import { LoadHistory } from '../../src/lib/explorer/throughput-history.js'
@@ -46,6 +48,20 @@ test('a signer that has waited long for a batch is not healthy, and the batch is
   const overview = { ...healthy, status: { ...healthy.status, signers } }
   assert.equal(verdictOn(overview), ['Degraded', 'warn', 'signer 2 is waiting for a batch'])
   assert.match(healthOf(overview).warnings.join(), 'signer 2 has waited 20 s for batch abababababababab, which no')
+  assert.not.match(healthOf(overview).warnings.join(), 'bring back')
+})
+
+test('after an obsolete repair, a restart is advised only if the others go on', () => {
+  const { status } = sampleOverview(4)
+  const fatal = [{ txId: 'ab'.repeat(32), reason: 'the repair lists the transaction cd, which this node has executed' }]
+  const adviceFor = (halted: number) => {
+    const signers = status.signers.map((one) =>
+      one.index < halted ? { ...one, machine: { fatal } as MachineStatus } : one,
+    )
+    return haltWarnings({ ...status, signers }).join()
+  }
+  assert.match(adviceFor(1), 'restart the halted nodes')
+  for (const halted of [3, 4]) assert.match(adviceFor(halted), 'Restart no node; repair with the running file')
 })
 
 test('a stall names what waits for whom, and an eviction is advised only if it can succeed', () => {

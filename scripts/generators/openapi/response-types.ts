@@ -1,5 +1,6 @@
 /** The types from which `derived-schemas.ts` derives schemas, by their names in openapi.json. */
 
+import type { IgnoreResponse } from '../../../src/lib/contract/backstop.js'
 import type {
   BatchResponse,
   CertificateResponse,
@@ -117,6 +118,8 @@ export interface ResponseTypes {
   Participation: ParticipationResponse
   /** The injected faults of the link to one signer. */
   LinkFault: LinkFault
+  /** The result of an order to ignore a signer. */
+  IgnoreResponse: IgnoreResponse
   /** The stored value of a key. */
   KeyValue: KeyValue
   /** The [stored values of keys](docs/api.md#proofs-of-values). */

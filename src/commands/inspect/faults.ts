@@ -15,6 +15,7 @@ import { type ClusterConnection, withCluster } from '../../lib/cluster/open-clus
 import { FaultReportCollector, type NodeFaultReport } from '../../lib/cluster/status/fault-reports.js'
 import { verifiedEpochs } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { disruptionLines } from '../../lib/inspect/faults/describe-disruption.js'
 import { FaultCollector } from '../../lib/inspect/faults/fault-collector.js'
 import { faultsText } from '../../lib/inspect/faults/format-fault-report.js'
 import type { FaultsData } from '../../lib/inspect/faults/merge-fault-reports.js'
@@ -112,6 +113,7 @@ export default class InspectFaults extends MusigCommand {
         data.evidence.map(({ kind, signers, batchIds }) => [kind, signers, batchIds]),
         data.suspicion.map(({ signer, reason, count }) => [signer, reason, count]),
         data.silent,
+        disruptionLines(data, ''),
         data.evidence.length === 0 && data.contention?.contested === 0,
       ])
       if (state !== shown) {

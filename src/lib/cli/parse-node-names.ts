@@ -26,12 +26,13 @@ export const nodeArg = Args.custom<NodeRef>({ parse: async (typed) => parseNode(
 export const signerArg = Args.custom<number>({ parse: async (typed) => parseSigner(typed) })
 
 /** Like `signerArg`, but text that looks like neither a number nor a peer is a signer's name. */
-export const signerOrNameArg = Args.custom<number | string>({
-  parse: async (typed) => {
-    const text = trimPasted(typed, '-')
-    return /^(peer:|signer )?[-+.,\d]*$/i.test(text) ? parseSigner(typed) : text
-  },
-})
+export const signerOrNameArg = Args.custom<number | string>({ parse: async (typed) => parseSignerOrName(typed) })
+export const signerOrNameFlag = Flags.custom<number | string>({ parse: async (typed) => parseSignerOrName(typed) })
+
+function parseSignerOrName(typed: string): number | string {
+  const text = trimPasted(typed, '-')
+  return /^(peer:|signer )?[-+.,\d]*$/i.test(text) ? parseSigner(typed) : text
+}
 
 function parseSigner(typed: string): number {
   const [, number] = /^(?:signer )?(\d{1,9})$/i.exec(trimPasted(typed, '-')) ?? []

@@ -5,6 +5,7 @@
 
 import { toJson } from '../base/codec.js'
 import { API_LIMITS } from '../contract/api-constants.js'
+import type { IgnoreResponse } from '../contract/backstop.js'
 import type {
   BatchResponse,
   CertificateResponse,
@@ -243,6 +244,21 @@ export class InspectionClient {
       timeoutMs,
       order: [this.#nodes.endpointOf(signer)],
     })
+  }
+
+  /**
+   * Tells the signer `at` to ignore the one with this BLS public key, in hex. 0 seconds lift the
+   * order. It needs the tolerance 1/3, and the token with which `at` was started.
+   */
+  async ignoreSigner(at: number, publicKey: string, seconds: number): Promise<IgnoreResponse> {
+    return (await this.#nodes.request({
+      method: 'POST',
+      path: '/api/ignore',
+      body: { publicKey, seconds },
+      needs: 'ignore-signer',
+      timeoutMs: DEFAULT_TIMEOUT_MS,
+      order: [this.#nodes.endpointOf(at)],
+    })) as IgnoreResponse
   }
 
   #read(

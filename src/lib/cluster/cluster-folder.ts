@@ -24,6 +24,7 @@ import {
 } from '../base/codec.js'
 import { MusigError, reasonOf } from '../base/errors.js'
 import { homeFlagSuffix } from '../base/home-flag-for-suggested-commands.js'
+import { excerpt } from '../base/normalize-user-input.js'
 import { codecsOf, having, lacking, settingsOf } from '../base/settings.js'
 import { readJsonText, readText } from '../base/text-decoding.js'
 import type { NodeRef } from '../client/client.js'
@@ -121,6 +122,24 @@ export function nodeRecord({ signers, peers }: ClusterRecord, node: NodeRef): Si
   if (found) return found
   const others = all.length === 0 ? 'there are none' : `they are numbered 0 to ${all.length - 1}`
   throw new MusigError('BAD_INPUT', `there is no ${nodeName(node)}; ${others}`)
+}
+
+/** Finds a signer by its number or its name. Throws `BAD_INPUT`. */
+export function findSigner(record: ClusterRecord, named: number | string): SignerRecord {
+  if (typeof named === 'number') return nodeRecord(record, named)
+  const [signer, other] = record.signers.filter(({ name }) => name === named)
+  if (!signer)
+    throw new MusigError(
+      'BAD_INPUT',
+      `“${excerpt(named)}” is not a valid signer; write its number, as in 3, or its name`,
+    )
+  // A replacement may have taken over the name of the signer that some evidence accuses.
+  if (other)
+    throw new MusigError(
+      'BAD_INPUT',
+      `signers ${signer.index} and ${other.index} are both called “${named}”; write the number`,
+    )
+  return signer
 }
 
 /** The signers of the current epoch. */

@@ -41,6 +41,7 @@ export const CAPABILITIES = {
   'watch-queries': 'watching queries',
   'query-as-user': 'reading as a given user',
   'large-messages': 'messages of more than 8 MiB between nodes',
+  'ignore-signer': 'orders to ignore a signer',
 } as const
 
 /** The name of a capability. */

@@ -2,9 +2,11 @@
 import type { Id } from '../base/bytes.js'
 import type { SuspicionKind } from '../core/events-and-effects.js'
 import type { EvidenceKind } from '../core/model/evidence.js'
+import type { RootUsage } from '../core/shares/root-shares.js'
 import type { StateRecoveryProgress } from '../core/state-loss/state-recovery.js'
 import type { AwaitedBatch } from '../core/sync/awaited-batches.js'
 import type { StateSyncProgress } from '../protocols/state-sync/state-sync.js'
+import type { BackstopStatus } from './backstop.js'
 import type { MachineStatus } from './machine-status.js'
 import type { LinkFault } from './signer-set.js'
 
@@ -255,6 +257,10 @@ export interface SignerStatusResponse extends NodeStatus {
    * none, or the wait has just begun. Earlier releases omit it.
    */
   awaitedBatch?: AwaitedBatch | null
+  /** Stalls and ignored signers. Earlier releases omit it. */
+  backstop?: BackstopStatus
+  /** What each root signer's batches cost this signer. Earlier releases omit it. */
+  rootUsage?: RootUsage[]
   /** The number of executed batches of which only the summary and the receipts are kept. */
   pruned: number
   /** The evidence against provably faulty signers that this signer has stored. */

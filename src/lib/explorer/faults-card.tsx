@@ -4,6 +4,7 @@ import { Badge, Card, Table } from '../design/components.js'
 import { plainReason } from '../inspect/batch/verdict.js'
 import { signersText } from '../inspect/drawing/signer-numbers.js'
 import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
+import { costText } from '../inspect/faults/describe-disruption.js'
 import { dismissalText, fewNodes, proofsByKind, summarizeReasons } from '../inspect/faults/fault-summary.js'
 import type { FaultsData, ProvedFault } from '../inspect/faults/merge-fault-reports.js'
 import type { SuspectedFault } from '../inspect/faults/weigh-suspicions.js'
@@ -19,6 +20,7 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
   const first = proofsByKind(evidence).flatMap((group) =>
     group.filter((proof) => proof === group.find(({ signers }) => String(signers) === String(proof.signers))),
   )
+  const costs = faults.disruption?.costs ?? []
   const further = evidence.filter((proof) => !first.includes(proof))
   const nodes = `Queried: ${fewNodes(queried) || 'nobody'}. Unresponsive: ${fewNodes(unresponsive) || 'nobody'}.`
   return (
@@ -54,6 +56,11 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
       {suspicion.length > 0 && (
         <Fold title="Every report, with advice">
           <Reports of={[...suspected, ...dismissed]} />
+        </Fold>
+      )}
+      {costs.length > 0 && (
+        <Fold title="Cost of each signer’s batches">
+          <Table head={['who', 'cost']} rows={costs.map((cost) => [`signer ${cost.signer}`, costText(cost)])} />
         </Fold>
       )}
     </Card>

@@ -204,7 +204,7 @@ longTest('a cluster with fair order and a whole-state machine', async () => {
 })
 
 test('a signer over TLS that has evidence and no quorum', async () => {
-  const files = await clusterFiles(4, 'alone', '127.0.0.1', 0, { machine: 'append/3' })
+  const files = await clusterFiles(4, 'alone', '127.0.0.1', 0, { machine: 'append/3', tolerance: { a: 1, b: 3 } })
   const { manifest } = files
   const [url, access] = [(files.addresses[0] ?? '').replace('http:', 'https:'), join(files.folder, 'access.json')]
   const token = await addToken(access, { name: 'reader', role: 'read', perSecond: 1 })
@@ -227,6 +227,8 @@ test('a signer over TLS that has evidence and no quorum', async () => {
   await store.flushed()
   const signer = await startSigner({ configs }, 0)
   try {
+    const publicKey = toHex(crypto.bls.publicKey(faultyKey as Uint8Array))
+    await check(`${url}/api/ignore`, 200, { body: { publicKey, seconds: 600 } })
     const status = async () => (await check<SignerStatusResponse>(`${url}/api/status`, 200))[0]
     await until('the evidence is loaded', async () => (await status()).evidence.length > 0)
     await check(`${url}/api/${(await status()).evidence[0]?.file}`, 200)

@@ -4,6 +4,7 @@
  */
 
 import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
+import { type DisruptionSource, disruptionLines } from '../../inspect/faults/describe-disruption.js'
 import { stateName } from '../../inspect/faults/state-names.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
@@ -21,7 +22,7 @@ type Tone = 'good' | 'warn' | 'bad'
 /** The results of one poll of a cluster. `faults` holds only verified evidence. */
 export interface Poll {
   readonly status: ClusterStatus
-  readonly faults: { readonly evidence: readonly { readonly signers: readonly number[] }[] }
+  readonly faults: DisruptionSource
   readonly reports: readonly NodeFaultReport[]
 }
 
@@ -54,6 +55,8 @@ export interface ClusterHealth {
 const WAITING = 'waiting for a quorum'
 /** The conditions that count as failures, the worst first. */
 const FAILURES = ['provably faulty', 'diverged', 'halted', 'down', 'not responding', 'partitioned', 'left behind']
+/** The conditions of a signer that an operator can bring back. */
+const UNREACHABLE = ['down', 'paused', 'not responding', 'partitioned']
 /** A signer is behind if it lacks this many batches. Signers are not all queried at one instant. */
 const BEHIND_BATCHES = 500
 
@@ -94,7 +97,10 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
   const voters = current
     .filter(({ state }) => ['ready', 'diverged', 'halted'].includes(state))
     .map(({ index }) => index)
-  const warnings = warningsOf(status, signers, voters)
+  const warnings = [
+    ...warningsOf(status, signers, voters),
+    ...disruptionLines(faults, clusterFlagSuffix(status.cluster)),
+  ]
   const failure = failureOf(status, signers)
   const isDegraded = causes !== '' || warnings.length > 0 || status.network.links.some(({ loss }) => loss > 0)
   const isGrave = failure !== undefined || signers.some(({ condition }) => condition === 'provably faulty')
@@ -172,7 +178,10 @@ function warningsOf(status: ClusterStatus, signers: readonly SignerHealth[], vot
     ...orderWarnings(status.orders),
     ...machineWarnings(status),
     ...overdueLines(status, absent),
-    ...overdueBatchLines(signers),
+    ...overdueBatchLines(
+      signers,
+      where(({ condition }) => UNREACHABLE.includes(condition)),
+    ),
     ...(down.length > 0
       ? [`To start the signers that are down, run: ${start}${clusterFlagSuffix(status.cluster)}`]
       : []),

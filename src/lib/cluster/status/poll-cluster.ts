@@ -2,11 +2,12 @@
 
 import { Client } from '../../client/client.js'
 import { loadCrypto } from '../../crypto/load-crypto.js'
+import { type Disruption, mergeDisruption } from '../../inspect/faults/disruption.js'
 import { FaultCollector } from '../../inspect/faults/fault-collector.js'
 import { ClusterFolder } from '../cluster-folder.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 import type { Poll } from './cluster-health.js'
-import { clusterStatus, type StatusOptions } from './collect-status.js'
+import { type ClusterStatus, clusterStatus, type StatusOptions } from './collect-status.js'
 import { FaultReportCollector, faultReportOf, type NodeFaultReport } from './fault-reports.js'
 import { verifiedEpochs } from './load-and-verify-manifests.js'
 
@@ -26,10 +27,21 @@ export async function pollCluster(location: ClusterLocation, options: Pick<Statu
       onReport: (signer, own) => reports.push(faultReportOf(signer, own, null)),
     })
     const nodes = new FaultReportCollector(client, signers.length, 0)
-    return { status, reports, faults: await verifyClaims(location, nodes, reports) }
+    const faults = await verifyClaims(location, nodes, reports)
+    return { status, reports, faults: { ...faults, disruption: disruptionOf(status, reports) } }
   } finally {
     client.close()
   }
+}
+
+/** The indexes in a report from another epoch may belong to other signers, so it is left out. */
+function disruptionOf({ signers, epoch, syncByzantineBound }: ClusterStatus, reports: NodeFaultReport[]): Disruption {
+  const numbers: number[] = []
+  for (const { index, seat } of signers) if (seat !== null) numbers[seat] = index
+  const current = signers
+    .filter((signer) => signer.seat !== null && signer.epoch === epoch)
+    .map(({ index }) => ({ ...reports.find(({ node }) => node === index)?.status, by: index, numbers }))
+  return mergeDisruption(current, syncByzantineBound)
 }
 
 async function verifyClaims(

@@ -67,7 +67,6 @@ export function overdueLines(
   if (!overdue) return []
   const { awaits, waitedMs, signers } = overdue
   const [txId, at] = [overdue.txId.slice(0, SHOWN_ID_DIGITS), clusterFlagSuffix(cluster)]
-  const named = (list: readonly number[]) => `signer${list.length > 1 ? 's' : ''} ${signerRanges(list)}`
   // A later release may wait for other things.
   const what = Object.hasOwn(AWAITED, awaits) ? AWAITED[awaits] : awaits
   const wait = `Work is overdue at ${named(signers)}: transaction ${txId} has waited ${Math.round(waitedMs / 1000)} s for ${what}; for details, run: musig tx why ${txId}${at}`
@@ -77,12 +76,20 @@ export function overdueLines(
     wait,
     absent.length > 0
       ? `The cluster gets no votes from ${named(absent)}, and makes no progress with the others alone.`
-      : `Every signer claims to vote. To see which ones the others find late or missing, run: musig inspect faults${at}`,
+      : `Every signer claims to vote. To see what they report about one another, run: musig inspect faults${at}`,
   ]
 }
 
+function named(signers: readonly number[]): string {
+  return `signer${signers.length > 1 ? 's' : ''} ${signerRanges(signers)}`
+}
+
 /** Names the batches for which signers have waited too long, with one line for equal waits. */
-export function overdueBatchLines(signers: readonly { index: number; overdueBatch?: AwaitedBatch | null }[]): string[] {
+export function overdueBatchLines(
+  signers: readonly { index: number; overdueBatch?: AwaitedBatch | null }[],
+  unreachable: readonly number[],
+): string[] {
+  const advice = unreachable.length > 0 ? `; bring back ${named(unreachable)}` : ''
   const waits = signers.flatMap(({ index, overdueBatch }) => (overdueBatch ? { ...overdueBatch, index } : []))
   return waits.flatMap(({ index, batchId, isMissing }) => {
     const alike = waits.filter((other) => other.batchId === batchId && other.isMissing === isMissing)
@@ -90,6 +97,6 @@ export function overdueBatchLines(signers: readonly { index: number; overdueBatc
     const who = alike.length > 1 ? `signers ${signerRanges(alike.map((one) => one.index))} have` : `signer ${index} has`
     const seconds = Math.round(Math.min(...alike.map(({ waitedMs }) => waitedMs)) / 1000)
     const why = isMissing ? 'which no signer has supplied' : 'which is not decided'
-    return `${who} waited ${seconds} s for batch ${batchId.slice(0, SHOWN_ID_DIGITS)}, ${why}; bring back the signers that are down or cut off`
+    return `${who} waited ${seconds} s for batch ${batchId.slice(0, SHOWN_ID_DIGITS)}, ${why}${advice}`
   })
 }

@@ -49,7 +49,7 @@ export function engineWarnings(status: NodeStates & Pick<ClusterStatus, 'machine
     ? 'musig manifest propose --machine FILE'
     : `musig machine upgrade FILE${clusterFlagSuffix(status.cluster)}`
   return [
-    'The application runs in the sandbox engine quickjs1, which can give wrong results. Check its code and its values if it compares a negative bigint with a number, or uses BigInt.asUintN, async functions, closures in a loop with continue or catch, localeCompare, toLocale… methods or a library that needs URL (docs/compatibility.md has the full list).',
+    'The application runs in the sandbox engine quickjs1, which can give wrong results. Check its code and its values if it compares a negative bigint with a number, or uses BigInt.asUintN, async functions, closures in a loop with continue or catch, localeCompare, toLocale… methods or a library that needs URL (docs/reference/earlier-releases.md has the full list).',
     `The next upgrade moves it to quickjs4, even with the same file: ${upgrade}`,
   ]
 }
@@ -75,6 +75,11 @@ export function haltWarnings(status: NodeStates): string[] {
   const fatal = reports.flatMap(({ node, report }) => (report.fatal ?? []).map((one) => ({ node, ...one })))
   const groups = grouped(fatal.map(({ node, txId }) => ({ node, value: txId })))
   if (groups.length === 0) return lines
+  // Each node's own reason advises a restart, which would change receipts here (UPGRADE-16).
+  if (isObsoleteRepair(status))
+    return [
+      `The state machine has HALTED because a repair lists a transaction that most signers have executed. Restart no node; repair with the running file: ${repair}`,
+    ]
   for (const { nodes, value } of groups.slice(0, SHOWN_FATAL)) {
     const reason = reasonOnOneLine(fatal.find(({ txId }) => txId === value)?.reason ?? '')
     lines.push(`The state machine has HALTED at ${describeNodes(nodes)}: transaction ${value} is fatal: ${reason}`)
@@ -85,6 +90,18 @@ export function haltWarnings(status: NodeStates): string[] {
     ...lines,
     `Halted signers keep voting, but accept no transactions. If other signers have executed the transaction, restart the halted nodes. Otherwise fix the state machine and run: ${repair}`,
   ]
+}
+
+/**
+ * Whether the cluster has halted at a repair of an executed transaction (UPGRADE-15). Most signers
+ * are enough, or one that is down or lies could bring back the advice to restart.
+ */
+function isObsoleteRepair({ signers }: NodeStates): boolean {
+  const current = signers.filter(({ state }) => state !== 'evicted')
+  const halted = current.filter(({ machine }) =>
+    machine?.fatal?.some(({ reason }) => reason.startsWith('the repair lists the transaction')),
+  )
+  return halted.length > current.length / 2
 }
 
 /** Names the nodes that have found themselves diverged, what differs, and the way out. */

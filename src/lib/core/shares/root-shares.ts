@@ -22,6 +22,7 @@ const BATCH_OVERHEAD_BYTES = 4096
 
 /** What the batches of a root signer cost this signer. Its clients may be the cause of all of it. */
 export interface RootUsage {
+  /** The index of the root signer. */
   signer: number
   /** Its admitted transactions that have no receipt. */
   waitingTransactions: number

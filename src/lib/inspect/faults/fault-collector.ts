@@ -9,8 +9,10 @@ import type { Crypto } from '../../bls/backend.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { signerNamed } from '../drawing/signer-numbers.js'
 import { disputedBatchOf, signedStatements } from '../verification/signed-statements.js'
 import { dependsOnSignerSet, judgeUnder, manifestAtEnd, manifestsForEvidence } from '../verification/verify-evidence.js'
+import { type Disruption, mergeDisruption } from './disruption.js'
 import {
   type CheckedEvidence,
   type Contention,
@@ -29,6 +31,8 @@ export interface Report {
   readonly status: {
     readonly suspicion: NodeSuspicions['suspicion']
     readonly epoch?: number
+    readonly backstop?: unknown
+    readonly rootUsage?: unknown
     readonly clock?: { readonly skewMs: readonly (number | null)[] }
   } | null
   readonly conduct: {
@@ -147,7 +151,18 @@ export class FaultCollector<R extends Report> {
     })
     const current = this.#reports.filter(({ name }) => !this.#isEvicted(name))
     const contention = contentionOf(current, manifest.test, at)
-    return { ...faults, ...(contention && { contention }) }
+    const disruption = this.#disruptionIn(current)
+    return { ...faults, ...(contention && { contention }), ...(disruption && { disruption }) }
+  }
+
+  #disruptionIn(reports: readonly Report[]): Disruption | undefined {
+    const ofSigners = reports.flatMap(({ name, status }) => {
+      const by = signerNamed(name)
+      if (by === undefined || !status?.backstop) return []
+      const own = this.#manifestAt(status.epoch)
+      return { ...status, by, numbers: own.signers.map((_, index) => this.#numberOf(own, index)) }
+    })
+    return ofSigners.length > 0 ? mergeDisruption(ofSigners, this.#context.manifest.syncByzantineBound) : undefined
   }
 
   /** Returns a verified proof by file name, exactly as it was received. */
@@ -260,9 +275,13 @@ export class FaultCollector<R extends Report> {
    * the manifest of that node's epoch. An evicted signer stays in its last epoch.
    */
   #numbering(epoch: number | undefined): <T extends { readonly signer: number }>(entry: T) => T {
-    const { manifest, earlier = [] } = this.#context
-    const nodeManifest = [manifest, ...earlier].find((one) => one.epoch <= (epoch ?? manifest.epoch)) ?? manifest
+    const nodeManifest = this.#manifestAt(epoch)
     return (entry) => ({ ...entry, signer: this.#numberOf(nodeManifest, entry.signer) })
+  }
+
+  #manifestAt(epoch: number | undefined): Manifest {
+    const { manifest, earlier = [] } = this.#context
+    return [manifest, ...earlier].find((one) => one.epoch <= (epoch ?? manifest.epoch)) ?? manifest
   }
 }
 

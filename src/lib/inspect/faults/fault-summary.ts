@@ -34,13 +34,15 @@ export function fewNodes(nodes: readonly string[], columns = LIST_COLUMNS): stri
 }
 
 /** Returns the worst finding in one sentence. */
-export function faultsVerdict({ evidence, suspicion, evicted = [] }: FaultsData): Sentence {
+export function faultsVerdict({ evidence, suspicion, disruption, evicted = [] }: FaultsData): Sentence {
   const subject = (signers: readonly number[]) =>
     `S${signersText(signers).slice(1)} ${new Set(signers).size === 1 ? 'is' : 'are'}`
   const faulty = evidence.flatMap(({ signers }) => signers)
   const state = faulty.every((signer) => evicted.includes(signer)) ? ' and evicted' : ''
   if (faulty.length > 0) return { tone: 'bad', text: `✗ ${subject(faulty)} provably faulty${state}.` }
   const suspected = suspicion.filter(({ isDismissed }) => !isDismissed)
+  if (suspected.length === 0 && disruption?.stall)
+    return { tone: 'warn', text: '? The cluster is stalled; cause unknown.' }
   if (suspected.length === 0) return { tone: 'good', text: '✓ No evidence was found, and nobody is suspected.' }
   const unresponsive = suspected.flatMap(({ kind, signer }) => (kind === 'silent' ? [signer] : []))
   const others = suspected.flatMap(({ signer }) => (unresponsive.includes(signer) ? [] : [signer]))

@@ -10,6 +10,7 @@ import type { SuspicionKind } from '../../core/events-and-effects.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
 import { signerNamed, signersText } from '../drawing/signer-numbers.js'
 import type { EvidenceVerdict } from '../verification/verify-evidence.js'
+import type { Disruption } from './disruption.js'
 import { type FaultKind, type MergedReport, type SuspectedFault, weighSuspicions } from './weigh-suspicions.js'
 
 /** A suspicion that a node reports. Nodes that run musig 0.1.0 omit `kind`. */
@@ -81,6 +82,8 @@ export interface FaultsData {
   readonly advice: string
   /** How many recent batches were contested. Missing if no node reports this. */
   readonly contention?: Contention
+  /** Stalls, ignored signers and the cost of each root signer. Missing if no signer reports on these. */
+  readonly disruption?: Disruption
 }
 
 /** How many of the latest decided batches were contested, and what to do if none was. */
@@ -117,7 +120,7 @@ const ADVICE: Readonly<Record<FaultKind, (at: string, signer: number) => string>
     `clients reach the signer much earlier or later than the others, its clock is wrong, or it reports false times: check musig cluster status${at}, and compare its times with musig inspect order BATCH${at}`,
   slander: () => 'the signer makes false accusations, or its store is damaged: check its evidence folder',
   flood: () =>
-    'the signer proposes more batches than its window allows: it is flooding the cluster, or one of its clients is faulty',
+    'the signer proposes more batches than its window allows, or transactions that it must reject: if enough signers report that, see “Shutting a signer out” in docs/operating/faults.md',
   'other-history': () =>
     'the signer reports a different history to peers than the other signers do: do not let peers rely on it alone',
   invalid: () =>

@@ -56,6 +56,8 @@ export function weighSuspicions(
   const isDismissed = (report: MergedReport): boolean => {
     if (credible(report).length === 0) return true
     if (report.kind === 'late') return isSlow || (lateAt.get(report.signer)?.size ?? 0) <= maxByzantine
+    // A signer that was cut off can hold many old batches of an honest one.
+    if (report.reason.includes('during a stall')) return credible(report).length <= maxByzantine
     return mayBeDelay(report) && !report.isShared && late.some((signer) => signer !== report.signer)
   }
   return {

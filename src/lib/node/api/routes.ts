@@ -266,6 +266,12 @@ export const ROUTES: readonly Route[] = [
     handler: (context) => context.node.writes.post('faults', context),
   },
   {
+    method: 'POST',
+    path: '/api/ignore',
+    summary: 'Tell this signer to ignore another for a time.',
+    handler: (context) => context.node.writes.post('ignore', context),
+  },
+  {
     method: 'GET',
     path: '/api/openapi.json',
     summary: 'Get the description of this API in OpenAPI 3.1.',

@@ -1,18 +1,52 @@
 /** Registers the signer's metrics whose values are read at each scrape. */
 
+import type { RootUsage } from '../../core/shares/root-shares.js'
 import type { Replica } from '../../replica/replica.js'
 import type { Voting } from '../../replica/voting/voting.js'
 import { isOverdue, stallThresholdOf } from '../api/oldest-wait.js'
 import { healthOf, type SignerStatusSource } from '../api/signer-status.js'
 import type { Metrics } from '../process/metrics.js'
+import type { BackstopMonitor } from './backstop-monitor.js'
 import type { FaultTracker } from './fault-tracker.js'
 import type { SignerNetwork } from './signer-network.js'
+
+interface Parts {
+  replica: Replica<Voting>
+  network: SignerNetwork
+  faults: FaultTracker
+  backstop: BackstopMonitor
+}
+
+function registerDisruptionMetrics(metrics: Metrics, role: Voting, monitor: BackstopMonitor): void {
+  metrics.counter('musig_stalls_total', 'Stalls in which this signer was linked to a quorum', () => monitor.stalls)
+  metrics.gaugeBySigner('musig_ignored', '1 for each signer that this one ignores', 'signer', () =>
+    role.signer.backstop.ignored.map(({ signer }) => [signer, 1]),
+  )
+  metrics.gaugeBySigner('musig_suspect_batches', 'Overdue batches of each suspect in a stall', 'signer', () =>
+    role.signer.backstop.suspects.map(({ signer, oldBatches }) => [signer, oldBatches]),
+  )
+  metrics.gauge(
+    'musig_skipped_orders',
+    'Orders to ignore a signer without which no quorum is linked',
+    () => role.signer.backstop.skippedOrders.length,
+  )
+  const byRoot = (name: string, help: string, read: (usage: RootUsage) => number) =>
+    metrics.gaugeBySigner(name, help, 'root', () => role.rootUsage.map((usage) => [usage.signer, read(usage)]))
+  byRoot('musig_root_work_seconds', 'Execution time of a root signer’s batches', ({ workMs }) => workMs / 1000)
+  byRoot('musig_root_stored_bytes', 'Retained records of a root signer’s batches', ({ storedBytes }) => storedBytes)
+  byRoot(
+    'musig_root_held_back',
+    'Whether a root signer’s batches are held back for their cost (1) or not (0)',
+    (usage) => Number(usage.isShrunk || usage.isSlowed),
+  )
+}
 
 export function registerSignerMetrics(
   metrics: Metrics,
   state: SignerStatusSource,
-  { replica, network, faults }: { replica: Replica<Voting>; network: SignerNetwork; faults: FaultTracker },
+  { replica, network, faults, backstop }: Parts,
 ): void {
+  registerDisruptionMetrics(metrics, replica.role, backstop)
   metrics.watch({
     state,
     queuedEffects: () => replica.epochs.driver.queueLength,

@@ -1,0 +1,60 @@
+/** Describes a stall, the ignored signers and costly root signers, for terminals and the explorer. */
+import { timeText } from '../../base/time.js'
+import { signersText } from '../drawing/signer-numbers.js'
+import { shortId } from '../drawing/terminal-formatting.js'
+import type { Disruption, RootCost } from './disruption.js'
+
+/** `evidence` has been verified. */
+export interface DisruptionSource {
+  readonly disruption?: Disruption
+  readonly evidence: readonly { readonly signers: readonly number[] }[]
+  readonly evicted?: readonly number[]
+}
+
+/** Returns what needs attention. `at` holds the flags that select the cluster in commands. */
+export function disruptionLines({ disruption, evidence, evicted = [] }: DisruptionSource, at: string): string[] {
+  if (!disruption) return []
+  const { stall, suspects, ignored, orders, costs } = disruption
+  const proved = [...new Set(evidence.flatMap(({ signers }) => signers))].filter((one) => !evicted.includes(one))
+  const command = (signer: number) => `musig cluster ignore ${signer}${at}`
+  const lines: string[] = []
+  if (stall) {
+    const batch = stall.batchId === null ? 'a batch' : `batch ${shortId(stall.batchId, 16)}`
+    const cause = proved.length + suspects.length === 0 ? '; cause unknown' : ''
+    lines.push(
+      `${reporting(stall.by)} a stall: ${batch} has waited ${seconds(stall.waitedMs)} although a quorum is linked${cause}. The signers try to end it by ignoring one another in turn.`,
+      ...proved.map(
+        (one) => `Signer ${one} is provably faulty, and may cause the stall. To shut it out, run: ${command(one)}`,
+      ),
+    )
+  }
+  for (const { signer, by, oldBatches } of suspects)
+    lines.push(
+      `${reporting(by)} ${oldBatches} overdue batches of signer ${signer}, which is more than it may have in flight. To shut it out, run: ${command(signer)}`,
+    )
+  for (const { signer, by } of ignored)
+    lines.push(`${reporting(by)} ignoring signer ${signer} for one turn. That alone says nothing against it.`)
+  for (const { signer, by, until, isSkipped } of orders) {
+    const state = isSkipped
+      ? 'It is SKIPPED while no quorum is linked without that signer.'
+      : 'An order is no evidence.'
+    lines.push(`${reporting(by)} an operator’s order to ignore signer ${signer} until ${timeText(until)}. ${state}`)
+  }
+  for (const cost of costs.filter(({ isShrunk, isSlowed }) => isShrunk || isSlowed))
+    lines.push(
+      `The batches that come through signer ${cost.signer} are held back, because they ${cost.isShrunk ? 'are slow to execute' : 'fill the disks'} (${costText(cost)}). Its clients can cause that too; see “Shutting a signer out” in docs/operating/faults.md.`,
+    )
+  return lines
+}
+
+export function costText({ workMs, storedBytes }: RootCost): string {
+  return `${seconds(workMs)} of execution, ${(storedBytes / 2 ** 20).toFixed(1)} MiB of records`
+}
+
+function reporting(signers: readonly number[]): string {
+  return `S${signersText(signers).slice(1)} ${signers.length === 1 ? 'reports' : 'report'}`
+}
+
+function seconds(ms: number): string {
+  return `${Math.round(ms / 1000)} s`
+}

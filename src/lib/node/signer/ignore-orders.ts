@@ -1,0 +1,136 @@
+/**
+ * Keeps the operator's orders to ignore signers, and passes them to each new protocol core
+ * (operating/faults.md, *Shutting a signer out*). They are stored by public key, because an index can
+ * belong to another signer in the next epoch.
+ */
+import { join } from 'node:path'
+import { equalBytes, toHex } from '../../base/bytes.js'
+import { bytes, type Decoded, fromJson, list, object, toJson, uint } from '../../base/codec.js'
+import { MusigError, reasonOf } from '../../base/errors.js'
+import { type BackstopStatus, type IgnoreResponse, MAX_IGNORE_SECONDS } from '../../contract/backstop.js'
+import type { Event } from '../../core/events-and-effects.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { signerIndexOf } from '../../core/model/reconfiguration.js'
+import type { Replica, ReplicaObserver } from '../../replica/replica.js'
+import type { Voting } from '../../replica/voting/voting.js'
+import { storeError } from '../../storage/store-errors.js'
+import { existsSync } from '../../system/disk.js'
+import { readPrivateFile, writePrivateFile } from '../../system/private-files.js'
+
+const FILE = 'ignored-signers.json'
+/** So many orders fit into a private file. */
+const MAX_ORDERS = 256
+const ordersCodec = list(object({ publicKey: bytes(48), untilMs: uint() }), MAX_ORDERS)
+const requestCodec = object({ publicKey: bytes(48), seconds: uint(MAX_IGNORE_SECONDS) })
+
+type StoredOrder = Decoded<typeof ordersCodec>[number]
+
+/** Throws `BAD_INPUT` unless ignoring a signer is only a network delay, which is safe. */
+export function requireIgnorable({ hasLockRound, deltaMs }: Manifest): void {
+  if (hasLockRound) return
+  const reason =
+    deltaMs > 0
+      ? 'this cluster has the synchrony guard, which is safe only if messages arrive in time'
+      : 'this cluster does not have the tolerance 1/3'
+  throw new MusigError('BAD_INPUT', `no signer can be ignored, because ${reason}; evict or replace the signer instead`)
+}
+
+export class IgnoreOrders implements ReplicaObserver {
+  #orders: readonly StoredOrder[] = []
+  #lastChange: Promise<unknown> = Promise.resolve()
+
+  constructor(private readonly replica: Replica<Voting>) {}
+
+  /** Safety does not depend on the orders, so a damaged file must not keep the signer from starting. */
+  async load(): Promise<void> {
+    if (!existsSync(this.#path)) return
+    const latestMs = this.#nowMs + 1000 * MAX_IGNORE_SECONDS
+    try {
+      const stored = fromJson(ordersCodec, JSON.parse(await readPrivateFile(this.#path, { loose: true })), FILE)
+      this.#orders = stored.map(({ publicKey, untilMs }) => ({ publicKey, untilMs: Math.min(untilMs, latestMs) }))
+    } catch (error) {
+      this.replica.options.log.error(
+        `cannot read ${this.#path}: ${reasonOf(error)}; give the orders again with: musig cluster ignore`,
+      )
+    }
+  }
+
+  /** A step must not start another one, and no link opens before the microtask has run. */
+  recordStep({ type }: Event): void {
+    if (type === 'start') queueMicrotask(() => this.#apply(this.#current))
+  }
+
+  /** Stores and applies the order in a request. Throws `BAD_INPUT` or `STORE_FAILED`. */
+  change(body: unknown): Promise<IgnoreResponse> {
+    const change = this.#lastChange.then(() => this.#change(fromJson(requestCodec, body, 'body')))
+    this.#lastChange = change.catch(() => undefined)
+    return change
+  }
+
+  status(): BackstopStatus {
+    const { stall, ignored, suspects } = this.replica.role.signer.backstop
+    return {
+      stall: stall ? { batchId: stall.batchId, waitedMs: Math.round(stall.waitedMs) } : null,
+      ignored: [...ignored],
+      orders: this.#current.map(({ publicKey, untilMs }) => {
+        const signer = this.#indexOf(publicKey)
+        return {
+          signer,
+          until: new Date(untilMs).toISOString(),
+          isSkipped: !ignored.some((one) => one.signer === signer),
+        }
+      }),
+      suspects: [...suspects],
+    }
+  }
+
+  async #change({ publicKey, seconds }: Decoded<typeof requestCodec>): Promise<IgnoreResponse> {
+    const { journal, role, options, epochs } = this.replica
+    requireIgnorable(journal.manifest)
+    if ([-1, role.signer.self].includes(this.#indexOf(publicKey)))
+      throw new MusigError(
+        'BAD_INPUT',
+        `${toHex(publicKey)} is not the key of another signer in epoch ${journal.manifest.epoch}; musig cluster status lists the signers`,
+      )
+    const order = { publicKey, untilMs: seconds > 0 ? this.#nowMs + 1000 * seconds : 0 }
+    const orders = this.#current.filter((other) => !equalBytes(other.publicKey, publicKey))
+    if (seconds > 0) orders.push(order)
+    if (orders.length > MAX_ORDERS)
+      throw new MusigError('BAD_INPUT', `a signer keeps at most ${MAX_ORDERS} orders; lift one first`)
+    try {
+      await writePrivateFile(this.#path, `${JSON.stringify(toJson(ordersCodec, orders))}\n`, { replace: true })
+    } catch (error) {
+      throw storeError(`the order cannot be written to ${this.#path}`, error)
+    }
+    this.#orders = orders
+    await epochs.settledDriver()
+    this.#apply([order])
+    const signer = this.#indexOf(publicKey)
+    options.log.warn(
+      { ignored: signer, seconds },
+      `the operator has ${seconds > 0 ? 'given' : 'lifted'} an order to ignore a signer`,
+    )
+    return { order: this.status().orders.find((one) => one.signer === signer) ?? null }
+  }
+
+  #apply(orders: readonly StoredOrder[]): void {
+    for (const { publicKey, untilMs } of orders)
+      this.replica.epochs.driver.ignore(this.#indexOf(publicKey), Math.max(0, untilMs - this.#nowMs))
+  }
+
+  get #current(): StoredOrder[] {
+    return this.#orders.filter(({ publicKey, untilMs }) => untilMs > this.#nowMs && this.#indexOf(publicKey) >= 0)
+  }
+
+  #indexOf(publicKey: Uint8Array): number {
+    return signerIndexOf(this.replica.journal.manifest, publicKey)
+  }
+
+  get #nowMs(): number {
+    return Math.round(this.replica.options.clock.wallMs())
+  }
+
+  get #path(): string {
+    return join(this.replica.options.config.store, FILE)
+  }
+}
