@@ -11,13 +11,15 @@ import { staleStateWarning } from '../../lib/cli/stale-state-warning.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { dryRunLines, exceptionLines } from '../../lib/cluster/submission/describe-dry-run.js'
+import { applyNotes } from '../../lib/cluster/submission/progress-notes.js'
 import { type SubmitOutcome, submitMany } from '../../lib/cluster/submission/submit-many.js'
 import { dryRunOne, isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import {
   exampleSubmitCommand,
   hasExampleTransaction,
 } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
-import { RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
+import { Tally } from '../../lib/cluster/submission/tally.js'
+import { MAX_BATCH_BYTES, RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
 import { preferOpenssl } from '../../lib/crypto/ed25519.js'
 import {
   NARROW,
@@ -42,9 +44,9 @@ With --deps auto, one signer first runs the transaction to find its keys. If the
 
 Exit code 1 means that the transaction was rejected (it is invalid) or that it failed (it was ordered, and the state machine declined it). Exit code 3 means that the cluster was unreachable or the wait timed out. After that, or a rejection that is not “definite”, the transaction may still be executed, so check with “musig tx show ID”.
 
-With --batch, each line of a file, or each item of a JSON list, is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. By default, the transactions are sent concurrently to one signer, the same one that other clients use at that time; --to any spreads them over all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
+With --batch, each line of a file, or each item of a JSON list, is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. With --deps auto, a signer finds the keys of each line without “deps”, and an operation may be one of your own. By default, the transactions are sent concurrently to one signer, the same one that other clients use at that time; --to any spreads them over all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
 
---rest saves the transactions that did not succeed in a file that you can pass to --batch. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved as you wrote it. The file is written before anything is sent, and is deleted when no transaction remains.`
+--rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved as you wrote it. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains.`
   static override examples = [
     `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":100}' --deps acct:alice`,
     `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps auto`,
@@ -52,7 +54,7 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     '<%= config.bin %> tx submit hello --deps greetings --cluster log   # after cluster up --machine append --cluster log',
     '<%= config.bin %> tx submit --payload order.json --deps stock:17 --as shop --json',
     'echo hello | <%= config.bin %> tx submit --payload - --wait none',
-    '<%= config.bin %> tx submit --batch transfers.jsonl --rest rest.jsonl',
+    '<%= config.bin %> tx submit --batch transfers.jsonl --deps auto --rest rest.jsonl',
     '<%= config.bin %> tx submit --batch rest.jsonl --rest rest.jsonl',
   ]
   static override args = { payload: Args.string({ ignoreStdin: true, description: 'The payload: text or JSON.' }) }
@@ -76,7 +78,7 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     }),
     'dry-run': Flags.boolean({
       description:
-        'Order nothing, and show what the transaction would do on the state of one signer: its receipt, its changes, the budget that it uses, and any exception or undeclared key. Needs a keyed state machine.',
+        'Order nothing, and show what the transaction would do on the state of one signer: its receipt, its changes, its log, the budget that it uses, and any exception or undeclared key. Needs a keyed state machine.',
       exclusive: ['batch'],
     }),
     ...sendFlags,
@@ -96,13 +98,14 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
         `nothing to submit: give a payload, --payload FILE or --batch FILE, as in: ${first()}`,
       )
     if (flags.batch !== undefined) {
-      if (flags.deps)
+      const isAuto = flags.deps?.join() === 'auto'
+      if (flags.deps && !isAuto)
         throw new MusigError(
           'BAD_INPUT',
-          '--deps cannot be used with --batch; give the dependency keys on each line of the file',
+          'with --batch, --deps can only be “auto”; give other dependency keys on each line of the file',
         )
       const { batch, rest } = flags
-      const submit = () => this.submitFile(sending, batch, rest)
+      const submit = () => this.submitFile(sending, batch, rest, isAuto)
       // The lock also covers the reading of the input, which may be the same file.
       return rest === undefined ? submit() : withFileLock(rest, submit)
     }
@@ -137,28 +140,34 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     return result
   }
 
-  private async submitFile(sending: SubmitSettings, file: string, restFile: string | undefined): Promise<undefined> {
-    const text = await readTextInput(file)
+  private async submitFile(
+    sending: SubmitSettings,
+    file: string,
+    restFile: string | undefined,
+    isAuto: boolean,
+  ): Promise<undefined> {
+    const text = applyNotes(await readTextInput(file, MAX_BATCH_BYTES), nameOf(file))
     const rest = restFile === undefined ? undefined : await RetryFile.open(restFile, file)
     const startedAt = performance.now()
-    let all: SubmitOutcome[] = []
-    let [done, unsuccessful, given] = [0, 0, 0]
+    const tally = new Tally(MAX_LISTED)
+    let given = 0
     const send = async (reportProgress: (detail: string) => void, signal: AbortSignal) => {
-      all = await submitMany(
+      if (rest) signal.addEventListener('abort', () => reportProgress('waiting for the transactions in flight'))
+      await submitMany(
         { ...sending, signal },
         {
           rest,
           contentsOf: (machine) => {
-            const lines = readTransactionLines(text, machine, nameOf(file))
+            const lines = readTransactionLines(text, machine, nameOf(file), isAuto)
+            given = lines.length
             const trimmed = trimmedLines(lines)
             if (trimmed.length > 0) this.warn(`white space around dependency keys was removed in ${linesText(trimmed)}`)
             return lines
           },
-          done: (sent, total) => {
-            given = total
-            done++
-            if (!hasSucceeded(sent)) unsuccessful++
-            reportProgress(`${done} of ${total}${unsuccessful > 0 ? `, ${unsuccessful} unsuccessful` : ''}`)
+          done: (sent) => {
+            tally.add(sent)
+            const { length } = tally.unsuccessful
+            reportProgress(`${tally.count} of ${given}${length > 0 ? `, ${length} unsuccessful` : ''}`)
             if (this.jsonEnabled()) this.logJsonLine(documentOf(sent))
           },
         },
@@ -169,28 +178,29 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
       await this.steps([{ title: 'Submit transactions', run: (reportProgress) => send(reportProgress, signal) }])
       return signal.aborted
     })
-    const summary = summaryOf(all, performance.now() - startedAt)
+    const summary = tally.summarize(performance.now() - startedAt)
     if (summary.failed > 0) process.exitCode = 3
     else if (summary.refused + summary.rejected > 0) this.markCheckFailed()
     if (this.jsonEnabled()) this.logJsonLine({ summary })
-    else this.printResults(all, summary, isStopped)
+    else this.printResults(tally, summary, isStopped)
     if (!this.jsonEnabled() && rest && rest.left > 0)
-      this.log(`The remaining transactions are in ${restFile}; submit them again with --batch`)
-    if (isStopped) this.stopped(undefined, `${given - all.length} of ${given} transactions were not sent`)
+      this.log(`The remaining transactions are in ${restFile}; submit them again with --batch and --rest`)
+    if (isStopped) this.stopped(undefined, `${given - tally.count} of ${given} transactions were not sent`)
   }
 
-  private printResults(all: readonly SubmitOutcome[], summary: ReturnType<typeof summaryOf>, isStopped: boolean): void {
-    const notSubmitted = all.filter(({ error }) => error?.definite)
+  private printResults(tally: Tally, summary: ReturnType<Tally['summarize']>, isStopped: boolean): void {
+    const others = tally.unsuccessful.toSorted((a, b) => a.line - b.line)
+    const notSubmitted = others.filter(({ error }) => error?.definite)
     const [first] = notSubmitted
-    if (first?.error && notSubmitted.length === all.length && !isStopped)
+    if (first?.error && notSubmitted.length === tally.count && !isStopped)
       throw new MusigError(first.error.code, `nothing was sent: ${first.error.message}`)
-    const unsuccessful = all.filter((sent) => !hasSucceeded(sent) && !notSubmitted.includes(sent))
-    const succeeded = all.filter(hasSucceeded).slice(0, Math.max(0, MAX_LISTED - unsuccessful.length))
+    const unsuccessful = others.filter(({ error }) => !error?.definite)
+    const succeeded = tally.firstSucceeded.slice(0, Math.max(0, MAX_LISTED - unsuccessful.length))
     const shown = [...unsuccessful, ...succeeded]
     if (shown.length > 0) this.table(['line', 'via', ...TRANSACTION_COLUMNS], shown.map(rowOf), NARROW)
     if (summary.accepted > succeeded.length) this.log(`and ${summary.accepted - succeeded.length} more that succeeded`)
     const { sent, accepted, refused, rejected, failed, fast, slow, latencyMs, seconds } = summary
-    const uncertain = all.filter(({ result }) => result?.definite === false).length
+    const uncertain = others.filter(({ result }) => result?.definite === false).length
     const counts: [number, string][] = [
       [accepted, 'succeeded'],
       [refused, 'failed (ordered, but declined by the state machine)'],
@@ -211,22 +221,19 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
   }
 }
 
-function hasSucceeded({ result }: SubmitOutcome): boolean {
-  return result !== undefined && isAccepted(result)
-}
-
 function documentOf({ line, to, txId, result, error }: SubmitOutcome): object {
   return {
     line,
     to,
-    ...(result ?? { txId, error: error && { code: error.code, message: error.message, definite: error.definite } }),
+    ...(result ?? { error: error && { code: error.code, message: error.message, definite: error.definite } }),
+    txId,
   }
 }
 
 function rowOf({ line, to, txId, result, error }: SubmitOutcome): Cell[] {
   const row = result
     ? transactionRow(result)
-    : [txId.slice(0, 8), undefined, undefined, undefined, undefined, undefined, error?.message]
+    : [txId?.slice(0, 8), undefined, undefined, undefined, undefined, undefined, error?.message]
   return [line, to, ...row]
 }
 
@@ -239,23 +246,4 @@ function linesText(lines: readonly number[]): string {
     else ranges.push([line, line])
   }
   return `line${lines.length > 1 ? 's' : ''} ${ranges.map(([first, last]) => (first === last ? first : `${first}–${last}`)).join(', ')}`
-}
-
-function summaryOf(all: readonly SubmitOutcome[], ms: number) {
-  const results = all.flatMap(({ result }) => (result ? [result] : []))
-  const latencies = results.flatMap(({ latencyMs }) => (latencyMs === null ? [] : [latencyMs])).sort((a, b) => a - b)
-  const percentile = (share: number): number | null => latencies[Math.ceil(share * latencies.length) - 1] ?? null
-  const accepted = results.filter(isAccepted).length
-  const rejected = results.filter(({ status }) => status === 'rejected').length
-  return {
-    sent: all.length,
-    accepted,
-    refused: results.length - accepted - rejected,
-    rejected,
-    failed: all.length - results.length,
-    fast: results.filter(({ path }) => path === 'fast').length,
-    slow: results.filter(({ path }) => path === 'slow').length,
-    latencyMs: { p50: percentile(0.5), p99: percentile(0.99) },
-    seconds: Math.round(ms / 10) / 100,
-  }
 }

@@ -7,9 +7,9 @@ const MAX_INPUT_BYTES = 64 * 1024 * 1024
 
 /**
  * Reads a file, or stdin for `-`. Throws `BAD_INPUT` if the input cannot be read or is larger than
- * 64 MiB.
+ * `maxBytes`.
  */
-export async function readInput(file: string): Promise<Uint8Array> {
+export async function readInput(file: string, maxBytes = MAX_INPUT_BYTES): Promise<Uint8Array> {
   if (file === '-' && process.stdin.readableEnded)
     throw new MusigError('BAD_INPUT', 'only one “-” can be read from stdin; give a file for the other')
   const chunks: Buffer[] = []
@@ -18,8 +18,7 @@ export async function readInput(file: string): Promise<Uint8Array> {
     for await (const chunk of file === '-' ? process.stdin : createReadStream(file)) {
       const bytes = Buffer.from(chunk)
       length += bytes.length
-      if (length > MAX_INPUT_BYTES)
-        throw new MusigError('BAD_INPUT', `${nameOf(file)} is larger than ${MAX_INPUT_BYTES} bytes`)
+      if (length > maxBytes) throw new MusigError('BAD_INPUT', `${nameOf(file)} is larger than ${maxBytes} bytes`)
       chunks.push(bytes)
     }
   } catch (error) {
@@ -32,8 +31,8 @@ export async function readInput(file: string): Promise<Uint8Array> {
 /**
  * Reads text from a file or stdin. Throws `BAD_INPUT` if the input is unreadable or not valid text.
  */
-export async function readTextInput(file: string): Promise<string> {
-  return readText(await readInput(file), nameOf(file))
+export async function readTextInput(file: string, maxBytes?: number): Promise<string> {
+  return readText(await readInput(file, maxBytes), nameOf(file))
 }
 
 /**

@@ -15,9 +15,9 @@ import { type Transaction, transactionCodec } from '../core/model/transaction.js
 import { documentsDraft } from './json-document-store.js'
 import { ledgerDraft } from './ledger.js'
 import { type Draft, executable } from './parse-operation-payloads.js'
-import { type MachineName, parseMachineName } from './state-machine-versions.js'
+import { isKeyedMachine, isMachineFile, type MachineName, parseMachineName } from './state-machine-versions.js'
 
-const MAX_LINES = 100_000
+const MAX_LINES = 1_000_000
 
 /** One transaction that was read from a file. */
 export interface TransactionLine {
@@ -30,13 +30,15 @@ export interface TransactionLine {
   content: Draft | Transaction
   /** The JSON from which a new transaction with the same content can be made. */
   json: unknown
+  /** Whether a signer must find the keys of such a new transaction. */
+  findsDeps?: boolean
 }
 
 /**
- * Parses the transactions in a text. `what` names the text in errors. Throws `BAD_INPUT` with the
- * line number.
+ * Parses the transactions in a text. `what` names the text in errors. With `isAuto`, a line without
+ * `deps` counts as having `"deps": "auto"`. Throws `BAD_INPUT` with the line number.
  */
-export function readTransactionLines(text: string, machine: string, what: string): TransactionLine[] {
+export function readTransactionLines(text: string, machine: string, what: string, isAuto = false): TransactionLine[] {
   const { documents } = readJsonDocuments(text, what)
   if (documents.length === 0) throw new MusigError('BAD_INPUT', `${what} holds no transactions`)
   if (documents.length > MAX_LINES)
@@ -45,10 +47,14 @@ export function readTransactionLines(text: string, machine: string, what: string
       `${what} holds ${documents.length} transactions; the limit is ${MAX_LINES}, so split it`,
     )
   const runs = parseMachineName(machine)
+  const canSearch = isMachineFile(machine) && isKeyedMachine(machine)
   const unit = text.trimStart().startsWith('[') ? 'item' : 'line'
   return documents.map(({ json, number }) => {
     try {
-      return { line: number, ...readLine(json as Json, runs) }
+      const object = requireObject(json as Json)
+      const findsDeps =
+        object.deps === 'auto' || (isAuto && object.deps === undefined && object.transaction === undefined)
+      return { line: number, ...(findsDeps ? readAutoLine(object, runs, canSearch) : readLine(object, runs)) }
     } catch (error) {
       if (error instanceof MusigError && (error.code === 'BAD_INPUT' || error.code === 'BAD_ENCODING'))
         throw new MusigError('BAD_INPUT', `${what}, ${unit} ${number}: ${error.message}`, { cause: error })
@@ -86,9 +92,34 @@ export function readTypedJson(bytes: Uint8Array, what: string): Json {
   return readJsonText(readText(bytes, what), what) as Json
 }
 
-function readLine(json: Json, machine: MachineName): Omit<TransactionLine, 'line'> {
+type JsonObject = { [field: string]: Json }
+
+function requireObject(json: Json): JsonObject {
   if (typeof json !== 'object' || json === null || Array.isArray(json))
     throw new MusigError('BAD_INPUT', 'not a JSON object')
+  return json
+}
+
+/** The line's `json` keeps `auto`, so that an import can be resumed without the flag. */
+function readAutoLine(
+  { deps: _, ...json }: JsonObject,
+  machine: MachineName,
+  canSearch: boolean,
+): Omit<TransactionLine, 'line'> {
+  const isOperation = json.payload === undefined && json.transaction === undefined
+  const line = readLine(canSearch && isOperation && 'op' in json ? { payload: json } : json, machine)
+  const saved = { ...(line.json as JsonObject), deps: 'auto' }
+  if (canSearch) return { ...line, json: saved, findsDeps: true }
+  if (isOperation || 'nonce' in line.content) return line
+  if (machine.machine !== 'ledger' && machine.machine !== 'documents')
+    throw new MusigError('BAD_INPUT', 'this state machine does not say which keys it uses; list them in “deps”')
+  return {
+    content: operationDraft(requireObject(readTypedJson(line.content.payload, 'the payload')), machine),
+    json: saved,
+  }
+}
+
+function readLine(json: JsonObject, machine: MachineName): Omit<TransactionLine, 'line'> {
   const { deps = [], payload, transaction, ...rest } = json
   const [beside] = transaction === undefined ? [] : ['version', 'seconds'].filter((guard) => Object.hasOwn(json, guard))
   if (beside !== undefined)
@@ -128,7 +159,7 @@ function payloadText(payload: Json, { machine }: MachineName): string {
 }
 
 /** Returns the payload and keys of an operation of a built-in state machine. Throws `BAD_INPUT`. */
-export function operationDraft(operation: { [field: string]: Json }, { machine, version }: MachineName): Draft {
+export function operationDraft(operation: JsonObject, { machine, version }: MachineName): Draft {
   if (!Object.hasOwn(operation, 'op'))
     throw new MusigError('BAD_INPUT', 'the object needs a “payload” or an “op” field')
   if (machine === 'ledger') return ledgerDraft(operation)

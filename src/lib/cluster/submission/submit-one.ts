@@ -31,7 +31,7 @@ import { findException, readDryRun } from './find-exception.js'
 import { exampleSubmitCommand } from './suggest-command-for-first-transaction.js'
 
 /** The user-supplied part of a transaction: dependency keys and payload. */
-export type TransactionInput = Pick<Transaction, 'deps' | 'payload'>
+type TransactionInput = Pick<Transaction, 'deps' | 'payload'>
 
 /** Like `TransactionInput`, but a signer may have to find the keys. */
 export type OpenInput = Pick<Submission, 'payload'> & { deps: string[] | 'auto' }
@@ -110,12 +110,10 @@ async function submissionOf(
   settings: SubmitSettings,
   { deps, payload }: OpenInput,
 ): Promise<Transaction | Submission> {
-  if (deps === 'auto' && canFindDeps(await findCurrentMachine(connection), payload)) {
-    const { secretKey } = await openSigningKey(connection, settings)
+  const { secretKey } = await openSigningKey(connection, settings)
+  if (deps === 'auto' && canFindDeps(await findCurrentMachine(connection), payload))
     return { deps, depsIfNone: [deps], payload, secretKey }
-  }
-  const make = await createTransactionSigner(connection, settings)
-  return make({ deps: deps === 'auto' ? [deps] : deps, payload })
+  return signNew(connection, secretKey, { deps: deps === 'auto' ? [deps] : deps, payload })
 }
 
 /** Asks one signer what a transaction would do. */
@@ -155,30 +153,24 @@ export function isAccepted({ status, receipt }: Pick<ClientResult, 'status' | 'r
   return status !== 'rejected' && receipt?.ok !== false
 }
 
-/**
- * Returns a function that builds transactions with a random nonce and signs them with the user's
- * key.
- */
-export async function createTransactionSigner(
-  connection: ClusterConnection,
-  settings: SubmitSettings,
-): Promise<(content: TransactionInput) => Transaction> {
-  const { manifest } = connection
-  const key = await openSigningKey(connection, settings)
-  return ({ deps, payload }) => {
-    const bare: Transaction = {
-      deps,
-      payload,
-      client: null,
-      nonce: Uint8Array.from(randomBytes(NONCE_BYTES)),
-      expiry: defaultExpiry(manifest, Math.floor(Date.now() / 1000)),
-      signature: null,
-    }
-    return signTransaction(nodeEd25519, manifest.clusterId, key.secretKey, bare)
+/** Builds a transaction with a random nonce and the default expiry, and signs it. */
+export function signNew(
+  { manifest }: ClusterConnection,
+  secretKey: Uint8Array,
+  { deps, payload }: TransactionInput,
+): Transaction {
+  const bare: Transaction = {
+    deps,
+    payload,
+    client: null,
+    nonce: Uint8Array.from(randomBytes(NONCE_BYTES)),
+    expiry: defaultExpiry(manifest, Math.floor(Date.now() / 1000)),
+    signature: null,
   }
+  return signTransaction(nodeEd25519, manifest.clusterId, secretKey, bare)
 }
 
-function openSigningKey({ folder }: ClusterConnection, { home, as, getPassphrase }: SubmitSettings) {
+export function openSigningKey({ folder }: ClusterConnection, { home, as, getPassphrase }: SubmitSettings) {
   return as === undefined ? clusterClientKey(folder) : namedClientKey(home, as, getPassphrase)
 }
 
@@ -229,7 +221,7 @@ export function withLookupHint(error: MusigError, txId: string, { name }: { name
   )
 }
 
-function rejectedResult(txId: string, reason: string, verified: boolean): ClientResult {
+export function rejectedResult(txId: string, reason: string, verified: boolean): ClientResult {
   return {
     txId,
     batchId: null,
