@@ -30,12 +30,15 @@ export class DepsFinder {
   /** The signers in the order in which they are asked. One that was asked moves to the end. */
   readonly #signers: Endpoint[]
 
+  /** `skipped` moves that many signers to the end. */
   constructor(
     private readonly nodes: NodeConnections,
     private readonly verifier: ResultVerifier | undefined,
     private readonly searches: KeySearches,
+    skipped = 0,
   ) {
     this.#signers = nodes.order()
+    this.#signers.push(...this.#signers.splice(0, skipped % this.#signers.length))
   }
 
   /**

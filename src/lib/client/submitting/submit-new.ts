@@ -148,7 +148,7 @@ export async function prepareTransaction(
   return secretKey ? signTransaction(ed25519, manifest.clusterId, secretKey, transaction) : transaction
 }
 
-export const isKeyedFile = (machine: string) => isMachineFile(machine) && isKeyedMachine(machine)
+const isKeyedFile = (machine: string) => isMachineFile(machine) && isKeyedMachine(machine)
 const hasOperations = (machine: string) => ['ledger', 'documents'].includes(parseMachineName(machine).machine)
 
 /** Whether `deps: 'auto'` can find keys for this state machine and payload. */

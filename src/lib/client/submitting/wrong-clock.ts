@@ -7,6 +7,8 @@ import type { Transaction } from '../../core/model/transaction.js'
 /** Clocks that differ by less than this are not worth a mention. */
 const TOLERATED_SECONDS = 2
 
+export const CLOCK_ADVICE = 'this device’s clock shows'
+
 export function withClockAdvice<E extends Error>(
   error: E,
   { expiry }: Transaction,
@@ -18,6 +20,6 @@ export function withClockAdvice<E extends Error>(
   const isBehind = /past its expiry($|;)/.test(error.message) && leftSeconds > TOLERATED_SECONDS
   const isAhead = error.message.includes('too far ahead') && leftSeconds <= maxLifetimeSeconds(retentionSeconds)
   if (!isBehind && !isAhead) return error
-  const advice = `this device’s clock shows ${now.toISOString()}, which is ${isBehind ? 'behind' : 'ahead of'} the signers’ clocks, so check its date and time`
+  const advice = `${CLOCK_ADVICE} ${now.toISOString()}, which is ${isBehind ? 'behind' : 'ahead of'} the signers’ clocks, so check its date and time`
   return new Rejection(error.kind, `${error.message}; ${advice}`, !error.definite)
 }

@@ -8,7 +8,7 @@ import { describeBudgets } from '../../machines/sandbox-budgets.js'
 const VALUE_CHARACTERS = 200
 
 export function dryRunLines(trial: DryRunResponse & { deps?: string[] }): string[] {
-  const { receipt, changes, undeclaredKey, exception, budget, deps } = trial
+  const { receipt, changes, undeclaredKey, exception, budget, deps, log } = trial
   const show = (value: unknown) => shorten(JSON.stringify(value ?? undefined) ?? 'nothing', VALUE_CHARACTERS)
   return [
     'Dry run on the state of one signer; nothing was ordered or verified.',
@@ -16,6 +16,7 @@ export function dryRunLines(trial: DryRunResponse & { deps?: string[] }): string
     ...(receipt.ok ? [`Succeeds with ${show(receipt.result)}`] : labelled('Fails: ', receipt.reason)),
     ...(undeclaredKey === null ? [] : [`Undeclared key: ${undeclaredKey} (add it to --deps, or use --deps auto)`]),
     ...(exception ? exceptionLines(exception) : []),
+    ...(Array.isArray(log) ? ['Log:', ...log.map((line) => `  ${typeof line === 'string' ? line : show(line)}`)] : []),
     changes.length === 0 ? 'Changes: none' : 'Changes:',
     ...changes.map(({ key, before, after }) => `  ${key}: ${show(before)} → ${show(after)}`),
     ...(budget ? [`Used:   ${describeBudgets(budget.used)}`, `Budget: ${describeBudgets(budget.limit)}`] : []),

@@ -6,7 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import type { Submission } from '../../client/submitting/submit-new.js'
 import { explainUnknownOutcome, rejectionReason } from '../../client/submitting/unknown-outcome.js'
-import { kindOfReason, rejectionIn } from '../../contract/rejection.js'
+import { isAboutExpiry } from '../../client/connections/retry-policy.js'
+import { CLOCK_ADVICE } from '../../client/submitting/wrong-clock.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import type { ClusterConnection } from '../open-cluster-client.js'
 import { rejectedResult, type SubmitResult, type SubmitSettings, submitSigned, withLookupHint } from './submit-one.js'
@@ -63,7 +64,7 @@ export class RetryingSubmitter {
       if (!(error instanceof MusigError) || (error.code !== 'REJECTED' && error.code !== 'BAD_INPUT')) throw error
       const result = { ...rejectedResult('', rejectionReason(error), false), definite: true }
       this.#lastResultAt = performance.now()
-      if (rejectionIn(error)?.kind === 'expiry') this.#stopAfterExpiry()
+      if (isAboutExpiry(error)) this.#stopAfterExpiry()
       return { ...unsent, result }
     }
   }
@@ -76,15 +77,13 @@ export class RetryingSubmitter {
     const { connection, settings } = this
     const { manifest, folder } = connection
     const [txId, to] = [transactionId(manifest.clusterId, transaction), this.#signerAt(turn)]
-    let [again, attempts] = [isRepeat, 0]
+    let again = isRepeat
     const outcome = await this.#retry((timeoutMs, last) => {
       again ||= last?.definite === false
-      attempts++
       // With fair order, naming a signer would keep the client from sending to all.
       const signer = manifest.order === 'fair' ? settings.to : last ? this.#signerAt(turn) : to
       return submitSigned(connection, transaction, { to: signer, wait: settings.wait, timeoutMs, again })
     })
-    if (!isRepeat && attempts === 1 && isAboutExpiry(outcome)) this.#stopAfterExpiry()
     if (outcome instanceof MusigError) {
       const hidesEarlierAttempt = outcome.definite && again
       return {
@@ -94,6 +93,7 @@ export class RetryingSubmitter {
       }
     }
     this.#lastResultAt = performance.now()
+    if (!isRepeat && outcome.status === 'rejected' && outcome.reason?.includes(CLOCK_ADVICE)) this.#stopAfterExpiry()
     const { via = to, ...result } = outcome
     return { txId, to: via, result }
   }
@@ -138,10 +138,4 @@ function asClusterError(error: unknown): MusigError {
 
 function notSent(reason: string): MusigError {
   return new MusigError('UNREACHABLE', `not sent, because ${reason}`)
-}
-
-function isAboutExpiry(outcome: MusigError | SubmitResult): boolean {
-  if (outcome instanceof MusigError) return (rejectionIn(outcome)?.kind ?? 'invalid') !== 'invalid'
-  const reason = outcome.status === 'rejected' ? (outcome.reason ?? '') : ''
-  return kindOfReason(reason) === 'expiry' || reason.startsWith('past its expiry; ')
 }

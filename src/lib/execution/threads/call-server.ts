@@ -115,6 +115,8 @@ export class CallServer {
         fetchValue: (key) => present(this.fetchValue, 'a way to fetch values')(key),
         begin: (call, index = 0, txId) => this.#begin(call, index, txId),
         failed: (call, error, txId) => this.#failed(call, error, txId),
+        // A program's output arrives apart from its responses, and could be that of another call.
+        recordOutput: () => (this.#program ? () => [] : this.#output.record()),
         locate: (error) => this.#lines.framesOf(error),
       })
     } catch (error) {

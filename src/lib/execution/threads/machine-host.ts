@@ -16,6 +16,8 @@ export interface MachineHost {
   readonly callMemory: Buffer
   /** In the sandbox, blocks until the thread's owner has sent the latest value of a key. */
   readonly fetchValue: (key: string) => string | undefined
+  /** Copies what the code prints, until the returned function is called for the lines. */
+  recordOutput(): () => string[]
   /** Returns the frames of an error's stack that are in the user's sources. */
   locate(error: unknown): string[]
   /**

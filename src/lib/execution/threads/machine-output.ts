@@ -9,10 +9,13 @@ const LAST_LINES = 10
 /** A line of the native stack trace that follows a fatal error of V8. */
 const NATIVE_FRAME = /^ ?\d+: 0x[0-9a-f]+/
 
+const describeOmitted = (lines: number) => `(${lines} more lines were omitted)`
+
 export class MachineOutput {
   #line = ''
   #recent: string[] = []
   #window = { since: 0, lines: 0, dropped: 0 }
+  #recording: { lines: string[]; dropped: number } | undefined
 
   constructor(private readonly forward: (line: string) => void) {}
 
@@ -26,6 +29,7 @@ export class MachineOutput {
       if (words === '') continue
       if (!NATIVE_FRAME.test(words)) this.#recent.push(words.trim())
       this.#forwardWithinLimit(words, now)
+      this.#addToRecording(line.length > MAX_CHARACTERS ? `${words.slice(0, -1)}…` : words)
     }
     this.#recent = this.#recent.slice(-LAST_LINES)
   }
@@ -33,6 +37,24 @@ export class MachineOutput {
   /** Ends an unfinished line. */
   flush(): void {
     this.write('\n')
+  }
+
+  /** Copies the first lines from now on, whatever the rate. The returned function ends that. */
+  record(): () => string[] {
+    this.flush()
+    const recording = { lines: [], dropped: 0 }
+    this.#recording = recording
+    return () => {
+      this.flush()
+      this.#recording = undefined
+      return recording.dropped > 0 ? [...recording.lines, describeOmitted(recording.dropped)] : recording.lines
+    }
+  }
+
+  #addToRecording(line: string): void {
+    if (!this.#recording) return
+    if (this.#recording.lines.length < MAX_LINES) this.#recording.lines.push(line)
+    else this.#recording.dropped++
   }
 
   /** The recent line that most likely explains a crash. */
@@ -45,7 +67,7 @@ export class MachineOutput {
     const { dropped } = this.#window
     if (now - this.#window.since > WINDOW_MS) {
       this.#window = { since: now, lines: 0, dropped: 0 }
-      if (dropped > 0) this.forward(`(${dropped} more lines were omitted)`)
+      if (dropped > 0) this.forward(describeOmitted(dropped))
     }
     if (this.#window.lines++ < MAX_LINES) this.forward(line)
     else this.#window.dropped++
