@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
+import { isAboutExpiry } from '../../client/connections/retry-policy.js'
 import type { Submission } from '../../client/submitting/submit-new.js'
 import { explainUnknownOutcome, rejectionReason } from '../../client/submitting/unknown-outcome.js'
-import { isAboutExpiry } from '../../client/connections/retry-policy.js'
 import { CLOCK_ADVICE } from '../../client/submitting/wrong-clock.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import type { ClusterConnection } from '../open-cluster-client.js'

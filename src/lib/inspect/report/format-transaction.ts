@@ -151,7 +151,9 @@ export function transactionRow(data: TransactionData): (string | number | undefi
 function positionText({ batchId, position, index, status }: TransactionData): string {
   // A table cuts this text, and a long reserved key would hide the application's keys.
   const rank = (key: string) => Number(key.startsWith('musig:'))
-  const heights = Object.entries(position).sort(([a], [b]) => rank(a) - rank(b)).map(([key, height]) => `${key} ${height}`)
+  const heights = Object.entries(position)
+    .sort(([a], [b]) => rank(a) - rank(b))
+    .map(([key, height]) => `${key} ${height}`)
   if (heights.length === 0 && status !== 'executed') return ''
   // After garbage collection, only the receipt remains.
   if (heights.length === 0) return batchId !== null && index === null ? 'garbage-collected' : 'none (no keys)'
