@@ -17,6 +17,8 @@ const ANNOUNCE_TIMEOUTS = 2
 const CUT_TIMEOUTS = 2
 const TURN_TIMEOUTS = 3
 const MIN_REST_TIMEOUTS = 36
+/** The rota begins this many turns into a stall, which lets a slow honest ballot finish first. */
+const TURNS_BEFORE_ROTA = 3
 /** These turns allow for signers that have noticed the stall at different times. */
 const SPARE_TURNS = 2
 /** Durations, in hop timeouts: of a ballot during a cut, and between two checks. */
@@ -150,11 +152,12 @@ export class Backstop {
       const cut = because('suspect', signersOf(suspects))
       return cut.length > 0 ? { cut, endsAt: now + turnMs - overdueMs } : undefined
     }
+    const rotaMs = overdueMs - TURNS_BEFORE_ROTA * turnMs
     const rota = rotaOf(manifest.n, byzantineBound)
     // The cause may be a slow network, which needs time without any cut.
-    const roundMs = (1 + rota.length + SPARE_TURNS) * turnMs
+    const roundMs = (rota.length + SPARE_TURNS) * turnMs
     const restMs = Math.max(roundMs, MIN_REST_TIMEOUTS * recoveryTimeoutMs)
-    if (overdueMs % (roundMs + restMs) >= roundMs) return undefined
+    if (rotaMs < 0 || rotaMs % (roundMs + restMs) >= roundMs) return undefined
     const number = Math.floor(timeMs / turnMs)
     const set = present(rota[number % rota.length], 'a turn of the rota')
     // While other signers are down, the quorum needs the last ones of the set, so these change.
@@ -182,7 +185,7 @@ export class Backstop {
       BALLOT_HOPS * timeoutFactor * manifest.timing.hopTimeoutMs,
       (now - this.#cut.since) / 4,
     )
-    const announceMs = ANNOUNCE_TIMEOUTS * timeoutFactor * manifest.timing.recoveryTimeoutMs
+    const announceMs = ANNOUNCE_TIMEOUTS * manifest.timing.recoveryTimeoutMs
     const room = { paced: THRESHOLDS.recoveryWindow, announced: THRESHOLDS.recoveryWindow / 2 }
     for (const [batchId, { heldMs, publicMs, ballot, ballotMs }] of this.#detector.waits) {
       const known = heldMs > 0 && journal.undecided.has(batchId) && journal.get(batchId)

@@ -24,6 +24,7 @@ export interface StallSuspect {
 }
 
 export interface Wait {
+  /** For how long this signer has held the batch. Time counts less while timeouts are extended. */
   heldMs: number
   /** For how long every honest signer has been bound to get the batch, if that is so. */
   publicMs?: number
@@ -69,9 +70,10 @@ export class StallDetector {
    */
   get suspects(): StallSuspect[] {
     const { journal, manifest, faultySigners, self } = this.ctx
+    const overdueMs = OVERDUE_TIMEOUTS * manifest.timing.recoveryTimeoutMs
     const counts = new Map<number, number>()
     for (const [batchId, { heldMs }] of this.waits) {
-      const known = heldMs >= this.overdueAfterMs && journal.undecided.has(batchId) && journal.get(batchId)
+      const known = heldMs >= overdueMs && journal.undecided.has(batchId) && journal.get(batchId)
       if (!known || this.ballots.isBehindOn(batchId)) continue
       counts.set(known.batch.initiator, (counts.get(known.batch.initiator) ?? 0) + 1)
     }
@@ -91,7 +93,7 @@ export class StallDetector {
       if (!open.has(batchId)) this.waits.delete(batchId)
       wait.ballotMs += elapsedMs
       if (isCatchingUp) continue
-      wait.heldMs += elapsedMs
+      wait.heldMs += elapsedMs / this.ctx.timeoutFactor
       if (wait.publicMs !== undefined) wait.publicMs += elapsedMs
     }
     const awaited = new Set([...journal.fences, ...journal.waiting.keys()])
