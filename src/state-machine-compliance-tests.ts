@@ -16,5 +16,6 @@ export {
   TestKit,
   type TestKitOptions,
   type TestReadOptions,
+  type TestSecretOptions,
   type TestSubmitOptions,
 } from './lib/test-kit/test-kit.js'

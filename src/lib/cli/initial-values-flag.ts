@@ -1,4 +1,5 @@
 /** The flag `--initial-values` of the commands that create a cluster. */
+import { printWarning } from './base-command.js'
 import { fileFlag } from './path-flags.js'
 import type { PublicKeyFinder } from './read-initial-values.js'
 
@@ -13,5 +14,8 @@ export const initialValuesFlag = {
 /** Reads the file of the flag, if it is given. The parsers are loaded on demand. */
 export async function initialValuesOf(file: string | undefined, findPublicKey: PublicKeyFinder) {
   if (file === undefined) return undefined
-  return (await import('./read-initial-values.js')).readInitialValues(file, findPublicKey)
+  const values = await (await import('./read-initial-values.js')).readInitialValues(file, findPublicKey)
+  const warning = (await import('../machines/initial-grants.js')).explainUnknownKeys(values)
+  if (warning) printWarning(warning)
+  return values
 }

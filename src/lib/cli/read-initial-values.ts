@@ -1,9 +1,11 @@
 /** Parses a JSON or YAML file of initial values (state-machines.md, *Initial values*). */
+
 import { dirname } from 'node:path'
 import { isNode, isScalar, type Node, type Scalar, visit, type YAMLSeq } from 'yaml'
 import { survivesParsing } from '../base/detect-ambiguous-json.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import { readJsonText } from '../base/text-decoding.js'
+import { GRANTS_PREFIX } from '../machines/grants.js'
 import { parseYaml, plainOf, throwAt, withErrorLocation } from './read-flags-from-yaml.js'
 import { nameOf, readTextInput } from './read-input.js'
 
@@ -80,7 +82,13 @@ async function readYaml(text: string, file: string, publicKeyOf: (name: string) 
       const { source = '', value } = node
       if (node.tag === PUBLIC_KEY_TAG) references.push(node)
       if (node.type === 'PLAIN' && source.includes(PUBLIC_KEY_TAG))
-        refuse(node, `${PUBLIC_KEY_TAG} cannot be a part of a text`, 'write the digits from: musig keys show NAME')
+        refuse(
+          node,
+          `${PUBLIC_KEY_TAG} cannot be a part of a text`,
+          source.startsWith(GRANTS_PREFIX)
+            ? `indent it on a line below “${GRANTS_PREFIX}”`
+            : 'write the digits from: musig keys show NAME',
+        )
       if (typeof value !== 'number' || source === String(value)) return
       if (PLAIN_NUMBER.test(source) && survivesParsing(source)) return
       const problem = `the number ${excerpt(source)} would become ${value}`

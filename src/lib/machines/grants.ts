@@ -22,8 +22,9 @@ export function isReader(name: string): boolean {
 }
 
 /** Returns the keys whose values decide what the user with this public key may read. */
-export function grantsKeysOf(publicKey: string): [own: string, shared: string] {
-  return [GRANTS_PREFIX + publicKey, GRANTS_PREFIX + ALL_USERS]
+export function grantsKeysOf(publicKey: string | undefined): string[] {
+  const shared = GRANTS_PREFIX + ALL_USERS
+  return publicKey === undefined ? [shared] : [GRANTS_PREFIX + publicKey, shared]
 }
 
 /**
@@ -67,7 +68,7 @@ export function validateGrants(key: string, value: unknown): string | undefined 
  * Whether a user may read a key or a query path, given the grants under `grantsKeysOf(publicKey)`.
  * The path of a range is its prefix followed by a star.
  */
-export function mayRead(publicKey: string, grants: readonly string[], path: string): boolean {
+export function mayRead(publicKey: string | undefined, grants: readonly string[], path: string): boolean {
   // The prefix of a customer who takes the name `musig` would otherwise cover everybody's timers.
   const reserved = [GRANTS_PREFIX, TIMER_PREFIX].find((prefix) => reaches(path, prefix)) ?? ''
   const covers = (grant: string) =>

@@ -6,6 +6,7 @@ import { MusigError } from '../base/errors.js'
 import { parseExactly } from '../base/json-depth.js'
 import { jsonPayload } from '../client/submitting/submit-new.js'
 import { checkDataVersion } from '../cluster/reconfiguration/check-data-version.js'
+import { entriesOf } from '../cluster/state-export/initial-values.js'
 import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
 import { EPOCH_KEY, normalizeKeys } from '../core/model/dependency-keys.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
@@ -17,6 +18,7 @@ import { migratedEntries, oldStateIn } from '../execution/versions/migrate-entri
 import { introducesGrants, withoutGrantsKeys } from '../execution/versions/migrate-grants.js'
 import { idOf } from '../machines/compliance-test-harness.js'
 import { grantsIn, grantsKeysOf, mayRead } from '../machines/grants.js'
+import { explainHidden, isAlwaysDefault, isListing, listedKeysOf } from '../machines/hidden-values.js'
 import type { KeyRange, StoredEntry, Timer } from '../machines/keyed-state-machine.js'
 import { NONCE_BYTES } from '../machines/new-transaction.js'
 import type { Receipt } from '../machines/state-machine.js'
@@ -52,8 +54,15 @@ export interface TestSubmitOptions {
 
 /** Who reads in a test. */
 export interface TestReadOptions {
-  /** Reads with the role `user` as this user, and throws `BAD_INPUT` if the user has no grant. */
+  /** Reads with the role `user` as this user, and throws `BAD_INPUT` if a signer would refuse. */
   as?: string | undefined
+}
+
+/** The sender of a guess, and the states that it must not be able to tell apart. */
+export interface TestSecretOptions {
+  as?: string | undefined
+  /** Two or more sets of stored values, which should lead the transaction into different branches. */
+  secrets: readonly Readonly<Record<string, Json>>[]
 }
 
 /** A timer that has fired, with the receipt of its handler. */
@@ -101,30 +110,51 @@ export class TestKit {
    * too.
    */
   submit(payload: unknown, { as, deps = 'auto' }: TestSubmitOptions = {}): Receipt {
-    const bytes = payload instanceof Uint8Array ? payload : jsonPayload(payload)
-    if (bytes.length > LIMITS.payloadBytes)
-      throw new MusigError(
-        'BAD_INPUT',
-        `the payload has ${bytes.length} bytes, but may have only ${LIMITS.payloadBytes}`,
-      )
-    const client = as === undefined ? null : fromHex(publicKeyOf(as))
-    const unkeyed = this.#newTransaction(bytes, client)
+    const unkeyed = this.#newTransaction(payload, as)
     const transaction = deps === 'auto' ? this.#withFoundKeys(unkeyed) : signed(unkeyed, clientKeys(deps))
     const reason = this.#version.machine.check(transaction)
     return reason === undefined ? this.#execute(transaction).receipt : { ok: false, reason }
+  }
+
+  /**
+   * Throws `CHECK_FAILED` unless a transaction uses the same keys, in the same order, under each
+   * secret. Its sender could otherwise test a guess for free, with a key search or by leaving out a
+   * key. The state does not change.
+   */
+  assertSameKeys(payload: unknown, { as, secrets }: TestSecretOptions): void {
+    const unkeyed = this.#newTransaction(payload, as)
+    const [first = [], ...others] = secrets.map((values) =>
+      this.#withValues(values, () => this.#findKeys(unkeyed, this.#timeMs)),
+    )
+    const index = others.findIndex((keys) => JSON.stringify(keys) !== JSON.stringify(first))
+    if (index >= 0)
+      throw new MusigError(
+        'CHECK_FAILED',
+        `the transaction uses the keys ${JSON.stringify(first)} under secrets[0], but ${JSON.stringify(others[index])} under secrets[${index + 1}]; read all of them before branching on the secret`,
+      )
+    if (others.length === 0 || !secrets.some((values) => first.some((key) => Object.hasOwn(values, key))))
+      throw new MusigError(
+        'BAD_INPUT',
+        `there is nothing to compare; give two or more secrets for keys that the transaction uses, which are ${JSON.stringify(first)}`,
+      )
   }
 
   /** Returns the stored value of a key, or undefined. */
   get<T = Json>(key: string, { as }: TestReadOptions = {}): T | undefined {
     if (as !== undefined) this.#requireGrant(as, key)
     const [entry] = this.#version.machine.entries([key])
+    if (entry && as !== undefined && this.#isHidden(key)) throw new MusigError('BAD_INPUT', explainHidden(key))
     return entry && (parseExactly(entry[1]) as T)
   }
 
   /** Answers a path as `musig query` does, or returns undefined for “not found”. */
   query<T = Json>(path: string, { as }: TestReadOptions = {}): T | undefined {
     if (as !== undefined) this.#requireGrant(as, path)
-    return this.#version.machine.query(path) as T | undefined
+    const answer = this.#version.machine.query(path)
+    const listsValues = as !== undefined && isListing(path) && !this.#isHidden(path)
+    if (listsValues && listedKeysOf(answer).some((key) => this.#isHidden(key)))
+      throw new MusigError('BAD_INPUT', explainHidden(path))
+    return answer as T | undefined
   }
 
   /** Moves the clock forward, and fires each timer that becomes due on the way, at its own time. */
@@ -182,12 +212,35 @@ export class TestKit {
       throw new MusigError('BAD_INPUT', `the application has not granted “${path}” to the user “${user}”`)
   }
 
+  #isHidden(path: string): boolean {
+    return !isAlwaysDefault(path) && !this.#version.machine.isDefaultPath(path)
+  }
+
+  #withValues<T>(values: Readonly<Record<string, Json>>, run: () => T): T {
+    const { machine, name } = this.#version
+    const entries = entriesOf({ file: 'secrets', json: values }, name)
+    const before = new Map(entries.map(([key]) => [key, machine.entries([key])[0]?.[1]]))
+    machine.write(new Map(entries))
+    try {
+      return run()
+    } finally {
+      machine.write(before)
+    }
+  }
+
   #fire(timer: Timer): FiredTimer[] {
     const { receipt, writes } = this.#execute(firingOf(timer, this.#nextNonce, null))
     return writes.length === 0 ? [] : [{ ...timer, receipt }]
   }
 
-  #newTransaction(payload: Uint8Array, client: Uint8Array | null): Transaction {
+  #newTransaction(given: unknown, user: string | undefined): Transaction {
+    const payload = given instanceof Uint8Array ? given : jsonPayload(given)
+    if (payload.length > LIMITS.payloadBytes)
+      throw new MusigError(
+        'BAD_INPUT',
+        `the payload has ${payload.length} bytes, but may have only ${LIMITS.payloadBytes}`,
+      )
+    const client = user === undefined ? null : fromHex(publicKeyOf(user))
     const expiry = defaultExpiry(CLUSTER, Math.floor(this.#timeMs / 1000))
     return { deps: [], payload, client, nonce: this.#nextNonce, expiry, signature: null }
   }
@@ -198,18 +251,18 @@ export class TestKit {
    * attempt, so the kit searches on both sides of the present.
    */
   #withFoundKeys(unkeyed: Transaction): Transaction {
-    const first = signed(unkeyed, this.#findKeys(unkeyed, this.#timeMs + 1))
+    const first = signed(unkeyed, this.#findKeys(unkeyed, this.#timeMs + 1).sort(compareText))
     if (this.#timeMs === 0 || this.#try(this.#taskOf(first)).undeclaredKey === undefined) return first
-    return signed(unkeyed, this.#findKeys(unkeyed, this.#timeMs - 1))
+    return signed(unkeyed, this.#findKeys(unkeyed, this.#timeMs - 1).sort(compareText))
   }
 
-  /** As at a signer, the transaction has neither a signature nor a batch yet. */
+  /** In the order of use. As at a signer, the transaction has neither a signature nor a batch yet. */
   #findKeys(unkeyed: Transaction, timeMs: number): string[] {
     for (let found: string[] = []; ; ) {
-      const deps = found.length > 0 ? found : [PLACEHOLDER_KEY]
+      const deps = found.length > 0 ? found.toSorted(compareText) : [PLACEHOLDER_KEY]
       const { transaction, position } = this.#taskOf({ ...unkeyed, deps })
       const { undeclaredKey } = this.#try({ transaction, position: { ...position, batchId: NO_BATCH, timeMs } })
-      if (undeclaredKey === undefined) return deps
+      if (undeclaredKey === undefined) return found.length > 0 ? found : deps
       if (undeclaredKey === EPOCH_KEY || !isDependencyKey(undeclaredKey))
         throw new MusigError('BAD_INPUT', `the transaction uses the key “${undeclaredKey}”, which it cannot declare`)
       if (found.length === LIMITS.keysPerTransaction)
@@ -217,7 +270,7 @@ export class TestKit {
           'BAD_INPUT',
           `the transaction uses more than ${found.length} keys, such as “${undeclaredKey}”; use fewer, and derive none from position.txId, which changes with the keys`,
         )
-      found = [...found, undeclaredKey].sort(compareText)
+      found = [...found, undeclaredKey]
     }
   }
 

@@ -15,6 +15,7 @@ import { writeExportFile } from '../../execution/state-export-file.js'
 import { checkMachineFile } from '../../execution/state-machine-loader.js'
 import { keyedBuiltIn } from '../../machines/built-in-machines.js'
 import { isGrantsKey, validateGrants } from '../../machines/grants.js'
+import { expandReaders } from '../../machines/initial-grants.js'
 import { digestOfEntries } from '../../machines/keyed-state-digest.js'
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
 import { hasGrants, isKeyedMachine, newestName } from '../../machines/state-machine-versions.js'
@@ -101,7 +102,8 @@ export function entriesOf({ file, json }: InitialValues, machine: string): Store
     throw refuse('it must map at least one key to its value, as in {"admin": "ab12…"} or “admin: ab12…”')
   if (Reflect.get(json, 'format') === 'musig-state') throw refuse('it is a state export; give it with --genesis')
   const entries = new Map<string, string>()
-  for (const [typed, value] of Object.entries(json)) {
+  const given = Object.entries(json)
+  for (const [typed, value] of hasGrants(machine) ? given.flatMap(expandReaders) : given) {
     const key = normalizeKey(typed, `${file}: the key`)
     if (key === EPOCH_KEY) throw refuse(`the key “${key}” is reserved`)
     if (entries.has(key)) throw refuse(`the key “${key}” appears twice, in different spellings; leave one out`)

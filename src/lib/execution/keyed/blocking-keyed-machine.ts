@@ -21,6 +21,7 @@ export interface BlockingKeyedMachine extends InMemoryKeyedMachine {
   watch: MachineMonitor
   /** Runs a task on the given entries, and changes nothing. */
   dryRun(task: Task, entries: readonly StoredEntry[]): DryRunResult
+  isDefaultPath(path: string): boolean
   dataFormat(): DataFormat
   close(): void
 }
@@ -60,6 +61,7 @@ export async function startBlockingKeyedMachine(
     watch,
     dryRun: (task: Task, entries: readonly StoredEntry[]) =>
       (run((group) => group.addDryRun(task, entries)) as { result: DryRunResult }).result,
+    isDefaultPath: (path: string) => (run((group) => group.addIsDefaultPath(path)) as { result: boolean }).result,
     dataFormat: () => thread.callBlocking('dataFormat'),
     close: () => thread.close(),
   })

@@ -58,9 +58,7 @@ export interface KeyedFunctions {
   check(transaction: Transaction): Eventually<string | undefined>
   apply(transaction: Transaction, position: Position, read: (key: string) => StoredValue): Eventually<KeyedResult>
   keysOf(path: string): Eventually<QueryReads>
-  /**
-   * Whether the state machine's `keysOf`, which must exist, leaves a path to the default queries.
-   */
+  /** Whether the state machine leaves a path to the default queries. A program must have `keysOf`. */
   isDefaultPath(path: string): Eventually<boolean>
   query(path: string, entries: readonly StoredEntry[]): Eventually<unknown>
   migrate(key: string, value: string): Eventually<StoredEntry[] | undefined>
@@ -130,7 +128,7 @@ function moduleFunctions(
     check: application.check,
     apply: application.apply,
     keysOf: application.keysOf,
-    isDefaultPath: (path) => returnsNothing(() => (exports as unknown as KeyedStateMachine).keysOf?.(path)),
+    isDefaultPath: (path) => (machine.keysOf ? returnsNothing(() => machine.keysOf?.(path)) : !machine.query),
     query: (path, entries) => readEntries(application.startQuery(path), entries),
     migrate: (key, value) => application.migrate?.(key, value),
     migrateSnapshot: (snapshot) => application.migrateSnapshot?.(snapshot),

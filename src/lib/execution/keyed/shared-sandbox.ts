@@ -29,8 +29,8 @@ export async function openInSharedSandbox(code: MachineCode): Promise<BlockingKe
     shared.instances.delete(machine)
     closeIfUnused(shared)
   }
-  const { watch, dryRun, dataFormat } = shared.host
-  return Object.assign(machine, { watch, dryRun, dataFormat, close })
+  const { watch, dryRun, isDefaultPath, dataFormat } = shared.host
+  return Object.assign(machine, { watch, dryRun, isDefaultPath, dataFormat, close })
 }
 
 function setLatest(shared: SharedSandbox | undefined): void {
