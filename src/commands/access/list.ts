@@ -1,7 +1,11 @@
 /** `musig access list`: lists the holders of API tokens, and the admitted peers. */
+
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { readAccess } from '../../lib/node/api/token-file.js'
+import { type Quota, quotasOf } from '../../lib/node/api/users/quotas.js'
+
+const describe = ({ bytes, workMs }: Quota) => `${bytes || 'any'} bytes, ${workMs || 'any'} ms`
 
 export default class AccessList extends MusigCommand {
   static override summary = 'List the holders of API tokens with their roles and limits, and the admitted peers.'
@@ -13,15 +17,33 @@ export default class AccessList extends MusigCommand {
   async run(): Promise<object> {
     const { flags } = await this.parse(AccessList)
     const { tokens: known, peers } = readAccess(flags.file)
-    const tokens = known.map(({ name, role, perSecond = 0, origins = [] }) => {
-      return { name, role, perSecond, origins }
+    const tokens = known.map((token) => {
+      const { name, role, perSecond = 0, origins = [], readOnly } = token
+      const hasQuotas = role === 'user' && !readOnly
+      return {
+        name,
+        role,
+        perSecond,
+        origins,
+        ...(readOnly && { readOnly }),
+        ...(hasQuotas && { quotas: quotasOf(token) }),
+      }
     })
     if (tokens.length === 0) this.log(`There are no tokens in ${flags.file}; create one with: musig access add NAME`)
     else
       this.table(
         ['name', 'role', 'per second', 'web pages'],
-        tokens.map(({ name, role, perSecond, origins }) => [name, role, perSecond || 'any', origins.join(' ')]),
+        tokens.map(({ name, role, perSecond, origins, readOnly }) => [
+          name,
+          readOnly ? `${role}, read-only` : role,
+          perSecond || 'any',
+          origins.join(' '),
+        ]),
       )
+    const quotaRows = tokens.flatMap(({ name, quotas }) =>
+      quotas ? [[name, describe(quotas.account), describe(quotas.guests)]] : [],
+    )
+    if (quotaRows.length > 0) this.table(['quota per second', 'each account', 'all guests'], quotaRows)
     if (peers.length > 0)
       this.table(
         ['peer', 'key'],

@@ -1,24 +1,34 @@
 /** Which connection a full API server gives up, and the limits that follow from the process. */
+
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type IncomingMessage } from 'node:http'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { limitConnections } from '../../../src/lib/node/api/connection-limit.js'
+import { present } from '../../../src/lib/base/errors.js'
+import { connectionOf, limitConnections } from '../../../src/lib/node/api/connection-limit.js'
 import { MIN_DESCRIPTORS, sharesOf } from '../../../src/lib/system/process-limits.js'
 
 const MIB = 2 ** 20
 const UPGRADE = 'Connection: Upgrade\r\nUpgrade: websocket'
 
-/** A server for four connections. It answers only subscriptions, and requests for `/refused`. */
+/** A server for four connections, which never responds. A path is `/CALLER` or `/CALLER/kept`. */
 async function smallServer() {
-  const server = createServer(({ url }, response) => {
-    if (url === '/api/events') response.write('retry: 1\n')
-    // The response never finishes, as if its client did not read it.
-    if (url === '/refused') response.writeHead(401)
-  })
+  const server = createServer()
   limitConnections(server, { apiConnections: 4, linkConnections: 2 })
-  server.on('upgrade', ({ url }, socket) => (url === '/refused' ? socket.end() : undefined))
+  const onRequest = (request: IncomingMessage) => {
+    const [connection, [, name, isKept]] = [
+      present(connectionOf(request), 'a connection'),
+      String(request.url).split('/'),
+    ]
+    if (name) connection.caller = [name]
+    try {
+      if (isKept) connection.keep()
+    } catch (error) {
+      assert.match(String(error), 'limit of 3 open requests')
+    }
+  }
+  server.on('request', onRequest).on('upgrade', onRequest)
   const accepted = new Map<string, Socket>()
   const clients: Socket[] = []
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -50,9 +60,8 @@ function testDisplacement(title: string, first: [string, string?, string?][], ex
     try {
       for (const connection of first) assert.equal(await open(...connection), [])
       const closed: string[] = []
-      for (const name of expected) closed.push(...(await open(`instead of ${name}`, 'POST /')))
+      for (const name of expected) closed.push(...(await open(`instead of ${name}`, 'POST /writer/kept')))
       assert.equal(closed, expected)
-      assert.equal(await open('one too many'), ['one too many'])
     } finally {
       close()
     }
@@ -74,12 +83,24 @@ testDisplacement(
 testDisplacement(
   'subscribers stay, but refused subscribers and refused submissions do not',
   [
-    ['refused WebSocket', 'GET /refused', UPGRADE],
-    ['refused submission', 'POST /refused'],
-    ['WebSocket', 'GET /', UPGRADE],
-    ['events', 'GET /api/events'],
+    ['refused WebSocket', 'GET /', UPGRADE],
+    ['refused submission', 'POST /'],
+    ['WebSocket', 'GET /writer/kept', UPGRADE],
+    ['events', 'GET /writer/kept'],
   ],
-  ['refused WebSocket', 'refused submission'],
+  ['refused WebSocket', 'refused submission', 'instead of refused submission'],
+)
+
+testDisplacement(
+  'connections without a token displace each other, and not an older one of a customer',
+  [['customer', 'POST /ann', 'Content-Length: 1'], ['first'], ['second'], ['third']],
+  ['first', 'second'],
+)
+
+testDisplacement(
+  'requests that wait leave room for a new connection, and give way to another caller',
+  ['1', '2', '3', 'refused'].map((name) => [name, 'POST /greedy/kept']),
+  ['refused', '3'],
 )
 
 test('connections and workers fit into the descriptors and the memory of the process', () => {

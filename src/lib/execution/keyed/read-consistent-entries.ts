@@ -3,11 +3,13 @@
  * that had started when the query began. The query waits only for the unfinished tasks on keys that
  * it actually reads, and no task waits for the query.
  */
+
 import { compareText } from '../../base/bytes.js'
 import type { MusigError } from '../../base/errors.js'
 import { MAX_QUERY_READ_BYTES } from '../../machines/guard-keyed-machine.js'
 import { type EntryReader, isKeyRange, type QueryReads } from '../../machines/keyed-application.js'
 import type { KeyRange, StoredValue } from '../../machines/keyed-state-machine.js'
+import type { FairSeats } from '../../system/fair-seats.js'
 import { unlessAborted } from '../../system/unless-aborted.js'
 import type { UncommittedState } from './uncommitted-state.js'
 
@@ -33,6 +35,8 @@ export interface ReadLimits {
   hold(size: number): void
   /** Ends the waits for tasks. */
   signal?: AbortSignal | undefined
+  /** A range is read on one of these, as the signal's caller. */
+  seats?: FairSeats | undefined
 }
 
 /** A value as it is after the started tasks, or why the query cannot have it. */
@@ -58,6 +62,7 @@ export async function readConsistentEntries<Result>(
 
 class Read {
   readonly #cancels: (() => void)[] = []
+  #leaveSeat: (() => void) | undefined
 
   constructor(
     private readonly state: UncommittedState,
@@ -83,11 +88,20 @@ class Read {
 
   /** Merges the stored entries of a range with those that tasks have changed or will change. */
   async range({ limit, ...range }: KeyRange, reader: EntryReader<unknown>): Promise<void> {
+    const { seats, signal } = this.limits
+    if (seats && signal) this.#leaveSeat = await seats.take(signal)
     const keys = [...this.state.writtenKeys(), ...(this.tasks?.busyKeys() ?? [])].filter((key) => isIn(range, key))
     const changed = [...new Set(keys)].sort(compareText).map((key): LaterEntry => [key, this.#outcomeOf(key)])
     let left = limit ?? Number.POSITIVE_INFINITY
     const add = (key: string, value: StoredValue) => value === undefined || (reader.add(key, value) && --left > 0)
-    const addChanged = async ([key, outcome]: LaterEntry) => add(key, valueIn(await this.#await(outcome)))
+    const addChanged = async ([key, outcome]: LaterEntry) => {
+      // Ranges behind one slow transaction would otherwise keep all others from being read.
+      const leavesSeat = seats && signal && outcome instanceof Promise && this.tasks?.isBusy(key)
+      if (leavesSeat) this.#leaveSeat?.()
+      const value = valueIn(await this.#await(outcome))
+      if (leavesSeat) this.#leaveSeat = await seats.take(signal)
+      return add(key, value)
+    }
     let next = 0
     const view = this.state.store.viewLatest(range.prefix)
     try {
@@ -112,6 +126,7 @@ class Read {
   }
 
   end(): void {
+    this.#leaveSeat?.()
     for (const cancel of this.#cancels) cancel()
   }
 

@@ -35,7 +35,7 @@ export function ifGranted(pathsIn: (url: URL) => readonly string[]): UserGuard {
     const limitMs = Math.max(MIN_QUERY_MS, wholeNumber(context.url, 'timeoutMs', API_LIMITS.readMs, API_LIMITS.waitMs))
     if (grants.check(paths) !== 'granted') {
       // A new customer's grant may have been executed only at other signers so far.
-      await context.reads.awaitLinearizable(grants.keys, limitMs).catch((error: unknown) => {
+      await context.reads.awaitLinearizable(grants.keys, limitMs, context.caller()).catch((error: unknown) => {
         throw error instanceof MusigError && error.code === 'TIMED_OUT' ? unknownGrantsError() : error
       })
       await grants.require(paths, limitMs)

@@ -27,14 +27,17 @@ class NotGranted extends HttpError {
 }
 
 export class UserGrants {
-  readonly keys: readonly [own: string, shared: string]
-  /** What each of the two keys held after a number of batches. */
+  readonly keys: readonly string[]
+  /** What each of these keys held after a number of batches. */
   readonly #latest: ({ batches: number; grants: readonly string[] } | undefined)[] = []
 
-  /** All users of a node share `parsed`, which has recent long lists by their stored text. */
+  /**
+   * All users of a node share `parsed`, which has recent long lists by their stored text. Without
+   * `publicKey`, only the grants to all count, so a banned customer gains nothing from a public token.
+   */
   constructor(
     private readonly state: Pick<NodeStatusSource, 'executor' | 'results' | 'manifest'>,
-    private readonly publicKey: string,
+    private readonly publicKey: string | undefined,
     private readonly parsed: Map<string, readonly string[]>,
   ) {
     this.keys = grantsKeysOf(publicKey)
@@ -42,7 +45,7 @@ export class UserGrants {
 
   /** Whether the user has a grant of its own. Undefined if the state cannot be read now. */
   get hasOwn(): boolean | undefined {
-    const own = this.#isSupported ? this.#read(0, this.state.executor.executedBatches) : []
+    const own = this.publicKey && this.#isSupported ? this.#read(0, this.state.executor.executedBatches) : []
     return own && own.length > 0
   }
 
@@ -55,13 +58,14 @@ export class UserGrants {
       return new NotGranted(paths, 'the state machine has no grants, which need the sandbox engine quickjs4')
     let refused = paths
     // The shared key comes last, so that a slow transaction on it delays no read of a user's own data.
-    for (const index of [0, 1] as const) {
+    for (const index of this.keys.keys()) {
       const grants = this.#read(index, batches)
       if (!grants) return 'unknown'
       refused = refused.filter((path) => !mayRead(this.publicKey, grants, path))
       if (refused.length === 0) return 'granted'
     }
-    return new NotGranted(refused, `the application has not granted that to the key ${this.publicKey}`)
+    const reader = this.publicKey ? `the key ${this.publicKey}` : 'all users, and this token is read-only; sign in'
+    return new NotGranted(refused, `the application has not granted that to ${reader}`)
   }
 
   /** Throws unless the paths are granted after all started batches, which a read can include. */
@@ -91,10 +95,10 @@ export class UserGrants {
     return hasGrants(this.state.executor.runtime.name ?? this.state.manifest.machine)
   }
 
-  #read(index: 0 | 1, batches: number): readonly string[] | undefined {
+  #read(index: number, batches: number): readonly string[] | undefined {
     const latest = this.#latest[index]
     if (latest?.batches === batches) return latest.grants
-    const text = this.state.results.values.read([this.keys[index]], batches)?.[0]?.text
+    const text = this.state.results.values.read(this.keys.slice(index, index + 1), batches)?.[0]?.text
     if (text === undefined) return undefined
     const grants =
       text === null
