@@ -1,7 +1,7 @@
 /** Lets a caller that may read everything see what a given user would get (reference/users.md). */
 import { MusigError } from '../../../base/errors.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
-import { LOCAL_CALLER } from '../caller.js'
+import { LOCAL_CALLER } from '../../../system/fair-shares.js'
 import { HttpError } from '../request-validation.js'
 import type { Handler } from '../route-handlers.js'
 import type { UserGuard } from './route-guards.js'
@@ -25,6 +25,7 @@ export function withUserParameter(guard: UserGuard, handler: Handler): Handler {
       grants: new UserGrants(context.node.state, publicKey, new Map()),
       caller: LOCAL_CALLER,
       payer: LOCAL_CALLER,
+      quota: { bytes: 0, workMs: 0 },
       charge: () => undefined,
       recentSenders: new Map(),
     }
