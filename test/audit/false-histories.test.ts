@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { test } from 'uvu'
 import { Dice } from '../../scripts/fault-tests/general/dice.js'
+import { MEMORY_SHARE } from '../../src/lib/audit/epoch-check.js'
 import type { HistoryOptions, ValidHistory } from '../../src/lib/audit/history-verdict.js'
 import { utf8 } from '../../src/lib/base/bytes.js'
 import { toCbor } from '../../src/lib/base/codec.js'
@@ -111,7 +112,8 @@ const FAULTY_FILES: Record<string, [() => Files, RegExp]> = {
 
 for (const [change, [make, reason]] of Object.entries(FAULTY_FILES))
   test(`refused even without a head: ${change}`, async () => {
-    const { epoch, file } = await refused(make(), reason)
+    const { epoch, file, inconclusive } = await refused(make(), reason)
+    assert.equal(inconclusive, change.endsWith('another cluster'))
     assert.equal(epoch, EPOCH)
     assert.ok(file?.endsWith(epochFileName(EPOCH)))
   })
@@ -139,6 +141,13 @@ test('the files of several nodes fill each other’s gaps, in any order of their
   reversed.delete(epochFileName(2))
   const { anchored, caveats } = await accepted([reversed, ...h.written.folders.slice(1)], { head })
   assert.deepEqual([anchored, caveats], [true, []])
+})
+
+test('too little memory for the waiting batches is no finding against the files', async () => {
+  const { waiting } = MEMORY_SHARE
+  MEMORY_SHARE.waiting = 0
+  const verdict = await refused(h.files, /exceeds the memory/).finally(() => Object.assign(MEMORY_SHARE, { waiting }))
+  assert.ok(verdict.inconclusive)
 })
 
 test('a head must match the state too, and nothing after it counts', async () => {

@@ -2,8 +2,18 @@
 // time limit: 300 s
 /** `musig verify history` on the files of a real cluster, with real signatures and the sandbox. */
 import assert from 'node:assert/strict'
-import { appendFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
 import { test } from 'uvu'
 import {
   loadCrypto,
@@ -50,7 +60,7 @@ let failedId = ''
 test.before(async () => {
   await cluster.good([
     ...['cluster', 'up', '-n', '4', '--pack', '4', '--tolerance', '1/3', '--retention', '1d', '--peers', '1'],
-    ...['--sink', `history:${at('history')}`, '--machine', cluster.file('1.mjs', APPLICATION)],
+    ...['--sink', `history:${at('history')},base-every=1s`, '--machine', cluster.file('1.mjs', APPLICATION)],
     ...['--initial-values', cluster.file('values.json', '{"sum":10}')],
   ])
   cpSync(join(cluster.home, 'clusters/default/manifest.json'), at('manifest.json'))
@@ -125,7 +135,7 @@ test('a history that ends in a halt is refused, and the run continues once the r
   cpSync(at('history'), at('halted'), { recursive: true, filter: (path) => !/[234]\.epoch/.test(path) })
   assert.match(
     (await cluster.here(offline('halted', '--work', at('work')))).stdout,
-    /INVALID in epoch 1: .*no later file repairs/,
+    /INCONCLUSIVE in epoch 1: .*no later file repairs/,
   )
   assert.match((await cluster.good(offline('history', '--work', at('work'), '--head', live.head))).stdout, /^Valid:/)
 })
@@ -162,6 +172,36 @@ test('a genesis state with an unknown state machine is blamed on its file', asyn
   const file = at('changed/genesis.jsonl')
   writeFileSync(file, readFileSync(file, 'utf8').replace(/"machine":"[^"]*"/, '"machine":"ledger/99"'))
   assert.equal(Object(await verifyHistory(genesis(), at('changed'))).file, file)
+})
+
+test('accidents in copying are named, and not called invalid', async () => {
+  const [code, epoch] = [at(`changed/machines/${await digestOf('1.mjs')}.mjs`), at('changed/0000000001.epoch')]
+  const accidents: [() => void, RegExp][] = [
+    [() => writeFileSync(code, APPLICATION.replaceAll('\n', '\r\n')), /line endings/],
+    [() => writeFileSync(`${epoch}.gz`, gunzipSync(readFileSync(`${epoch}.gz`))), /decompressed/],
+    [() => rmSync(`${epoch}.gz`), /has a gap.*--from/],
+    [() => renameSync(`${epoch}.gz`, epoch), /decompressed/],
+  ]
+  for (const [happen, cause] of accidents) {
+    cpSync(at('history'), at('changed'), { recursive: true })
+    happen()
+    // No home can be created below a file.
+    const { stdout } = await cluster.here(offline('changed', '--head', live.head, '--home', at('1.mjs/home')))
+    assert.match(stdout, /^INCONCLUSIVE/)
+    assert.match(stdout, cause)
+  }
+  await cluster.refused(offline('.', '--head', live.head), 2, 'NOT_FOUND', /no file of an epoch.*subfolder/)
+})
+
+test('a period needs neither the genesis state nor the first code, and the verdict gives its dates', async () => {
+  cpSync(at('history'), at('early'), { recursive: true, filter: (path) => !/[34]\.epoch/.test(path) })
+  const early = (await cluster.good(offline('early', '--key=sum'))).stdout
+  assert.match(early, /from \d{4}-.* to \d{4}-.*Later transactions are not.*lower bound.*migration.*Z or later/s)
+  const unneeded = new RegExp(`[012]\\.epoch|genesis|${await digestOf('1.mjs')}`)
+  cpSync(at('history'), at('late'), { recursive: true, filter: (path) => !unneeded.test(path) })
+  const from = String(/full head.*/.exec(early))
+  const { stdout } = await cluster.good(offline('late', '--from', from, '--head', live.head, '--key=sum'))
+  assert.match(stdout, /^Valid: executing the epochs 3 to 4.*not cover the epochs 0 to 2.*2 versions.*-32.*-27/s)
 })
 
 test('the verdict names the repairs', () => {
@@ -242,6 +282,9 @@ test('a cluster with the guard, no pruning and a whole-state machine closes an e
   const { stdout } = await cluster.good(['verify', 'history', at('shared'), '--export', at('whole.jsonl')])
   assert.match(stdout, /^Valid: executing epoch 0 .*batches that have no keys/s)
   assert.equal((await cluster.document(['verify', 'state', at('whole.jsonl')]))['isConfirmed'], true)
+  await cluster.good(['cluster', 'renew'])
+  const later = await cluster.good(['verify', 'history', at('shared'), '--from', String(/full head.*/.exec(stdout))])
+  assert.match(later.stdout, /^Valid: executing epoch 1 /)
 })
 
 test.run()

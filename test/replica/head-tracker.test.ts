@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { test } from 'uvu'
 import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
-import type { HistorySource } from '../../src/lib/replica/history/closed-epochs.js'
+import type { PastSource } from '../../src/lib/replica/history/epoch-past.js'
 import { HeadTracker } from '../../src/lib/replica/history/head-tracker.js'
 import type { ReplicaOptions } from '../../src/lib/replica/options.js'
 import { systemClock } from '../../src/lib/system/clock.js'
@@ -17,12 +17,12 @@ test('a whole-state machine has a head while it is busy, but none before a pendi
   const runtime = { canCapture: false, pendingSteps: 0 }
   const executor = { runtime, machine: {}, queue: { onCommit: () => {} }, executedBatches: 0, reportedDigest: DIGEST }
   const heads = new HeadTracker(
-    { executor, journal: { logs: new KeyLogs(DIGEST) } } as unknown as HistorySource,
+    { executor, journal: { logs: new KeyLogs(DIGEST) } } as unknown as PastSource,
     { config: { store }, clock: systemClock } as ReplicaOptions,
   )
-  assert.equal((await heads.computeAtEndOf(0))?.stateDigest, DIGEST)
+  assert.equal((await heads.capture(0))?.stateDigest, DIGEST)
   runtime.pendingSteps = 1
-  assert.equal(await heads.computeAtEndOf(1), undefined)
+  assert.equal(await heads.capture(1), undefined)
 })
 
 test.run()

@@ -1,13 +1,18 @@
 /** `musig verify history`: verifies the files of a history sink, and executes them again. */
+
+import { once } from 'node:events'
 import { Flags } from '@oclif/core'
 import { fetchHead } from '../../lib/audit/cluster-head.js'
-import { verdictLines } from '../../lib/audit/format-verdict.js'
-import { auditHistory } from '../../lib/audit/history-audit.js'
+import { keyLines, verdictLines } from '../../lib/audit/format-verdict.js'
+import { auditIntoList } from '../../lib/audit/history-audit.js'
 import type { HistoryProgress, HistoryVerdict } from '../../lib/audit/history-verdict.js'
+import { VersionList } from '../../lib/audit/version-list.js'
 import { present } from '../../lib/base/errors.js'
+import { jsonText, type Painted, paint, plainJson } from '../../lib/base/sanitize-output.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, fileFlag, folderFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { readJsonInput } from '../../lib/cli/read-input.js'
+import { printResult } from '../../lib/cli/terminal-output.js'
 import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 
@@ -15,11 +20,12 @@ import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 const PROGRESS_LINE_MS = 5_000
 
 export default class VerifyHistory extends MusigCommand {
-  static override summary = 'Verify a cluster’s whole history offline, and execute every transaction again.'
+  static override summary = 'Verify a cluster’s history offline, and execute every transaction again.'
   static override description =
-    'Takes the folders that nodes have written with --sink history:DIR. Verifies the chain of epochs, their completeness, all certificates, approvals and clients’ signatures, and runs the application on them. Only a trusted head shows that no epoch was dropped from the end, or rewritten with retired keys. With --manifest and without --cluster, no node is contacted. See docs/operating/history.md. Exit code 1: the history is invalid, or lacks the transaction of --tx.'
+    'Takes the folders that nodes have written with --sink history:DIR. Verifies the chain of epochs, their completeness, all certificates, approvals and clients’ signatures, and runs the application on them. Only a trusted head shows that no epoch was dropped from the end, or rewritten with retired keys. With --manifest and without --cluster, no node is contacted. See docs/operating/history.md. Exit code 1: the history is invalid, the audit is inconclusive, or the transaction of --tx is not found.'
   static override examples = [
     '<%= config.bin %> verify history history --manifest manifest.json --head "$(cat head.txt)"',
+    '<%= config.bin %> verify history history --from "$(cat may.txt)" --head "$(cat june.txt)"',
     '<%= config.bin %> verify history from-ann from-ben --cluster bank --work audit',
     '<%= config.bin %> verify history history --key lot:vase --json',
     '<%= config.bin %> verify history history --export state.jsonl --export-epoch 12',
@@ -36,6 +42,10 @@ export default class VerifyHistory extends MusigCommand {
     head: Flags.string({
       description: 'A trusted head, as “cluster status” shows it. The history must reach it, and is read up to it.',
       helpValue: 'EPOCH:ORDER:STATE',
+    }),
+    from: Flags.string({
+      description: 'A trusted full head. The audit starts from a base, and covers only the epochs after this head.',
+      helpValue: 'FULL-HEAD',
     }),
     cluster: Flags.string({
       description:
@@ -63,17 +73,20 @@ export default class VerifyHistory extends MusigCommand {
     }),
   }
 
-  async run(): Promise<object> {
+  async run(): Promise<object | undefined> {
     const { argv, flags } = await this.parse(VerifyHistory)
     const folders = argv.map((folder) => pathOf(String(folder)))
     const crypto = loadCrypto()
-    const location = { home: this.home(flags), cluster: flags.cluster ?? (process.env['MUSIG_CLUSTER'] || 'default') }
     const given = flags.manifest === undefined ? undefined : await readJsonInput(flags.manifest)
+    const isOffline = given !== undefined && (flags.cluster === undefined || flags.head !== undefined)
+    // An auditor's home may be read-only, and an offline audit needs nothing from it.
+    const home = isOffline ? '' : this.home(flags)
+    const location = { home, cluster: flags.cluster ?? (process.env['MUSIG_CLUSTER'] || 'default') }
     const genesis = verifiedManifest(given, location, crypto.bls, 0)
-    const isOffline = given !== undefined && flags.cluster === undefined
     const options = {
       crypto,
       head: flags.head ?? (isOffline ? undefined : await fetchHead(location, genesis, folders)),
+      from: flags.from,
       workFolder: flags.work,
       key: flags.key,
       txId: flags.tx,
@@ -81,12 +94,36 @@ export default class VerifyHistory extends MusigCommand {
       exportEpoch: flags['export-epoch'],
       allowUnsandboxed: flags['allow-unsandboxed'],
     }
-    const verdict = await this.interruptible((signal) =>
-      this.showProgress((onProgress) => auditHistory(genesis, folders, { ...options, signal, onProgress })),
-    )
-    if (!verdict.valid || verdict.transaction === null) this.markCheckFailed()
-    if (!this.jsonEnabled()) for (const line of verdictLines(verdict, options)) this.log(line)
-    return verdict
+    const versions = new VersionList()
+    try {
+      const verdict = await this.interruptible((signal) =>
+        this.showProgress((onProgress) =>
+          auditIntoList(genesis, folders, { ...options, signal, onProgress }, versions),
+        ),
+      )
+      if (!verdict.valid || verdict.transaction === null) this.markCheckFailed()
+      if (!this.jsonEnabled()) for (const line of verdictLines(verdict, options)) this.log(line)
+      if (!verdict.valid || flags.key === undefined) return verdict
+      for (const text of this.describeVersions(verdict, flags.key, versions)) {
+        printResult(text)
+        if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain')
+      }
+      return undefined
+    } finally {
+      await versions.close()
+    }
+  }
+
+  /** Yields the output in pieces, because the versions may not fit in memory. */
+  private *describeVersions(verdict: HistoryVerdict, key: string, versions: VersionList): Iterable<Painted> {
+    if (!this.jsonEnabled()) {
+      for (const line of keyLines(key, versions)) yield paint(line)
+      return
+    }
+    yield plainJson(jsonText(this.toSuccessJson(verdict), 2).replace(/\n}$/, ',\n  "versions": ['))
+    let left = versions.length
+    for (const version of versions) yield plainJson(`    ${jsonText(version)}${--left > 0 ? ',' : ''}`)
+    yield plainJson('  ]\n}')
   }
 
   private async showProgress(
@@ -98,7 +135,7 @@ export default class VerifyHistory extends MusigCommand {
       verdict = await verify(({ stage, epoch, lastEpoch, transactions }) => {
         const isDue = performance.now() >= lineAt + PROGRESS_LINE_MS
         if (isDue) lineAt = performance.now()
-        const work = stage === 'chain' ? 'checking its approvals' : `${transactions} transactions executed`
+        const work = stage === 'chain' ? 'checking its file' : `${transactions} transactions executed`
         report(`epoch ${epoch} of ${lastEpoch}: ${work}`, isDue)
       })
     }

@@ -2,46 +2,55 @@
 import type { Json } from '../base/canonical-json.js'
 import { MusigError, present } from '../base/errors.js'
 import { contentOf } from '../contract/transaction-content.js'
+import { isReconfiguration } from '../core/model/dependency-keys.js'
+import type { Batch } from '../core/model/transaction.js'
 import type { Executor } from '../execution/executor.js'
 import type { StartedBatch } from '../execution/started-batch.js'
 import type { StoredValue } from '../machines/keyed-state-machine.js'
 import { isFiring } from '../machines/timers.js'
 import type { HistoryOptions, HistoryTransaction, KeyVersion, ValidHistory } from './history-verdict.js'
 
-/** The versions wait in memory, because none may be shown before the whole history is verified. */
-const MAX_VERSIONS_MIB = 128
-
 export class Answers {
-  readonly #versions: KeyVersion[] = []
-  #versionBytes = 0
+  /** Whether an answer has a time that is only a lower bound. */
+  hasLowerBound = false
+  #times: Pick<ValidHistory, 'firstTimeMs' | 'lastTimeMs'> = { firstTimeMs: null, lastTimeMs: null }
   #value: StoredValue
   /** The key's value after each task of a batch. A commit shows only the last one. */
   readonly #written = new WeakMap<StartedBatch, Map<number, StoredValue>>()
   #transaction: HistoryTransaction | null = null
-  #problem: string | undefined
+  #error: unknown
 
-  /** The executor must be at the genesis state. */
+  /** The executor must be at the start of `firstEpoch`. */
   constructor(
     private readonly executor: Executor,
     private readonly questions: Pick<HistoryOptions, 'key' | 'txId'>,
+    private readonly firstEpoch: number,
+    private readonly onVersion: (version: KeyVersion) => void,
   ) {
     const { key, txId } = questions
+    executor.queue.onCommit((executed) => this.#noteTime(executed))
     if (txId !== undefined) executor.queue.onCommit((_, __, ___, batch) => this.#findTransaction(txId, batch))
     if (key === undefined) return
-    this.#addVersion('genesis', executor.machine.values?.get(key), () => null)
+    this.#addVersion(firstEpoch === 0 ? 'genesis' : 'base', executor.machine.values?.get(key), () => null)
     executor.queue.onStart = (batch) => this.#watchTasks(key, batch)
     executor.queue.onCommit((_, __, ___, batch) => this.#findVersions(key, batch))
   }
 
   /** Throws `BAD_INPUT` if a question has no complete answer. */
-  result(): Pick<ValidHistory, 'versions' | 'transaction'> {
+  result(): Pick<ValidHistory, 'transaction' | 'firstTimeMs' | 'lastTimeMs'> {
     const { key, txId } = this.questions
     if (key !== undefined && !this.executor.machine.values)
       throw new MusigError('BAD_INPUT', 'a whole-state machine has no versions of a key; export its state instead')
-    if (this.#problem !== undefined) throw new MusigError('BAD_INPUT', this.#problem)
-    return {
-      ...(key !== undefined && { versions: this.#versions }),
-      ...(txId !== undefined && { transaction: this.#transaction }),
+    if (this.#error) throw this.#error
+    return { ...this.#times, ...(txId !== undefined && { transaction: this.#transaction }) }
+  }
+
+  #noteTime({ batch, timeMs = 1000 * batch.time, value }: StartedBatch['executed']): void {
+    if (!hasOwnTime(batch) || value.untimely) return
+    const { firstTimeMs, lastTimeMs } = this.#times
+    this.#times = {
+      firstTimeMs: Math.min(timeMs, firstTimeMs ?? timeMs),
+      lastTimeMs: Math.max(timeMs, lastTimeMs ?? 0),
     }
   }
 
@@ -49,8 +58,12 @@ export class Answers {
     for (const [index, txId] of batch.executed.batch.txIds.entries()) {
       if (!txId.startsWith(prefix) || !batch.outcomes[index]) continue
       this.#transaction ??= describeTransaction(batch, index)
+      this.hasLowerBound ||= this.#transaction.isTimeLowerBound === true
       if (this.#transaction.txId !== txId)
-        this.#problem ??= `both ${this.#transaction.txId} and ${txId} begin with ${prefix}; give more digits`
+        this.#error ??= new MusigError(
+          'BAD_INPUT',
+          `both ${this.#transaction.txId} and ${txId} begin with ${prefix}; give more digits`,
+        )
     }
   }
 
@@ -77,16 +90,24 @@ export class Answers {
   }
 
   #addVersion(cause: KeyVersion['cause'], value: StoredValue, describe: () => HistoryTransaction | null): void {
-    if (value === this.#value || this.#problem !== undefined) return
+    if (value === this.#value || this.#error) return
     this.#value = value
     const transaction = describe()
-    const epoch = transaction?.epoch ?? 0
+    const epoch = transaction?.epoch ?? Math.max(0, this.firstEpoch - 1)
     const version = { cause, epoch, ...(value !== undefined && { value: JSON.parse(value) as Json }), transaction }
-    this.#versions.push(version)
-    this.#versionBytes += JSON.stringify(version).length
-    if (this.#versionBytes > MAX_VERSIONS_MIB * 1024 * 1024)
-      this.#problem = `the versions of the key exceed ${MAX_VERSIONS_MIB} MiB in epoch ${epoch}; verify up to an earlier head, or export the state of single epochs`
+    this.hasLowerBound ||= transaction?.isTimeLowerBound === true
+    try {
+      this.onVersion(version)
+    } catch (error) {
+      // The execution queue would take it for a failure of the application.
+      this.#error = error
+    }
   }
+}
+
+/** Other batches inherit the time of earlier ones, however long ago those were (TIME-7, TIME-8). */
+function hasOwnTime({ keys }: Batch): boolean {
+  return keys.length > 0 && !isReconfiguration(keys)
 }
 
 function describeTransaction({ executed, outcomes }: StartedBatch, index: number): HistoryTransaction {
@@ -99,6 +120,7 @@ function describeTransaction({ executed, outcomes }: StartedBatch, index: number
     batchId: batch.id,
     // The execution time is 0 until the cluster's first batch with keys.
     timeMs: (timesMs?.[index] ?? timeMs) || 1000 * batch.time,
+    ...(timeMs && !hasOwnTime(batch) ? { isTimeLowerBound: true } : {}),
     ...contentOf(present(batch.transactions[index], 'a transaction')),
     receipt: JSON.parse(JSON.stringify(receipt)),
   }

@@ -1,19 +1,25 @@
 /** Says what the verdict on a valid history does not cover. */
 import type { Epochs } from '../core/journal/epochs.js'
 import { decodeReconfiguration } from '../core/model/reconfiguration.js'
+import { isKeyedMachine, isMachineFile } from '../machines/state-machine-versions.js'
 import { describeEpochs } from '../replica/history/epoch-file.js'
 import type { ValidHistory } from './history-verdict.js'
 
-export interface Coverage extends Pick<ValidHistory, 'anchored' | 'epoch' | 'resumedEpochs' | 'transaction'> {
+export interface Coverage
+  extends Pick<ValidHistory, 'anchored' | 'firstEpoch' | 'epoch' | 'resumedEpochs' | 'transaction'> {
   epochs: Epochs
   /** The latest epoch that has a file. */
   lastFileEpoch: number
   /** The first epoch of this run that ended with a version 1 reconfiguration. */
   unclosedEpoch: number | undefined
+  /** Whether an answer has a time that is only a lower bound. */
+  hasLowerBound: boolean
 }
 
 export function listCaveats({
   anchored,
+  firstEpoch,
+  hasLowerBound,
   epoch,
   resumedEpochs,
   epochs,
@@ -22,6 +28,19 @@ export function listCaveats({
   transaction,
 }: Coverage): string[] {
   const caveats: string[] = []
+  if (firstEpoch > 0)
+    caveats.push(
+      `The audit does not cover ${describeEpochs(0, firstEpoch - 1)}. It takes the state after that from a base, which matches the starting head.`,
+    )
+  const { machine } = epochs.manifestOf(firstEpoch) ?? epochs.first
+  if (firstEpoch > 0 && isMachineFile(machine) && !isKeyedMachine(machine))
+    caveats.push(
+      'The application computes its own digest, so the base’s state is checked only as far as that digest covers it.',
+    )
+  if (hasLowerBound)
+    caveats.push(
+      'The time of a reconfiguration, such as a migration, or of a batch without keys is only a lower bound: it is that of an earlier transaction.',
+    )
   if (!anchored)
     caveats.push(
       `No head was given, so two things are not excluded: that epochs after ${epoch} were dropped, and that holders of a past quorum’s keys have reordered or rewritten the history from their epoch on.`,
@@ -39,14 +58,14 @@ export function listCaveats({
   // Nodes ignore a listed transaction that they have pruned, but the verifier runs it on the new code.
   const repaired = epochs.reconfigurations
     .map((one) => decodeReconfiguration(one.transaction))
-    .flatMap(({ epoch: next, step }) => (step.type === 'repair' ? next - 1 : []))
+    .flatMap(({ epoch: next, step }) => (step.type === 'repair' && next > firstEpoch ? next - 1 : []))
   if (repaired.length > 0)
     caveats.push(
       `These epochs end with a repair: ${repaired.join(', ')}. The transactions that a repair lists run on its code, and only the approval of a quorum says that they had no result before.`,
     )
   if (resumedEpochs > 0)
     caveats.push(
-      `An earlier run has verified ${describeEpochs(0, resumedEpochs - 1)}. Those files were not read again.`,
+      `An earlier run has verified ${describeEpochs(firstEpoch, firstEpoch + resumedEpochs - 1)}. Those files were not read again.`,
     )
   if (lastFileEpoch > epoch)
     caveats.push(`The files go on to epoch ${lastFileEpoch}, but those after the head were not read.`)

@@ -2,6 +2,7 @@
  * The checks on one epoch's messages that a peer does not make. A peer leaves the validity of a
  * batch to the signers, ignores what it does not need, and waits silently for what is missing.
  */
+import { getHeapStatistics } from 'node:v8'
 import type { Id } from '../base/bytes.js'
 import type { Crypto } from '../bls/backend.js'
 import type { Journal } from '../core/journal/journal.js'
@@ -13,15 +14,23 @@ import type { Message } from '../core/model/message.js'
 import { validateReconfiguration } from '../core/model/reconfiguration.js'
 import { validateRetentionInBatch } from '../core/model/retention.js'
 import { type Batch, validateClientSignature } from '../core/model/transaction.js'
+import { processLimits } from '../system/process-limits.js'
+import { Inconclusive } from './refusal.js'
 import type { PlannedEpoch } from './replay-plan.js'
 
-/** In a node's file, only the batches of one cycle wait for later ones. They stay in memory. */
-const MAX_WAITING = { batches: 16_384, bytes: 256 * 1024 * 1024 }
+/**
+ * The batches of a dependency cycle wait in memory, and one Byzantine signer can make a cycle as
+ * large as the honest nodes can hold. Only this machine's memory may therefore limit them.
+ */
+export const MEMORY_SHARE = { waiting: 0.25, heap: 0.85 }
+/** So few batches are not the cause of a full heap. */
+const FEW_BATCHES = 64
 
 export class EpochCheck {
   /** The sizes of the batches that the peer has received and not ordered. */
   readonly #waiting = new Map<Id, number>()
   #waitingBytes = 0
+  readonly #maxWaitingBytes = MEMORY_SHARE.waiting * processLimits().memoryBytes
   /** The batches of this epoch that an interrupted run has ordered, and that the file has yet to show. */
   readonly #orderedEarlier: Set<Id>
 
@@ -33,7 +42,7 @@ export class EpochCheck {
     this.#orderedEarlier = new Set(journal.logs.from(journal.epochStartPosition))
   }
 
-  /** Returns why the peer must not get this message, or undefined. */
+  /** Returns why the peer must not get this message, or undefined. Throws `Inconclusive`. */
   admit(message: Message, bytes: number, isLast: boolean): string | undefined {
     if (message.type === 'closed')
       return isLast ? this.#validateClosing(message.closing) : 'the file goes on after its closing certificate'
@@ -45,8 +54,7 @@ export class EpochCheck {
     if (this.#waiting.has(batch.id) || this.journal.isExecuted(batch.id)) return `the batch ${batch.id} occurs twice`
     this.#waiting.set(batch.id, bytes)
     this.#waitingBytes += bytes
-    if (this.#waiting.size > MAX_WAITING.batches || this.#waitingBytes > MAX_WAITING.bytes)
-      return `a batch is missing: ${this.#waiting.size} batches with ${this.#waitingBytes} bytes wait for a predecessor`
+    this.#requireMemory()
     return this.#validateBatch(batch) ?? (isLast ? this.#validateEnd(batch) : undefined)
   }
 
@@ -60,6 +68,16 @@ export class EpochCheck {
     if (ending === undefined)
       return isLast ? 'a batch is missing, so the epoch’s reconfiguration is never executed' : undefined
     return isLast ? this.#validateEnd(this.journal.get(ending)?.batch) : 'the file goes on after the end of its epoch'
+  }
+
+  #requireMemory(): void {
+    const heap = this.#waiting.size > FEW_BATCHES ? getHeapStatistics() : undefined
+    const isHeapFull = heap && heap.used_heap_size > MEMORY_SHARE.heap * heap.heap_size_limit
+    if (!isHeapFull && this.#waitingBytes <= this.#maxWaitingBytes) return
+    throw new Inconclusive(
+      this.planned,
+      `${this.#waiting.size} batches with ${this.#waitingBytes} bytes wait for a later one, which exceeds the memory; ${isHeapFull ? 'raise NODE_OPTIONS=--max-old-space-size=MEGABYTES' : 'use a machine with more memory'}, or try another copy in case this one lacks a batch`,
+    )
   }
 
   #validateBatch(batch: Batch): string | undefined {

@@ -5,7 +5,7 @@ import { BEING_REPAIRED } from '../execution/execution-queue.js'
 import { EpochCheck } from './epoch-check.js'
 import { withEpochFile } from './epoch-reader.js'
 import type { OfflinePeer } from './offline-peer.js'
-import { decodeAt, type Place, Refusal } from './refusal.js'
+import { decodeAt, Inconclusive, type Place, Refusal } from './refusal.js'
 import type { PlannedEpoch, ReplayPlan } from './replay-plan.js'
 
 /** The peer gets no further frame while this many batches are ordered and not executed. */
@@ -90,7 +90,8 @@ export class EpochFeeder {
     if (!isStuck()) return
     for (const [digest, refusal] of this.plan.missingCode) if (queue.halt.blocked?.includes(digest)) throw refusal
     const [fatal] = queue.halt.fatal
-    throw new Refusal(
+    // The cluster may have halted here too, or this machine has less time or memory than its nodes.
+    throw new Inconclusive(
       place,
       fatal
         ? `the application fails at the transaction ${fatal.txId} (${fatal.reason}), and no later file repairs it`

@@ -1,23 +1,28 @@
 /** Describes the verdict on a history for a terminal. */
 import { describeEpochs } from '../replica/history/epoch-file.js'
-import type { HistoryOptions, HistoryTransaction, HistoryVerdict, KeyVersion } from './history-verdict.js'
+import type { HistoryOptions, HistoryTransaction, HistoryVerdict, KeyVersion, ValidHistory } from './history-verdict.js'
 
-export function verdictLines(verdict: HistoryVerdict, { key, txId }: HistoryOptions): string[] {
+export function verdictLines(verdict: HistoryVerdict, { txId }: HistoryOptions): string[] {
   if (!verdict.valid)
     return [
-      `INVALID in epoch ${verdict.epoch}: ${verdict.reason}`,
+      `${verdict.inconclusive ? 'INCONCLUSIVE' : 'INVALID'} in epoch ${verdict.epoch}: ${verdict.reason}`,
       ...(verdict.file === null ? [] : [field('file', verdict.file)]),
     ]
-  const { anchored, epoch, versions, transaction } = verdict
+  const { anchored, firstEpoch, epoch, transaction } = verdict
+  const period = firstEpoch > epoch ? 'an empty period' : describeEpochs(firstEpoch, epoch)
+  const since = firstEpoch > 0 ? ' since genesis' : ''
   const lines = [
     anchored
-      ? `Valid: executing ${describeEpochs(0, epoch)} again leads to the trusted head.`
-      : `Valid, but NOT ANCHORED: the signatures of ${describeEpochs(0, epoch)} are in order.`,
+      ? `Valid: executing ${period} again leads to the trusted head.`
+      : `Valid, but NOT ANCHORED: the signatures of ${period} are in order.`,
     field('cluster id', verdict.clusterId),
-    field('batches', verdict.batches),
-    field('transactions', verdict.transactions),
+    field('dates', describeDates(verdict)),
+    field('batches', verdict.batches + since),
+    field('transactions', verdict.transactions + since),
     field('state digest', verdict.stateDigest),
     field('head', verdict.head),
+    ...(verdict.fullHead === null ? [] : [field('full head', verdict.fullHead)]),
+    `Later transactions are not included: the audit ends with epoch ${epoch}, and the open epoch has no file yet.`,
     ...verdict.caveats,
   ]
   if (!anchored)
@@ -26,26 +31,41 @@ export function verdictLines(verdict: HistoryVerdict, { key, txId }: HistoryOpti
     )
   if (verdict.export)
     lines.push(`Written: ${verdict.export.file}, the state at the end of epoch ${verdict.export.epoch}.`)
-  if (transaction === null) lines.push('', `No transaction ${txId} was executed in ${describeEpochs(0, epoch)}.`)
+  if (transaction === null) lines.push('', `No transaction ${txId} was executed in ${period}.`)
   if (transaction)
     lines.push('', `The transaction was executed in epoch ${transaction.epoch}:`, ...transactionLines(transaction))
-  if (!versions) return lines
+  return lines
+}
+
+function describeDates({ firstTimeMs, lastTimeMs, resumedEpochs }: ValidHistory): string {
+  if (firstTimeMs === null || lastTimeMs === null) return 'none, because this run has executed no transaction with keys'
+  return `transactions from ${dateOf(firstTimeMs)} to ${dateOf(lastTimeMs)}${resumedEpochs > 0 ? ' in this run' : ''}`
+}
+
+function dateOf(timeMs: number): string {
+  return new Date(timeMs).toJSON() ?? String(timeMs)
+}
+
+export function* keyLines(key: string, versions: Iterable<KeyVersion> & { length: number }): Iterable<string> {
   const count = versions.length === 1 ? 'one version' : `${versions.length} versions`
-  return [...lines, '', `The key ${JSON.stringify(key)} has ${count}.`, ...versions.flatMap(versionLines)]
+  yield* ['', `The key ${JSON.stringify(key)} has ${count} in these epochs.`]
+  let index = 0
+  for (const version of versions) yield* versionLines(version, index++)
 }
 
 function versionLines({ cause, epoch, value, transaction }: KeyVersion, index: number): string[] {
+  const start = cause === 'base' ? `as at the end of epoch ${epoch}` : 'from the genesis state'
   const isReconfiguration = cause === 'migration' || cause === 'cleanup'
   return [
     '',
-    `Version ${index + 1}, ${cause === 'genesis' ? 'from the genesis state' : `by a ${cause} in epoch ${epoch}`}:`,
+    `Version ${index + 1}, ${transaction ? `by a ${cause} in epoch ${epoch}` : start}:`,
     field('value', value === undefined ? '(deleted)' : JSON.stringify(value)),
     ...(transaction ? (isReconfiguration ? identityLines : transactionLines)(transaction) : []),
   ]
 }
 
-function identityLines({ txId, timeMs }: HistoryTransaction): string[] {
-  return [field('time', new Date(timeMs).toJSON() ?? timeMs), field('transaction', txId)]
+function identityLines({ txId, timeMs, isTimeLowerBound }: HistoryTransaction): string[] {
+  return [field('time', dateOf(timeMs) + (isTimeLowerBound ? ' or later' : '')), field('transaction', txId)]
 }
 
 function transactionLines(transaction: HistoryTransaction): string[] {

@@ -1,30 +1,18 @@
-/** One run of the verifier over a history (reference/history-files.md, *What is verified*). */
-import { MusigError, reasonOf } from '../base/errors.js'
+/** Checks the arguments of an audit, and finds the point from which it starts. */
+import { existsSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { MusigError } from '../base/errors.js'
 import { idPrefix } from '../base/normalize-user-input.js'
-import type { Crypto } from '../bls/backend.js'
 import type { Manifest } from '../core/model/manifest.js'
-import { GENESIS_FILE } from '../execution/genesis-state.js'
-import { readMachineCode } from '../execution/machine-code.js'
-import { findMachineFile, listMachineFiles } from '../execution/machine-files.js'
-import { openExportFile } from '../execution/state-export-file.js'
-import { displayName, isMachineFile, parseMachineName, sandboxOf } from '../machines/state-machine-versions.js'
-import type { ApplicationConfig } from '../replica/application.js'
-import { lacksGenesisState } from '../replica/genesis-loader.js'
-import { formatHead, type HistoryHead, requireHead } from '../replica/history/history-head.js'
-import { Answers } from './answers.js'
-import { listCaveats } from './caveats.js'
-import { EpochFeeder } from './epoch-feeder.js'
+import { baseFileName } from '../replica/history/base-file.js'
+import { type HistoryHead, requireHead } from '../replica/history/history-head.js'
+import { BASE_FILE } from '../storage/checkpoint-files.js'
+import { type AuditOptions, AuditRun, type Period } from './audit-run.js'
 import { HistoryFiles } from './history-files.js'
-import type { HistoryOptions, HistoryProgress, HistoryVerdict, ValidHistory } from './history-verdict.js'
-import { OfflinePeer } from './offline-peer.js'
-import { PendingExport } from './pending-export.js'
-import { Refusal } from './refusal.js'
-import { ReplayPlan } from './replay-plan.js'
+import type { HistoryVerdict } from './history-verdict.js'
+import { VersionList } from './version-list.js'
 import { withStore } from './work-folder.js'
-
-export interface AuditOptions extends HistoryOptions, Pick<ApplicationConfig, 'openVersion'> {
-  crypto: Crypto
-}
 
 /** Implements `verifyHistory`, for a manifest whose proofs of possession are verified. */
 export async function auditHistory(
@@ -32,226 +20,82 @@ export async function auditHistory(
   folders: readonly string[],
   options: AuditOptions,
 ): Promise<HistoryVerdict> {
+  const versions = new VersionList()
+  try {
+    const verdict = await auditIntoList(genesis, folders, options, versions)
+    if (!verdict.valid || options.key === undefined) return verdict
+    if (!options.onVersion) return { ...verdict, versions: [...versions] }
+    for (const version of versions) await options.onVersion(version)
+    return verdict
+  } finally {
+    await versions.close()
+  }
+}
+
+/** Like `auditHistory`, but leaves the key's versions in a list. They count only if it is valid. */
+export async function auditIntoList(
+  genesis: Manifest,
+  folders: readonly string[],
+  given: AuditOptions,
+  versions: VersionList,
+): Promise<HistoryVerdict> {
   // A later manifest states its cluster's id instead of hashing to it, so anyone can make one.
   if (genesis.epoch !== 0 || genesis.succeeds)
     throw new MusigError(
       'BAD_INPUT',
       `the manifest of epoch ${genesis.epoch} is not a genesis manifest; give the one with which the cluster was created`,
     )
-  const head = options.head === undefined ? undefined : requireHead(options.head)
-  const questions = {
-    key: options.key?.normalize('NFC'),
-    txId: options.txId === undefined ? undefined : idPrefix(options.txId, 'transaction'),
-  }
+  const head = given.head === undefined ? undefined : requireHead(given.head)
+  const from = given.from === undefined ? undefined : requireStart(given.from, head)
+  const txId = given.txId === undefined ? undefined : idPrefix(given.txId, 'transaction')
+  const options = { ...given, key: given.key?.normalize('NFC'), txId }
   const files = await HistoryFiles.list(folders)
-  if (files.lastEpoch < 0 && !head)
-    throw new MusigError(
-      'NOT_FOUND',
-      `there is no file of an epoch in ${folders.join(', ')}; a node writes one after the epoch has closed (docs/operating/history.md)`,
-    )
-  return withStore(options.workFolder, genesis, (store) =>
-    new HistoryAudit(genesis, files, head, store, { ...options, ...questions }).run(),
-  )
-}
-
-class HistoryAudit {
-  #peer: OfflinePeer | undefined
-  #export: PendingExport | undefined
-  /** Whether the store has batches from an earlier run. */
-  #isResumed = false
-
-  constructor(
-    private readonly genesis: Manifest,
-    private readonly files: HistoryFiles,
-    private readonly head: HistoryHead | undefined,
-    private readonly store: string,
-    private readonly options: AuditOptions,
-  ) {}
-
-  get #lastEpoch(): number {
-    return this.head?.epoch ?? this.files.lastEpoch
-  }
-
-  async run(): Promise<HistoryVerdict> {
-    try {
-      await this.#prepareExport()
-      return await this.#verify(await this.#openPeer())
-    } catch (error) {
-      if (!(error instanceof Refusal)) throw error
-      const advice = this.#isResumed
-        ? '; if the earlier run had false or too few files, start again with a new work folder'
-        : ''
-      return { valid: false, epoch: error.place.epoch, file: error.place.file, reason: error.message + advice }
-    } finally {
-      await this.#export?.discard()
-      await this.#peer?.close()
-    }
-  }
-
-  async #prepareExport(): Promise<void> {
-    const { exportFile, exportEpoch = this.#lastEpoch } = this.options
-    if (exportFile === undefined) return
-    if (!Number.isInteger(exportEpoch) || exportEpoch < 0 || exportEpoch > this.#lastEpoch)
-      throw new MusigError(
-        'BAD_INPUT',
-        `epoch ${exportEpoch} cannot be exported; choose one from 0 to ${this.#lastEpoch}`,
-      )
-    this.#export = new PendingExport(exportFile, exportEpoch)
-    await this.#export.checkTarget()
-  }
-
-  async #openPeer(): Promise<OfflinePeer> {
-    const { genesis: manifest, store, files } = this
-    const { crypto, signal, openVersion } = this.options
-    const refusal = await this.#installCode(manifest.machine, 0)
-    if (refusal) throw refusal
-    await this.#checkStoredCode()
-    const genesisFile = files.findGenesisState(manifest)
-    const machineFile = await findMachineFile(store, manifest.machine)
-    const config = { manifest, store, genesisFile, machineFile, ...(openVersion && { openVersion }) }
-    if (lacksGenesisState(config))
-      throw new Refusal({ epoch: 0, file: null }, `the genesis state, ${GENESIS_FILE}, is missing`)
-    this.#peer = new OfflinePeer({ config, crypto, signal })
-    await this.#peer.open().catch(async (error: unknown) => {
-      if (genesisFile !== '') await requireExportHeader(genesisFile)
-      const isOfGenesis = genesisFile !== '' && error instanceof MusigError && error.message.includes(genesisFile)
-      throw isOfGenesis ? new Refusal({ epoch: 0, file: genesisFile }, error.message) : error
-    })
-    return this.#peer
-  }
-
-  /** The peer starts with the code that an earlier run has installed, perhaps with other options. */
-  async #checkStoredCode(): Promise<void> {
-    for (const { digest, path } of this.options.allowUnsandboxed ? [] : listMachineFiles(this.store)) {
-      // The peer ignores a damaged file too.
-      const code = await readMachineCode(digest, path).catch(() => undefined)
-      if (code && !code.sandbox) throw unsandboxedCode(`an earlier run has installed ${path}`)
-    }
-  }
-
-  /** The peer runs only the files that pass through here. */
-  async #installCode(version: string, epoch: number): Promise<Refusal | undefined> {
-    if (this.options.openVersion) return undefined
-    if (isMachineFile(version) && !sandboxOf(version) && !this.options.allowUnsandboxed)
-      throw unsandboxedCode(`epoch ${epoch} needs the application ${displayName(version)}`)
-    return this.files.installCode(this.store, version, epoch)
-  }
-
-  async #verify(peer: OfflinePeer): Promise<ValidHistory> {
-    const { journal, executor } = peer.replica
-    const resumedEpochs = journal.manifest.epoch
-    this.#isResumed = journal.recordCount > 0
-    this.#requireUnpassed(peer)
-    const plan = await this.#makePlan(journal.manifest)
-    const answers = new Answers(executor, this.options)
-    await this.#execute(peer, plan)
-    const head = await this.#compareHead(peer)
-    const coverage = { anchored: this.head !== undefined, epoch: head.epoch, resumedEpochs }
-    const { unclosedEpoch } = plan
-    const result = answers.result()
-    return {
-      ...{ valid: true, clusterId: this.genesis.clusterId, head: formatHead(head), ...head, ...coverage },
-      batches: executor.executedBatches,
-      transactions: executor.executedTransactions,
-      caveats: listCaveats({
-        ...coverage,
-        ...result,
-        epochs: journal.epochs,
-        lastFileEpoch: this.files.lastEpoch,
-        unclosedEpoch,
-      }),
-      ...result,
-      ...(this.#export && { export: await this.#export.publish() }),
-    }
-  }
-
-  /** Throws `BAD_INPUT` if an earlier run has gone past a point that this run has to see. */
-  #requireUnpassed({ replica: { journal } }: OfflinePeer): void {
-    const { key, txId, workFolder } = this.options
-    const refuse = (why: string): never => {
-      throw new MusigError('BAD_INPUT', `${why}; give a new work folder, or none`)
-    }
-    if (this.#isResumed && (key ?? txId) !== undefined)
-      refuse(`a search for a key or a transaction starts at genesis, but ${workFolder} holds an earlier run`)
-    const needed = this.#export?.epoch ?? this.#lastEpoch
-    const reached = journal.manifest.epoch - (journal.logs.count > journal.epochStartPosition ? 0 : 1)
-    if (needed < reached)
-      refuse(`the earlier run in ${workFolder} has reached epoch ${reached}, which is after epoch ${needed}`)
-  }
-
-  async #makePlan(first: Manifest): Promise<ReplayPlan> {
-    const plan = new ReplayPlan(this.options.crypto, first)
-    for (let { epoch } = first; epoch <= this.#lastEpoch; epoch++) {
-      this.options.signal?.throwIfAborted()
-      this.#report('chain', epoch)
-      await plan.add(this.files.fileOf(epoch))
-    }
-    for (const { version, epoch } of plan.epochs) {
-      const refusal = version && (await this.#installCode(version, epoch))
-      if (!refusal) continue
-      // A repair can make a step void, whose file no node ever had (UPGRADE-10).
-      if (refusal.place.file !== null || epoch >= plan.lastRepairEpoch) throw refusal
-      plan.missingCode.set(parseMachineName(version).machine, refusal)
-    }
-    return plan
-  }
-
-  async #execute(peer: OfflinePeer, plan: ReplayPlan): Promise<void> {
-    const { replica } = peer
-    const feeder = new EpochFeeder(peer, plan, () => this.#report('execution', replica.journal.manifest.epoch))
-    const exportIfDue = async (epoch: number): Promise<void> => {
-      if (this.#export?.epoch !== epoch) return
-      if (feeder.awaitedRepair === undefined) return this.#export.capture(replica, this.head && formatHead(this.head))
-      throw new MusigError(
-        'BAD_INPUT',
-        `epoch ${epoch} ends between a fatal transaction and its repair, so it has no state; export epoch ${feeder.awaitedRepair}`,
-      )
-    }
-    const { epoch: first } = replica.journal.manifest
-    await feeder.awaitLag(0, { epoch: first, file: null })
-    await exportIfDue(first - 1)
-    for (const planned of plan.epochs) {
-      await feeder.feed(planned)
-      await exportIfDue(planned.epoch)
-    }
-  }
-
-  /** Returns the head that the execution has led to. Throws a `Refusal` unless it is the trusted one. */
-  async #compareHead({ replica }: OfflinePeer): Promise<HistoryHead> {
-    const place = { epoch: this.#lastEpoch, file: null }
-    const found = await replica.heads.computeAtEndOf(place.epoch)
-    if (!found) throw new Refusal(place, 'the application gives no digest of its state at the end of the epoch')
-    const { orderDigest, stateDigest } = this.head ?? found
-    if (found.orderDigest !== orderDigest)
-      throw new Refusal(
-        place,
-        `the files lead to the order digest ${found.orderDigest}, but the head has ${orderDigest}, so this or an earlier epoch was reordered or rewritten, unless the head is wrong; an earlier head narrows it down`,
-      )
-    if (found.stateDigest !== stateDigest)
-      throw new Refusal(
-        place,
-        `the order matches the head, but executing it gives the state digest ${found.stateDigest} instead of ${stateDigest}, so the application is not deterministic, or the head is wrong`,
-      )
-    return found
-  }
-
-  #report(stage: HistoryProgress['stage'], epoch: number): void {
-    const [lastEpoch, transactions] = [this.#lastEpoch, this.#peer?.replica.executor.executedTransactions ?? 0]
-    this.options.onProgress?.({ stage, epoch: Math.min(epoch, lastEpoch), lastEpoch, transactions })
-  }
-}
-
-function unsandboxedCode(subject: string): MusigError {
-  return new MusigError(
-    'BAD_INPUT',
-    `${subject}, which runs outside the sandbox, with all your rights; if you trust that file, give --allow-unsandboxed`,
-  )
-}
-
-/** Throws a `Refusal`. Some errors in a header, such as an unknown version, do not name the file. */
-async function requireExportHeader(file: string): Promise<void> {
-  const state = await openExportFile(file).catch((error: unknown) => {
-    throw new Refusal({ epoch: 0, file }, `the genesis state is unusable: ${reasonOf(error)}`)
+  // An earlier run may have reached the head already.
+  if (!head || options.workFolder === undefined) files.requireAny()
+  return withStore(options.workFolder, genesis, from, (store) => {
+    const period = { genesis, files, store, versions, head, from }
+    if (!from || existsSync(join(store, BASE_FILE))) return new AuditRun(period, options).run()
+    const base = files.findBase(from.epoch)
+    if (base?.epoch === from.epoch) return new AuditRun({ ...period, base }, options).run()
+    return auditWithDerivedBase({ ...period, base }, from, options)
   })
-  await state.close()
+}
+
+function requireStart(typed: string, end: HistoryHead | undefined): HistoryHead {
+  const from = requireHead(typed)
+  if (from.pastDigest === undefined)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the starting head of epoch ${from.epoch} has three parts, which do not cover all of a base; give the full head EPOCH:ORDER:STATE:PAST, from “musig cluster status” or from the verdict of your own audit up to that epoch`,
+    )
+  if (end && end.epoch < from.epoch)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the period starts after epoch ${from.epoch}, but ends with epoch ${end.epoch}; swap the heads`,
+    )
+  return from
+}
+
+/**
+ * Makes the base for a head that has none, by executing from an earlier base or from genesis. No
+ * head covers the earlier base, and its forgeries could live on in the store. The audit therefore
+ * starts with another store, and checks the new base like a stranger's.
+ */
+async function auditWithDerivedBase(period: Period, from: HistoryHead, options: AuditOptions): Promise<HistoryVerdict> {
+  const store = await mkdtemp(join(period.store, 'approach-'))
+  try {
+    const base = { epoch: from.epoch, file: join(store, baseFileName(from.epoch)) }
+    const approach = await new AuditRun(
+      { ...period, store, from: undefined, head: from, finalBaseFile: base.file },
+      { ...options, key: undefined, txId: undefined, exportFile: undefined },
+    ).run()
+    if (approach.valid) return await new AuditRun({ ...period, base }, options).run()
+    const origin = period.base ? `${period.base.file}, which no head covers` : 'genesis'
+    return {
+      ...approach,
+      reason: `epoch ${from.epoch} has no base, and cannot be reached from ${origin}: ${approach.reason}`,
+    }
+  } finally {
+    await rm(store, { recursive: true, force: true })
+  }
 }

@@ -4,19 +4,20 @@ import { pino } from 'pino'
 import type { Id } from '../base/bytes.js'
 import { MusigError, present } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
-import type { ApplicationConfig } from '../replica/application.js'
 import { following } from '../replica/following.js'
-import type { Links } from '../replica/options.js'
+import type { Links, ReplicaConfig } from '../replica/options.js'
 import { Replica } from '../replica/replica.js'
 import { systemClock } from '../system/clock.js'
 
+export const PEER_KEY = new Uint8Array(32)
+export const SILENT_LOG = pino({ enabled: false }, { write: () => {} })
 const SENDER = 0
 /** The peer gets no further frame while this much waits for its store. */
 const WINDOW = { frames: 64, bytes: 1024 * 1024 }
 const POLL_MS = { store: 1, execution: 100 }
 
 export interface OfflinePeerOptions {
-  config: ApplicationConfig & { genesisFile: string }
+  config: ReplicaConfig
   crypto: Crypto
   signal: AbortSignal | undefined
 }
@@ -54,19 +55,19 @@ export class OfflinePeer {
     })
     const replica = await Replica.open(
       {
-        config: { ...config, archive: false, sinks: [] },
+        config,
         network: { refresh: async () => {}, ownLinks: newLinks, temporaryLinks: newLinks },
         // With the history's own time, the store prunes as that of a live node did.
         clock: { ...systemClock, wallMs: () => 1000 * (this.#replica?.journal.epochs.renewedAt ?? 0) },
         crypto,
-        log: pino({ enabled: false }, { write: () => {} }),
+        log: SILENT_LOG,
         version: '',
         restart: () => {},
         failed: (error) => {
           this.#failure ??= error
         },
       },
-      following({ publicKey: new Uint8Array(32), confirm: 0, fromSnapshot: false, firstSource: SENDER }),
+      following({ publicKey: PEER_KEY, confirm: 0, fromSnapshot: false, firstSource: SENDER }),
     )
     this.#replica = replica
     this.#throwIfFailed()

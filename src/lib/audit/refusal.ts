@@ -1,5 +1,5 @@
 /** The error by which the verifier refuses a history. It becomes the verdict. */
-import { MusigError } from '../base/errors.js'
+import { MusigError, reasonOf } from '../base/errors.js'
 
 /** Where a fault is. The file is null if it is missing, or if no single file is to blame. */
 export interface Place {
@@ -16,11 +16,23 @@ export class Refusal extends MusigError {
   }
 }
 
+/** The files may be true, but something is missing, unreadable, or beyond this machine's limits. */
+export class Inconclusive extends Refusal {}
+
+export function unreadable(place: Place, error: unknown): Inconclusive {
+  return new Inconclusive(
+    place,
+    `the file cannot be read: ${reasonOf(error)}; check its owner, its permissions and its disk`,
+  )
+}
+
 /** Runs a decoder, and turns its complaint into a refusal. */
 export function decodeAt<T>(place: Place, decode: () => T): T {
   try {
     return decode()
   } catch (error) {
+    if (error instanceof MusigError && error.code === 'UNSUPPORTED')
+      throw new Inconclusive(place, `the file is too new: ${error.message}`)
     throw error instanceof MusigError ? new Refusal(place, `the file is malformed: ${error.message}`) : error
   }
 }

@@ -1,8 +1,11 @@
 /** The folder in which the verifier keeps the store of its peer. */
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { utf8 } from '../base/bytes.js'
 import { MusigError, reasonOf } from '../base/errors.js'
+import { sha256Id } from '../base/hash.js'
 import type { Manifest } from '../core/model/manifest.js'
+import { formatFullHead, type HistoryHead } from '../replica/history/history-head.js'
 import { makeTemporaryFolder } from '../system/temporary-folder.js'
 
 const STORE_PREFIX = 'verifier-'
@@ -11,9 +14,12 @@ const STORE_PREFIX = 'verifier-'
 export async function withStore<T>(
   folder: string | undefined,
   { clusterId }: Manifest,
+  from: HistoryHead | undefined,
   work: (store: string) => Promise<T>,
 ): Promise<T> {
-  if (folder !== undefined) return work(await makeStore(folder, STORE_PREFIX + clusterId.slice(0, 16)))
+  // A store follows from its starting head, so it must never serve a run with another one.
+  const start = from ? `-${sha256Id(utf8(String(formatFullHead(from))))}` : ''
+  if (folder !== undefined) return work(await makeStore(folder, STORE_PREFIX + clusterId.slice(0, 16) + start))
   const store = makeTemporaryFolder('musig-history-')
   return work(store).finally(() => rm(store, { recursive: true, force: true }))
 }

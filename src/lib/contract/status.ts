@@ -22,7 +22,7 @@ export interface LinkProblem {
 export interface LimitUsage {
   /** The [limit](docs/reference/limits.md#limits-that-a-running-cluster-can-reach). */
   name: string
-  /** The sink or signer that blocks pruning, the latest damage of the store, or null. */
+  /** The sink or signer that the limit concerns, the latest damage of the store, or null. */
   subject: string | null
   /** The usage, in the unit of the limit. @schema number */
   used: number
@@ -131,6 +131,8 @@ export interface NodeStatus {
    * execute the end of one. Earlier releases omit it.
    */
   head?: string | null
+  /** The same head with a fourth part, from which an audit can start; null until it is computed. */
+  fullHead?: string | null
   /** A report on the node's state machine. */
   machine: MachineStatus
   /** The digests of the state machine files in the node's store. Earlier releases omit them. */

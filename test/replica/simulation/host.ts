@@ -165,7 +165,7 @@ export class Host<R extends Role = Role> {
     const openVersion: typeof InlineVersion.open = (options) =>
       InlineVersion.open(options, maxCommitDelayMs > 0 ? delayCommit : undefined, world.variation.handlerMs)
     const path = `${folder}/history`
-    const history = { type: 'history', name: 'history', target: path, path } as const
+    const history = { type: 'history', name: 'history', target: path, path, baseEverySeconds: 10 } as const
     const sinks = world.variation.writesHistory && !identity.isByzantine ? [history] : []
     const config = {
       ...{ manifest: world.genesis, store: `${folder}/store`, openVersion },

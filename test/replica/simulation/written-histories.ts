@@ -8,7 +8,7 @@ import { auditHistory } from '../../../src/lib/audit/history-audit.js'
 import type { HistoryOptions, HistoryVerdict } from '../../../src/lib/audit/history-verdict.js'
 import { getOrAdd } from '../../../src/lib/base/collections.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import { isClosed } from '../../../src/lib/replica/history/closed-epochs.js'
+import { isClosed, isPruned } from '../../../src/lib/replica/history/closed-epochs.js'
 import { epochFileName } from '../../../src/lib/replica/history/epoch-file.js'
 import { makeTemporaryFolder } from '../../../src/lib/system/temporary-folder.js'
 import { InlineVersion } from './application.js'
@@ -32,6 +32,7 @@ export function filesOf(host: Host): Files {
   const files: Files = new Map()
   for (const [name, item] of host.historyFolder?.entries ?? []) {
     assert.ok(item instanceof File)
+    if (name.endsWith('.marker')) continue
     item.read(
       getOrAdd(files, name, () => new Uint8Array(item.size)),
       0,
@@ -62,6 +63,7 @@ export async function verifyFiles(
 
 export class WrittenHistories {
   readonly heads = new Map<number, string>()
+  readonly fullHeads = new Map<number, string>()
   folders: Files[] = []
 
   constructor(readonly cluster: Cluster) {
@@ -77,13 +79,17 @@ export class WrittenHistories {
 
   #compareHeads(): void {
     for (const { replica, name } of this.#hosts) {
-      const head = replica?.state === 'running' && replica.heads.latest
-      if (head)
-        assert.equal(
-          head,
-          getOrAdd(this.heads, Number.parseInt(head, 10), () => head),
-          `the head of ${name}`,
-        )
+      if (replica?.state !== 'running') continue
+      const compare = (known: Map<number, string>, head: string | null): void => {
+        if (head)
+          assert.equal(
+            head,
+            getOrAdd(known, Number.parseInt(head, 10), () => head),
+            `the head of ${name}`,
+          )
+      }
+      compare(this.heads, replica.heads.latest)
+      compare(this.fullHeads, replica.heads.latestFull)
     }
   }
 
@@ -97,7 +103,7 @@ export class WrittenHistories {
     this.folders = this.#hosts.map(filesOf)
   }
 
-  /** Verifies the longest history that has a head, with the files of two different nodes first. */
+  /** Verifies the longest history that has a head, and then its second half from other nodes' bases. */
   async verify(outcome: Outcome): Promise<Outcome> {
     const { folders, heads } = this
     const { genesis, variation } = this.cluster
@@ -107,8 +113,14 @@ export class WrittenHistories {
     if (head === undefined) return outcome
     const restore = applyOverrides(variation)
     try {
-      for (const order of [folders, folders.toReversed()]) {
-        const verdict = await verifyFiles(genesis, order, { head })
+      const starts = [...this.fullHeads].filter(([epoch]) => epoch <= Number.parseInt(head, 10))
+      const runs = [
+        { order: folders },
+        { order: folders.toReversed() },
+        { order: folders.toReversed(), from: starts[starts.length >> 1]?.[1] },
+      ]
+      for (const { order, from } of runs) {
+        const verdict = await verifyFiles(genesis, order, { head, from })
         if (!verdict.valid)
           return { ...outcome, verdict: 'unsafe', violations: [`the history is refused: ${JSON.stringify(verdict)}`] }
       }
@@ -127,7 +139,14 @@ export class WrittenHistories {
 function hasCaughtUp({ replica, historyFolder }: Host): boolean {
   const names = [...(historyFolder?.entries.keys() ?? [])]
   const gaps = names.filter((name) => name.endsWith('.gap')).map((name) => name.split(/[-.]/, 2).map(Number))
-  for (let epoch = 0; replica?.state === 'running' && isClosed(replica, epoch); epoch++)
+  let epoch = 0
+  // A history that begins late has nothing for the epochs before its first file.
+  const first = Math.min(
+    ...names.filter((name) => /epoch\.gz$|gap$/.test(name)).map((name) => Number.parseInt(name, 10)),
+  )
+  while (replica && epoch < first && epoch <= replica.journal.manifest.epoch && isPruned(replica.journal, epoch))
+    epoch++
+  for (; replica?.state === 'running' && isClosed(replica, epoch); epoch++)
     if (!names.includes(epochFileName(epoch)) && !gaps.some(([first = 0, last = 0]) => first <= epoch && epoch <= last))
       return false
   return true

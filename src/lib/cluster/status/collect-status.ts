@@ -86,6 +86,7 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
   executed: number | null
   /** The head of the signer's last closed epoch; null if it reports none. */
   head: string | null
+  fullHead?: string | null
   /** The state of the signer's sinks; empty if it does not respond. */
   sinks: SinkStatus[]
   /** The failures, slow transactions and fatal transactions of the signer's state machine. */
@@ -127,6 +128,8 @@ export interface ClusterStatus {
   epoch: number
   /** The head of the last closed epoch, if a majority of the signers report the same one. */
   head: string | null
+  /** The same for the full head, from which an audit can start. */
+  fullHead?: string | null
   /** The retention period in seconds; null if the cluster has none. */
   retentionSeconds: number | null
   /** The time bound in milliseconds; null if the cluster has none. */
@@ -241,6 +244,7 @@ async function collectStatus(
         knowsClusterTime: status?.clock?.confirmed ?? null,
         executed: status?.executed ?? null,
         head: parseHead(status?.head) ? String(status?.head) : null,
+        fullHead: parseHead(status?.fullHead)?.pastDigest ? String(status?.fullHead) : null,
         sinks: status?.sinks ?? [],
         ...NO_DIGESTS,
         machine: status?.machine ?? null,
@@ -290,6 +294,10 @@ async function collectStatus(
     id: record.id,
     epoch: manifest.epoch,
     head: findMajorityHead(manifest, signers),
+    fullHead: findMajorityHead(
+      manifest,
+      signers.map(({ seat, fullHead = null }) => ({ seat, head: fullHead })),
+    ),
     retentionSeconds: manifest.retentionSeconds ?? null,
     timeBoundMs: manifest.timeBoundMs ?? null,
     order: orderModeOf(manifest),

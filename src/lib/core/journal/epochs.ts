@@ -93,6 +93,17 @@ export class Epochs {
     return epoch > this.manifest.epoch ? undefined : manifestOfEpoch(this.#manifests, epoch)
   }
 
+  /** Returns a copy without the listed epochs after the given one. */
+  upTo(epoch: number): Epochs {
+    const copy = new Epochs(this.first)
+    for (const manifest of this.#manifests.slice(1)) copy.#manifests.push(manifest)
+    for (const reconfiguration of this.#reconfigurations) copy.#reconfigurations.push(reconfiguration)
+    copy.renewedAt = this.renewedAt
+    const end = this.endOf(epoch)
+    copy.rollBackTo((batchId) => batchId !== end)
+    return copy
+  }
+
   /** Starts the epoch that follows an executed reconfiguration. */
   begin(reconfiguration: ExecutedReconfiguration): void {
     const decoded = decodeReconfiguration(reconfiguration.transaction)
@@ -135,6 +146,6 @@ export class Epochs {
     this.#reconfigurations.length = made
     this.#manifests.length = made + 1
     const steps = this.#reconfigurations.map(({ transaction }) => decodeReconfiguration(transaction).step)
-    this.renewedAt = Math.max(0, ...steps.map((step) => (step.type === 'renew' ? step.time : 0)))
+    this.renewedAt = steps.reduce((latest, step) => Math.max(latest, step.type === 'renew' ? step.time : 0), 0)
   }
 }

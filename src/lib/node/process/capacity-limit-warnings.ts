@@ -44,6 +44,13 @@ export const LIMIT_RULES = {
     describe: (used) => `the disk of the store has ${used} in use`,
     advice: 'a node exits when its disk is full; free some space, or enlarge the disk',
   },
+  'history-disk-space': {
+    unit: 'bytes',
+    // A history grows by a whole epoch at once, so it needs more room than a store.
+    warnAt: (max) => Math.max(fraction(0.7)(max), max - 50 * GIB),
+    describe: (used, subject) => `the disk of the sink “${subject}” has ${used} in use`,
+    advice: 'the node cannot prune once that disk is full; move finished files away, or enlarge the disk',
+  },
   'slow-disk': {
     unit: 'milliseconds',
     warnAt: fraction(1),

@@ -1,6 +1,5 @@
 /** Measures the limits that signers and peers have in common. */
 
-import { statfsSync } from 'node:fs'
 import { getHeapStatistics } from 'node:v8'
 import type { Journal } from '../../core/journal/journal.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
@@ -9,6 +8,7 @@ import { entryCountOf } from '../../machines/table.js'
 import type { PruningBlocker } from '../../replica/checkpoints/pruning-blockers.js'
 import { readDamageRecord } from '../../storage/damage-record.js'
 import { compactKeyLogsOf } from '../../storage/indexes/key-logs.js'
+import { type DiskSpace, diskSpaceOf } from '../../system/disk-space.js'
 import { countOpenDescriptors, processLimits } from '../../system/process-limits.js'
 import { reuseResult } from '../../system/reuse-result.js'
 import type { LimitMeasure } from './capacity-limit-monitor.js'
@@ -22,6 +22,7 @@ export interface MeasuredNode {
   journal: () => Journal
   executor: Executor
   disk: { readonly medianMs: number }
+  sinks?: { readonly disks: readonly (DiskSpace & { name: string })[] }
   /** Undefined if the node writes no checkpoints. */
   checkpoints: { readonly blockers: readonly PruningBlocker[] } | undefined
 }
@@ -41,12 +42,20 @@ const MAX_WRITE_MS = 100
 const openDescriptors = reuseResult(1_000, countOpenDescriptors)
 
 /** Returns the measures that apply to every node. */
-export function nodeLimitMeasures({ folder, journal, executor, disk, checkpoints }: MeasuredNode): LimitMeasure[] {
+export function nodeLimitMeasures({
+  folder,
+  journal,
+  executor,
+  disk,
+  sinks,
+  checkpoints,
+}: MeasuredNode): LimitMeasure[] {
   return [
     () => {
       const { used, free } = diskSpaceOf(folder)
       return [usageOf('disk-space', used, used + free)]
     },
+    () => (sinks?.disks ?? []).map(({ name, used, free }) => usageOf('history-disk-space', used, used + free, name)),
     () => [usageOf('slow-disk', disk.medianMs, MAX_WRITE_MS)],
     () => {
       const damage = readDamageRecord(folder)
@@ -91,10 +100,4 @@ export function nodeLimitMeasures({ folder, journal, executor, disk, checkpoints
 function describeBlocker({ kind, name }: PruningBlocker, { manifest }: Journal): string {
   if (kind === 'self') return 'the node’s own recovery'
   return `${kind} “${kind === 'signer' ? (manifest.signers[Number(name)]?.name ?? name) : name}”`
-}
-
-/** Returns the bytes in use on a folder's file system, and the bytes that a user can still fill. */
-export function diskSpaceOf(folder: string): { used: number; free: number } {
-  const { bsize, blocks, bfree, bavail } = statfsSync(folder)
-  return { used: bsize * (blocks - bfree), free: bsize * bavail }
 }

@@ -72,6 +72,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
       executor,
       checkpoints,
       disk: this.#disk,
+      sinks: this.replica.sinks,
       journal: () => this.replica.journal,
     }
   }
@@ -86,6 +87,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
       lifeCycle: () => this.replica.state,
       sinks: () => sinks.status,
       head: () => this.replica.heads.latest,
+      fullHead: () => this.replica.heads.latestFull,
       storeBytes: this.#storeBytes,
       machineFiles: () => listMachineFiles(config.store).map(({ digest }) => digest),
       limits: () => limits.usage(),

@@ -5,9 +5,10 @@ import type { Journal } from '../../core/journal/journal.js'
 import { nextRenewalAt } from '../../core/journal/next-garbage-collection-time.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Checkpointer } from '../../replica/checkpoints/checkpointer.js'
+import { diskSpaceOf } from '../../system/disk-space.js'
 import type { LimitMeasure } from '../process/capacity-limit-monitor.js'
 import { usageOf } from '../process/capacity-limit-warnings.js'
-import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
+import { type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
 
 /** The parts of a running signer whose limits are measured. */
 export interface MeasuredSigner extends MeasuredNode {

@@ -71,7 +71,7 @@ function reconfigurationsToKeep(epochs: Journal['epochs'], { change, time }: GcH
  * entries. The function throws `NOT_FOUND` if this signer started from an older snapshot that lacks
  * the expiry times of transactions.
  */
-export function stateSyncEntryFilter(journal: Journal): HistoryFilter {
+export function stateSyncEntryFilter(journal: Pick<Journal, 'logs' | 'epochs'>): HistoryFilter {
   const { epochs } = journal
   const reconfigurationId = epochs.isRenewed ? epochs.reconfigurations.at(-1)?.batchId : undefined
   const retain =

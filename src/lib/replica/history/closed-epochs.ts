@@ -35,3 +35,8 @@ export function isClosed({ journal, executor, role, laterEpoch }: HistorySource,
   if (journal.manifest.deltaMs === 0) return executor.executedBatches >= end
   return executor.executedBatches > end && role.isLogVerified && !laterEpoch
 }
+
+/** Whether the replica can write the file of an epoch now. */
+export function isHeld(source: HistorySource, epoch: number): boolean {
+  return isClosed(source, epoch) && !isPruned(source.journal, epoch)
+}

@@ -1,19 +1,22 @@
 /** The format of the file that holds one epoch (reference/history-files.md, *An epoch's file*). */
-import { constants, gunzipSync, gzipSync } from 'node:zlib'
+import { gzipSync } from 'node:zlib'
 import type { Id } from '../../base/bytes.js'
 import { fromJson, id, object, quoted } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { epochCodec } from '../../core/model/signed-statement-digests.js'
 
-const FORMAT = { format: 'musig-history', version: 1 } as const
+const FORMATS = { epoch: 'musig-history', base: 'musig-history-base' } as const
+const VERSION = 1
 const headerCodec = object({ clusterId: id, epoch: epochCodec })
 
 export const LENGTH_BYTES = 4
-/** The largest header, whether compressed or not. */
-export const MAX_HEADER_BYTES = 1024
+const MAX_HEADER_BYTES = 1024
 /** Compressing this much takes about a millisecond, for which the node cannot vote. */
 const MEMBER_BYTES = 64 * 1024
 const COMPRESSION_LEVEL = 3
+
+/** A base has the same header and framing as the file of an epoch. */
+export type FileKind = keyof typeof FORMATS
 
 export interface EpochHeader {
   clusterId: Id
@@ -39,9 +42,18 @@ export function epochInFileName(name: string): number | undefined {
 }
 
 /** Yields a file in pieces, each a gzip member. It takes the frames only as it needs them. */
-export function* encodeEpochFile(header: EpochHeader, frames: Iterable<Uint8Array>): Generator<Uint8Array> {
+export function* encodeEpochFile(
+  header: EpochHeader,
+  frames: Iterable<Uint8Array>,
+  kind: FileKind = 'epoch',
+): Generator<Uint8Array> {
+  yield* encodeFrames([Buffer.from(JSON.stringify({ format: FORMATS[kind], version: VERSION, ...header }))])
+  yield* encodeFrames(frames)
+}
+
+/** Yields further pieces of a file. */
+export function* encodeFrames(frames: Iterable<Uint8Array>): Generator<Uint8Array> {
   const compress = (bytes: Uint8Array): Uint8Array => gzipSync(bytes, { level: COMPRESSION_LEVEL })
-  yield compress(Buffer.concat(withLength(Buffer.from(JSON.stringify({ ...FORMAT, ...header })))))
   const member = new Uint8Array(MEMBER_BYTES)
   let used = 0
   for (const frame of frames)
@@ -62,14 +74,15 @@ function withLength(frame: Uint8Array): Uint8Array[] {
   return [length, frame]
 }
 
-/** Decodes the first frame. Throws `BAD_ENCODING`. */
-export function decodeHeader(frame: Uint8Array | undefined): EpochHeader {
+/** Decodes the first frame. Throws `BAD_ENCODING` or `UNSUPPORTED`. */
+export function decodeHeader(frame: Uint8Array | undefined, kind: FileKind): EpochHeader {
   const { format, version, ...fields } = parseObject(frame)
-  if (format !== FORMAT.format) throw new MusigError('BAD_ENCODING', 'it is not the file of an epoch')
-  if (version !== FORMAT.version)
+  if (format !== FORMATS[kind])
+    throw new MusigError('BAD_ENCODING', `it is not ${kind === 'base' ? 'a base' : 'the file of an epoch'}`)
+  if (version !== VERSION)
     throw new MusigError(
-      'BAD_ENCODING',
-      `it has version ${quoted(version)} of the format, and this release reads version ${FORMAT.version}; upgrade musig`,
+      'UNSUPPORTED',
+      `it has version ${quoted(version)} of the format, and this release reads version ${VERSION}; upgrade musig`,
     )
   return fromJson(headerCodec, fields, 'its header')
 }
@@ -79,15 +92,5 @@ function parseObject(frame: Uint8Array = new Uint8Array()): Record<string, unkno
     return frame.length > MAX_HEADER_BYTES ? {} : Object(JSON.parse(Buffer.from(frame).toString('latin1')))
   } catch {
     return {}
-  }
-}
-
-/** Returns the header in the first `MAX_HEADER_BYTES` of a file, or undefined if there is none. */
-export function findHeader(start: Uint8Array): EpochHeader | undefined {
-  try {
-    const content = gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH })
-    return decodeHeader(content.subarray(LENGTH_BYTES, LENGTH_BYTES + content.readUInt32BE()))
-  } catch {
-    return undefined
   }
 }

@@ -11,26 +11,58 @@ export interface HistoryHead {
   epoch: number
   orderDigest: Id
   stateDigest: Id
+  /** Only a *full head* has it. It covers the rest of a base, so that an audit can start there. */
+  pastDigest?: Id | undefined
 }
 
-const HEAD_PATTERN = /^(\d{1,10}):([0-9a-f]{64}):([0-9a-f]{64})$/
+const HEAD_PATTERN = /^(\d{1,10}):([0-9a-f]{64}):([0-9a-f]{64})(?::([0-9a-f]{64}))?$/
+/** A report may break a digest anywhere, with or without a hyphen, and a reply quotes each line. */
+const PASTED_DIGEST = String.raw`[\s>]*:(?:[\s>\p{Pd}]*[0-9a-f]){64}`
+/** A full head that is cut off must not pass for a short one. */
+const PASTED_HEAD = new RegExp(String.raw`(?<![0-9a-z])\d{1,10}(?:${PASTED_DIGEST}){2,3}(?!:?[0-9a-z])`, 'gu')
+const MAX_PASTED_CHARACTERS = 65_536
 
 export function formatHead({ epoch, orderDigest, stateDigest }: HistoryHead): string {
   return `${epoch}:${orderDigest}:${stateDigest}`
 }
 
-/** Returns undefined if the value is not a head. */
-export function parseHead(text: unknown): HistoryHead | undefined {
-  const [, epoch, orderDigest, stateDigest] = (typeof text === 'string' && HEAD_PATTERN.exec(text)) || []
-  return orderDigest && stateDigest ? { epoch: Number(epoch), orderDigest, stateDigest } : undefined
+/** Returns null if the head lacks the digest of the past. */
+export function formatFullHead(head: HistoryHead): string | null {
+  return head.pastDigest === undefined ? null : `${formatHead(head)}:${head.pastDigest}`
 }
 
-/** Reads a head that a person has copied, perhaps over several lines. Throws `BAD_INPUT`. */
+/** Returns undefined if the value is not a head. */
+export function parseHead(text: unknown): HistoryHead | undefined {
+  const [, epoch, orderDigest, stateDigest, pastDigest] = (typeof text === 'string' && HEAD_PATTERN.exec(text)) || []
+  if (!orderDigest || !stateDigest) return undefined
+  return { epoch: Number(epoch), orderDigest, stateDigest, ...(pastDigest && { pastDigest }) }
+}
+
+/** Finds the head in a text that a person has copied, perhaps with its label. Throws `BAD_INPUT`. */
 export function requireHead(typed: string): HistoryHead {
-  const head = parseHead(String(typed).replace(/\s/g, '').toLowerCase())
-  if (head) return head
-  throw new MusigError(
-    'BAD_INPUT',
-    `“${excerpt(String(typed))}” is not a head; give the whole text EPOCH:ORDER:STATE that “musig cluster status” shows`,
-  )
+  const refuse = (why: string): never => {
+    throw new MusigError('BAD_INPUT', `“${excerpt(String(typed))}” is not a head: ${why}`)
+  }
+  // A PDF file can have the ligature “ff”, and invisible characters at its line breaks.
+  const text = String(typed)
+    .normalize('NFKC')
+    .replace(/\p{Cf}/gu, '')
+    .toLowerCase()
+  if (text.length > MAX_PASTED_CHARACTERS) refuse(`it has over ${MAX_PASTED_CHARACTERS} characters; copy only the head`)
+  const bare = parseHead(text.replace(/\s/g, ''))
+  if (bare) return bare
+  const found = (text.match(PASTED_HEAD) ?? []).map((one) => one.replace(/[^0-9a-f:]/g, ''))
+  const [longest = ''] = found.toSorted((a, b) => b.length - a.length)
+  if (found.some((one) => !longest.startsWith(one))) refuse('it contains several different heads; give one of them')
+  return parseHead(longest) ?? refuse(`${describeFlaw(text)}; copy it again from “musig cluster status” or your record`)
+}
+
+function describeFlaw(text: string): string {
+  const digests = /\d:(\w*(?::\w*)+)/.exec(text.replace(/\s/g, ''))?.[1]?.split(':') ?? []
+  const stray = /[^0-9a-f]/.exec(digests.join(''))?.[0]
+  if (stray) return `a digest contains “${stray}”, which is no hex digit`
+  const uneven = digests.find(({ length }) => length !== 64)
+  return uneven === undefined
+    ? 'it lacks the form EPOCH:ORDER:STATE'
+    : `a digest has ${uneven.length} digits instead of 64`
 }

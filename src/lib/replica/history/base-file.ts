@@ -1,0 +1,33 @@
+/** The format of a base, the snapshot of an epoch's end (reference/history-files.md, *A base*). */
+import { type Decoded, fromCbor, id, list, object, uint } from '../../base/codec.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
+import { transactionCodec } from '../../core/model/transaction.js'
+import { padEpoch } from './epoch-file.js'
+import { MAX_FRAME_BYTES } from './frame-reader.js'
+
+/** The fields of state sync's messages CHANGES and SNAPSHOT, without a signature. */
+export const descriptionCodec = object({
+  changes: list(transactionCodec, LIMITS.changesTold),
+  executed: uint(),
+  orderDigest: id,
+  machineDigest: id,
+  pastDigest: id,
+  pastBytes: uint(),
+  machineBytes: uint(),
+})
+
+export type BaseDescription = Decoded<typeof descriptionCodec>
+
+/** Decodes the second frame. Throws `BAD_ENCODING`. */
+export function decodeDescription(frame: Uint8Array = new Uint8Array()): BaseDescription {
+  return fromCbor(descriptionCodec, frame, MAX_FRAME_BYTES, 'base')
+}
+
+export function baseFileName(epoch: number): string {
+  return `${padEpoch(epoch)}.base.gz`
+}
+
+/** Returns undefined for the name of any other file. */
+export function epochInBaseName(name: string): number | undefined {
+  return /^\d{10}\.base\.gz$/.test(name) ? Number.parseInt(name, 10) : undefined
+}

@@ -1,0 +1,30 @@
+/** A head is read as people copy it. */
+import assert from 'node:assert/strict'
+import { test } from 'uvu'
+import { parseHead, requireHead } from '../../src/lib/replica/history/history-head.js'
+
+const SHORT = `12:${'ff01'.repeat(16)}:${'a2'.repeat(32)}`
+const FULL = `${SHORT}:${'3c'.repeat(32)}`
+
+test('labels, quotes, punctuation and line breaks are ignored', () => {
+  for (const head of [SHORT, FULL])
+    for (const typed of [
+      `Head of the history: ${head}`,
+      `\ufeff"head": "${head}",\r\n`,
+      `In 2027 ${head.toUpperCase()} became the head.`,
+      `“${head.replaceAll('ff', '\ufb00')}”.`,
+      `head ${SHORT}\nfull head ${head}`,
+      ...['\u200b', '\u00ad', '-\n', '\r\n> ', ' '].map((mark) => head.replace(/.{50}/g, `$&${mark}`)),
+    ])
+      assert.deepEqual(requireHead(typed), parseHead(head), typed)
+})
+
+test('an error says what is wrong, and a damaged head never passes for another', () => {
+  assert.throws(() => requireHead(FULL.slice(0, -1)), /63 digits/)
+  assert.throws(() => requireHead(`${SHORT}0`), /65 digits/)
+  assert.throws(() => requireHead(SHORT.replace('0', 'O')), /“o”, which is no hex digit/)
+  assert.throws(() => requireHead(`${SHORT} 1${SHORT}`), /several different heads/)
+  assert.throws(() => requireHead('null'), /lacks the form/)
+})
+
+test.run()
