@@ -1,0 +1,48 @@
+// time limit: 300 s
+/** A cluster of release 0.6.0 that has pruned is upgraded, and then begins a history. */
+import assert from 'node:assert/strict'
+import { existsSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import { epochFileName } from '../../src/lib/replica/history/epoch-file.js'
+import { LiveCluster } from '../commands/live-cluster.js'
+import { hasRelease, startOldCluster } from '../old-release.js'
+import { until } from '../until.js'
+
+const cluster = new LiveCluster()
+const folder = join(cluster.folder, 'history')
+const fileOf = (head: string): string => join(folder, epochFileName(Number.parseInt(head, 10)))
+const audit = async (...flags: string[]) => (await cluster.here(['verify', 'history', folder, ...flags])).stdout
+test.after(() => cluster.end())
+
+async function closePeriod(account: string): Promise<string> {
+  await cluster.tx(['open', account, '1'])
+  const { epoch } = await cluster.document(['cluster', 'status'])
+  await cluster.good(['cluster', 'renew'])
+  let head = ''
+  await until('the full head and its file', async () => {
+    head = String((await cluster.document(['cluster', 'status']))['fullHead'])
+    return Number.parseInt(head, 10) === epoch && existsSync(fileOf(head))
+  })
+  return head
+}
+
+test('its later periods verify, also before and after a deleted file', async () => {
+  if (!hasRelease('0.6.0', 1)) return
+  startOldCluster(cluster, '0.6.0', '-n 4 --pack 4 --tolerance 1/3 --retention 2s --peers 1'.split(' '))
+  const client = cluster.client()
+  for (let i = 0; (await client.briefStatus({ from: { peer: 0 } })).epoch < 5; i++) await cluster.tx(['open', `early${i}`, '1'])
+  client.close()
+  await cluster.good(['cluster', 'down'])
+  await cluster.good(['cluster', 'up', '--sink', `history:${folder},base-every=1s`])
+  await cluster.good(['cluster', 'renew', '--retention', '1d'])
+  const [first, second, lost, last] = [await closePeriod('a'), await closePeriod('b'), await closePeriod('c'), await closePeriod('d')]
+  assert.match(await audit('--head', last), /^INCONCLUSIVE.*begins late.*--from/)
+  assert.match(await audit('--from', first, '--key', 'acct:early0'), /^Valid:.*one version/s)
+  rmSync(fileOf(lost))
+  assert.match(await audit('--from', first, '--head', last), /^INCONCLUSIVE.*has a gap/)
+  assert.match(await audit('--from', first, '--head', second), /^Valid:/)
+  assert.match(await audit('--from', lost, '--head', last), /^Valid:/)
+})
+
+test.run()
