@@ -18,7 +18,7 @@ services:
       - --key=/run/musig/key.json
       - --token-file=/run/musig/credential
       - --store=/var/lib/musig/store
-      - --history=/var/lib/musig/history
+      - --rollback-file=/var/lib/musig/history
       - --api=https://0.0.0.0:7443
     environment:
       MUSIG_PASSPHRASE_FILE: /run/secrets/passphrase

@@ -4,6 +4,8 @@ import type { Codec, Decoded } from './codec.js'
 /** How a setting is given on the command line. */
 export type FlagForm = {
   name: string
+  /** Earlier names, which keep working. */
+  aliases?: string[]
   description?: string
   helpGroup?: string
 } & (

@@ -184,10 +184,11 @@ export const SIGNER_SETTINGS = {
   history: {
     codec: path,
     flag: {
-      name: 'history',
+      name: 'rollback-file',
+      aliases: ['history'],
       type: 'file',
       description:
-        'The rollback-protection file, which records how far the store was written, so that a lost or outdated store is detected (default: next to the key file).',
+        'The rollback-protection file, which records how far the store was written, so that a lost or outdated store is detected (default: next to the key file). Alias: --history.',
     },
   },
   /** Accepts that the signer's records are lost, so that it may recover and sign again. */

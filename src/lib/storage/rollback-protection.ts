@@ -1,5 +1,5 @@
 /**
- * Manages the rollback-protection file (`--history`), which lies outside a store's folder and
+ * Manages the rollback-protection file (`--rollback-file`), which lies outside a store's folder and
  * records how many records the store has. If the folder is deleted or replaced by an older copy,
  * the store has fewer records than the file says, and this module reports the loss. The module also
  * syncs the file regularly, so that its count is never far out of date.
@@ -85,7 +85,7 @@ export class RollbackProtectionFile {
   }
 
   #write<T>(write: (path: string) => T): T {
-    const what = `the rollback-protection file ${this.path} (--history FILE, outside the store) cannot be written`
+    const what = `the rollback-protection file ${this.path} (--rollback-file FILE, outside the store) cannot be written`
     return withStoreError(what, () => write(this.path))
   }
 }
