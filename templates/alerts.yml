@@ -11,6 +11,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the disk of the store has {{ $value | humanize1024 }}B in use"
           description: a node exits when its disk is full; free some space, or enlarge the disk
+      - alert: MusigHistoryDiskSpace
+        expr: musig_limit_used{limit="history-disk-space"} >= musig_limit_warning_threshold{limit="history-disk-space"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the disk of the sink “{{ $labels.subject }}” has {{ $value | humanize1024 }}B in use"
+          description: the node cannot prune once that disk is full; move finished files away, or enlarge the disk
       - alert: MusigSlowDisk
         expr: musig_limit_used{limit="slow-disk"} >= musig_limit_warning_threshold{limit="slow-disk"}
         for: 5m

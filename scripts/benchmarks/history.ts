@@ -125,7 +125,8 @@ async function measure(epochs: number, size: number): Promise<object> {
     }
     spent.signer += signerUs()
     await musig('cluster', 'down')
-    const audit = (...more: string[]) => measureRun(musig('verify', 'history', folder, `--head=${heads.at(-1)}`, ...more))
+    const audit = (...more: string[]) =>
+      measureRun(musig('verify', 'history', folder, `--head=${heads.at(-1)}`, ...more))
     const all = await audit()
     const last = epochs > 1 && (await audit(`--from=${heads.at(-2)}`))
     const each = (total: number): number => Math.round(total / (epochs * size))

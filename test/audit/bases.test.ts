@@ -37,7 +37,8 @@ test.before(() =>
     written = new WrittenHistories(s.cluster)
     for (let epoch = 1; epoch <= LAST; epoch++) {
       txIds.push((await s.commit(0)).txId)
-      await Promise.all([s.commit(1, [`key ${epoch}`]), s.commit(2, []), s.advance(11_000)])
+      s.submit(2, [])
+      await Promise.all([s.commit(1, [`key ${epoch}`]), s.advance(11_000)])
       await s.reconfigure('upgrade')
     }
     await s.advance(2000)

@@ -31,12 +31,18 @@ test('its later periods verify, also before and after a deleted file', async () 
   if (!hasRelease('0.6.0', 1)) return
   startOldCluster(cluster, '0.6.0', '-n 4 --pack 4 --tolerance 1/3 --retention 2s --peers 1'.split(' '))
   const client = cluster.client()
-  for (let i = 0; (await client.briefStatus({ from: { peer: 0 } })).epoch < 5; i++) await cluster.tx(['open', `early${i}`, '1'])
+  for (let i = 0; (await client.briefStatus({ from: { peer: 0 } })).epoch < 5; i++)
+    await cluster.tx(['open', `early${i}`, '1'])
   client.close()
   await cluster.good(['cluster', 'down'])
   await cluster.good(['cluster', 'up', '--sink', `history:${folder},base-every=1s`])
   await cluster.good(['cluster', 'renew', '--retention', '1d'])
-  const [first, second, lost, last] = [await closePeriod('a'), await closePeriod('b'), await closePeriod('c'), await closePeriod('d')]
+  const [first, second, lost, last] = [
+    await closePeriod('a'),
+    await closePeriod('b'),
+    await closePeriod('c'),
+    await closePeriod('d'),
+  ]
   assert.match(await audit('--head', last), /^INCONCLUSIVE.*begins late.*--from/)
   assert.match(await audit('--from', first, '--key', 'acct:early0'), /^Valid:.*one version/s)
   rmSync(fileOf(lost))

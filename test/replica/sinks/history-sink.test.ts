@@ -27,6 +27,7 @@ async function verifyAfter(settings: Partial<Variation>, script: (s: Scenario) =
     await script(s)
     await s.expectCaughtUp()
     await s.expect('the sink is ready', () => sinkOf(s).state === 'ready')
+    await s.advance(100)
     await written.collect()
   })
   assert.ok(written)

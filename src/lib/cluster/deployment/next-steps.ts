@@ -45,7 +45,8 @@ export function historyLocation(target: Target, { folder }: Deployment): string 
   return {
     systemd: '/var/lib/musig/SIGNER/epochs',
     compose: join(folder, 'data/SERVICE/epochs'),
-    kubernetes: '/var/lib/musig-epochs, on the volume “epochs” of its pod',
+    kubernetes:
+      '/var/lib/musig-epochs, on the volume “epochs” of its pod. Its 20Gi last about 17 days at 100 transactions a second. Set the size before you apply the files, because Kubernetes does not let a claim template change.',
   }[target]
 }
 

@@ -177,6 +177,7 @@ export function describeDiskError(error: unknown): string {
   if (code === 'EROFS') return `${reason}; mount it for writing, and under systemd add the folder to ReadWritePaths=`
   if (Object(error).syscall === 'rename' && ['ENOSYS', 'ENOTSUP', 'EPERM'].includes(code))
     return `files cannot be renamed there (${reason}), as on some S3 mounts; write to a disk, and copy the files`
+  if (code === 'EACCES') return `${reason} for ${Object(error).path}; give the folder and its files to the node’s user`
   return reason
 }
 
