@@ -396,6 +396,11 @@ export class SmallCluster {
     this.#happen(to, { type: 'message', now: this.now, from, message })
   }
 
+  /** Gives signer `by` its operator's order to ignore another. */
+  ignore(by: number, signer: number, durationMs: number): void {
+    this.#happen(by, { type: 'ignore', now: this.now, signer, durationMs })
+  }
+
   /** Lets `ms` pass. */
   run(ms: number): void {
     this.runUntil(() => false, ms)
