@@ -121,13 +121,14 @@ const staying: SweepPlan = {
   simulate: simulateStaying,
   goal: 'executed batches',
   evaluate({ scenario }, history) {
-    const { n, jammedType, hasStock, hasMutations, orderAfterMs } = stayingPlanOf(scenario.seed)
+    const { n, jammedType, hasStock, isCostly, hasMutations, orderAfterMs } = stayingPlanOf(scenario.seed)
     return {
       count: executedBatches(history).size,
       traits: {
         [`${n} signers`]: true,
         'an unknown attack': jammedType !== undefined,
         'private batches': hasStock,
+        'costly batches': isCostly,
         'an operator’s order': orderAfterMs !== undefined,
         [MUTATING]: hasMutations,
       },

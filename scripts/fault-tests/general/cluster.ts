@@ -4,16 +4,19 @@
  * numbers, which do not change with the epoch.
  */
 import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
+import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
 import type { Journal } from '../../../src/lib/core/journal/journal.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import type { RootShares } from '../../../src/lib/core/shares/root-shares.js'
 import type { Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
 import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
 
 /** An observer is called in the middle of a node's step, so it must schedule what it does. */
 export interface Observer {
   onDurable?(host: number, record: DurableRecord): void
+  onExecuted?(host: number, executed: ExecutedBatch): void
   onSent?(from: number, to: number, message: Message): void
   /** Returns whether the observer takes a message over, so that it is not delivered. */
   intercept?(from: number, to: number, message: Message): boolean
@@ -39,6 +42,10 @@ export interface Cluster {
   viewOf(host: number): { heard: number[]; suspects: number[] }
   /** Gives a signer its operator's order to ignore the Byzantine signers. */
   ignoreAttackers(host: number, durationMs: number): void
+  /** A signer's account of each root signer's work, if the run has shares. */
+  sharesOf(host: number): RootShares | undefined
+  /** A signer's monotonic clock. */
+  clockOf(host: number): number
   kill(host: number): void
   start(host: number): void
   /** Deletes a signer's store, and starts it again at once. Its operator accepts the loss. */

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { Codec } from '../../../src/lib/base/codec.js'
+import { getOrAdd } from '../../../src/lib/base/collections.js'
 import { present } from '../../../src/lib/base/errors.js'
 import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
 import type { Journal } from '../../../src/lib/core/journal/journal.js'
@@ -11,6 +12,7 @@ import { rankOf } from '../../../src/lib/core/model/certificate.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
 import { transactionId } from '../../../src/lib/core/model/transaction.js'
+import { RootShares } from '../../../src/lib/core/shares/root-shares.js'
 import { Signer } from '../../../src/lib/core/signer.js'
 import { chooseByzantineSigners } from '../../../src/lib/simulator/choose-byzantine-signers.js'
 import type { Execution, History, Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
@@ -56,6 +58,7 @@ class CoreCluster implements Cluster {
   readonly #disturbed = new Set<number>()
   /** The latest core of each honest signer. */
   readonly #signers = new Map<number, Signer>()
+  readonly #shares = new Map<number, RootShares>()
   #nextHost: number
   #codec: Codec<Message> | undefined
 
@@ -76,6 +79,13 @@ class CoreCluster implements Cluster {
       // Signers that forward along a tree would spoil the attacker's timing.
       ...(variation.focus?.isPaced && { treeBytes: undefined }),
       ...(variation.hasIndexes && { memory: compactMemory }),
+      ...(variation.thresholds.rootShare && {
+        make: (one) =>
+          new Signer({
+            ...one,
+            ...(one.self >= 0 && { rootShares: getOrAdd(this.#shares, one.self, () => new RootShares()) }),
+          }),
+      }),
       reconfigurations: [],
       delayMs: (from, to, message) => {
         const delayMs = this.scheduler.delayMs(from, to, message)
@@ -96,6 +106,7 @@ class CoreCluster implements Cluster {
           if (effect.type === 'start-over') this.#checkRollback(host)
           for (const observer of this.observers)
             if (effect.type === 'persist') observer.onDurable?.(host, effect.record)
+            else if (effect.type === 'execute') observer.onExecuted?.(host, effect.executed)
             else if (effect.type === 'send') observer.onSent?.(host, effect.to, effect.message)
         },
       },
@@ -155,6 +166,14 @@ class CoreCluster implements Cluster {
 
   ignoreAttackers(host: number, durationMs: number): void {
     for (const signer of this.byzantine) this.world.hosts[host]?.deliver({ type: 'ignore', signer, durationMs })
+  }
+
+  sharesOf(host: number): RootShares | undefined {
+    return this.#shares.get(host)
+  }
+
+  clockOf(host: number): number {
+    return present(this.world.hosts[host], 'a host').now
   }
 
   kill(host: number): void {

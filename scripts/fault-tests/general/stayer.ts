@@ -14,20 +14,23 @@ import { Rigger } from './rigger.js'
 export const ATTACKED_KEY = 'attacked'
 
 export class Stayer implements Observer {
-  /** The batches that the attackers have shown to only one signer, with that signer. */
+  /** The batches that the attackers have not spent, each with a signer that was given it. */
   readonly #stock: { batch: Batch; keeper: number }[] = []
   readonly #attackedBallots = new Set<string>()
   readonly #spentAsBlockers = new Set<Id>()
   /** A repeated sequence number would be evidence, and make the attacker a suspect at once. */
   #sequence = 0
 
-  constructor(private readonly forger: Forger) {}
+  constructor(
+    private readonly forger: Forger,
+    private readonly isCostly: boolean,
+  ) {}
 
   /** Renews the stocks for as long as the epoch lasts. */
   *run(): Script {
     const { cluster, dice, honest, manifest } = this.forger
     const first = dice.pick([4, 12, 12, 30, 30, 90])
-    const pauseMs = dice.pick([2000, 8000, 30_000])
+    const pauseMs = this.isCostly ? 3000 : dice.pick([2000, 8000, 30_000])
     for (let count = first; cluster.manifest.epoch === manifest.epoch; count = 1 + dice.upTo(1)) {
       for (let i = 0; i < count; i++) this.#deal(dice.pick(honest))
       yield pauseMs
@@ -43,8 +46,11 @@ export class Stayer implements Observer {
     const { forger } = this
     const sequence = this.nextSequence()
     const keys = [`link:${sequence}`, `link:${sequence + 1}`, ...(forger.dice.chance(0.3) ? [ATTACKED_KEY] : [])]
-    const batch = forger.batch(forger.transaction(keys), { sequence })
-    forger.supply(batch, [keeper])
+    const length = this.isCostly ? forger.dice.pick([2, 16, 32]) : 1
+    const transactions = Array.from({ length }, () => forger.transaction(keys))
+    const batch = forger.batch(transactions, { sequence })
+    // A batch executes nothing unless most signers get it within the time bound.
+    forger.supply(batch, this.isCostly && forger.dice.chance(0.5) ? forger.honest : [keeper])
     this.#stock.push({ batch, keeper })
     // Recoveries that cannot finish take the room for early ones (TIMEOUT-13).
     if (forger.dice.chance(0.3)) this.#requestBallot(batch.id, keeper)

@@ -7,6 +7,7 @@ import { isFence } from '../../../src/lib/core/model/dependency-keys.js'
 import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
 import { Adversary } from './adversary.js'
 import { type Cluster, honestHosts, type Script, spawn, until } from './cluster.js'
+import { CostlyWork } from './costly-work.js'
 import { Dice } from './dice.js'
 import type { Forger } from './forger.js'
 import { Monitor } from './monitor.js'
@@ -26,13 +27,15 @@ const CUT_MS = 10_000
 export function stayingPlanOf(seed: number) {
   const dice = new Dice(`staying/${seed}`)
   const isJammed = dice.chance(0.5)
+  const hasStock = !isJammed || dice.chance(0.5)
   return {
     n: dice.pick([4, 4, 4, 4, 4, 7, 7, dice.pick([5, 6])]),
     /** Stands for an unknown attack: a signer misses these messages while it hears an attacker. */
     jammedType: isJammed ? dice.pick(['order', 'lock', 'endorse', 'accept'] as const) : undefined,
     /** The others are silent except for their attacks, and so leave no fast path. */
     hasMutations: !isJammed && dice.chance(0.4),
-    hasStock: !isJammed || dice.chance(0.5),
+    hasStock,
+    isCostly: hasStock && dice.chance(0.4),
     hasFence: dice.chance(0.3),
     hasPacer: dice.chance(0.5),
     /** When the operators order their signers to ignore the attackers, if they do. */
@@ -40,9 +43,9 @@ export function stayingPlanOf(seed: number) {
   }
 }
 
-/** The bound holds for the real timeouts and limits, so nothing is lowered. */
+/** The bound holds for the real timeouts and limits, so only the shares are lowered. */
 export function stayingVariationOf(seed: number): Variation {
-  const { n, hasMutations } = stayingPlanOf(seed)
+  const { n, hasMutations, isCostly } = stayingPlanOf(seed)
   const broad = variationOf(seed, true, n)
   return {
     ...broad,
@@ -50,8 +53,9 @@ export function stayingVariationOf(seed: number): Variation {
       ...broad.scenario,
       ...{ liars: Math.floor((n - 1) / 3), lie: 'mislead-peers', order: 'default' },
       ...{ retentionSeconds: seed % 2 === 0 ? 0 : 86_400, peers: 0 },
+      ...(isCostly && { timeBoundMs: 10_000, retentionSeconds: 0 }),
     },
-    ...{ timing: {}, limits: {}, thresholds: {} },
+    ...{ timing: {}, limits: {}, thresholds: isCostly ? { rootShare: 32 } : {} },
     moves: { ...broad.moves, hasMutations },
   }
 }
@@ -63,6 +67,11 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   const write = (key: string) => cluster.submit(dice.pick(honestHosts(cluster)), [key])
   cluster.observers.add(new Monitor(cluster))
   cluster.avoidByzantineSigners()
+  if (plan.isCostly) {
+    const work = new CostlyWork(cluster)
+    cluster.observers.add(work)
+    spawn(cluster, work.run())
+  }
   scheduler.heal()
   write(ATTACKED_KEY)
   // The attack may begin in any turn of the rota.
@@ -71,7 +80,7 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   const forger = present(adversary.forger, 'a Byzantine signer')
   // The adversary's own attacks leave evidence, which spares the honest signers the rota.
   cluster.observers.add(plan.hasMutations ? adversary : forger)
-  const stayer = new Stayer(forger)
+  const stayer = new Stayer(forger, plan.isCostly)
   scheduler.areAttackersSilent = !plan.hasMutations
   scheduler.isJammed = (to, message) => isJammed(forger, plan.jammedType, to, message)
   const attacks = [...(plan.hasStock ? [stayer] : []), ...(plan.hasPacer ? [new Pacer(cluster, adversary, dice)] : [])]
@@ -80,7 +89,7 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
     spawn(cluster, attack.run())
   }
   spawn(cluster, checkSuspects(cluster))
-  yield dice.upTo(6000)
+  yield dice.upTo(plan.isCostly ? 40_000 : 6000)
   const limitMs = plan.jammedType ? boundMs : KNOWN_ATTACK_MS
   if (plan.hasFence) {
     const fence = yield* obtainFence(forger, forger.honest)

@@ -184,7 +184,7 @@ export class Host {
     this.incarnation++
     this.#offsetMs = this.#ports.clockOffsetMs()
     const signer = this.#make()
-    const now = this.#ports.timeline.now + this.#offsetMs
+    const { now } = this
     signer.restore([])
     signer.step({ type: 'start', now, ...this.#time })
     for (const other of others) signer.step({ type: 'connected', now, signer: other })
@@ -230,6 +230,11 @@ export class Host {
     this.#manifest = signer.journal?.manifest ?? this.#ports.manifest
     this.deliver({ type: 'start', ...this.#time })
     return [...this.#executed]
+  }
+
+  /** The signer's monotonic clock. */
+  get now(): number {
+    return this.#ports.timeline.now + this.#offsetMs
   }
 
   #make(base?: DiskSnapshot): SimulatedSigner {
@@ -398,7 +403,7 @@ export class Host {
     ) {
       // An event may have waited in the inbox, so a signer with a time bound reads its clock now.
       const time = this.#manifest.timeBoundMs !== undefined && this.#time
-      const event = { ...next, now: this.#ports.timeline.now + this.#offsetMs, ...time } as Event
+      const event = { ...next, now: this.now, ...time } as Event
       this.#ports.onEvent(event)
       const { signerIndexes } = this.#ports
       const effects = this.#signer
