@@ -59,7 +59,12 @@ test('a dry run shows changes, budget, undeclared key and exception, and leaves 
 test('under released rules, a dry run explains an invalid key and the receipt keeps its text', async () => {
   const version = SYNCHRONOUS_RULES
   const code = loadSandbox("export const apply = (_, state) => state.get('k'.repeat(129))", { version })
-  const functions = await loadWithDryRuns({ code, version, begin() {} } as unknown as MachineHost)
+  const functions = await loadWithDryRuns({
+    code,
+    version,
+    begin() {},
+    recordOutput: () => () => [],
+  } as unknown as MachineHost)
   const [payload, nonce, id] = [Uint8Array.of(1), Uint8Array.of(1), '00'.repeat(32)]
   const transaction = { deps: ['a'], payload, nonce, client: null, expiry: null, signature: null }
   const position = { txId: id, batchId: id, index: 0, heights: new Map() }
