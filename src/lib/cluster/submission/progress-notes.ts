@@ -1,5 +1,5 @@
 /**
- * The notes at the end of a retry file (reference/files.md, *The file of --rest*). Each replaces
+ * The notes at the end of a retry file (clients.md, *Importing*). Each replaces
  * some of the lines before them, so that progress is saved without writing the whole file again.
  */
 import { MusigError } from '../../base/errors.js'
