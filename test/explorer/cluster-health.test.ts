@@ -51,6 +51,14 @@ test('a signer that has waited long for a batch is not healthy, and the batch is
   assert.not.match(healthOf(overview).warnings.join(), 'bring back')
 })
 
+test('a restart is not advised for a signer to which the others have a link', () => {
+  const overview = sampleOverview(5, { down: [3] })
+  const adviceIfLinkedAt = (...nodes: number[]) =>
+    healthOf(reporting(overview, nodes, { connected: [0, 1, 2, 3, 4] })).warnings.join()
+  assert.match(adviceIfLinkedAt(0), 'cluster restart 3')
+  assert.not.match(adviceIfLinkedAt(0, 1, 2, 4), 'cluster restart 3')
+})
+
 test('after an obsolete repair, a restart is advised only if the others go on', () => {
   const { status } = sampleOverview(4)
   const fatal = [{ txId: 'ab'.repeat(32), reason: 'the repair lists the transaction cd, which this node has executed' }]

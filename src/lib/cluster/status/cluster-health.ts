@@ -97,8 +97,12 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
   const voters = current
     .filter(({ state }) => ['ready', 'diverged', 'halted'].includes(state))
     .map(({ index }) => index)
+  // A signer to which an honest one has a link runs, even if this command cannot see it.
+  const linked = current
+    .filter((one) => current.filter((other) => reaches(other, one)).length > status.syncByzantineBound)
+    .map(({ index }) => index)
   const warnings = [
-    ...warningsOf(status, signers, voters),
+    ...warningsOf(status, signers, voters, linked),
     ...disruptionLines(faults, clusterFlagSuffix(status.cluster)),
   ]
   const failure = failureOf(status, signers)
@@ -168,9 +172,15 @@ function evictionAdvice(status: ClusterStatus, signer: number, voters: readonly 
     : `${fact}; replace it (musig cluster replace ${signer}${at}), or evict it (musig cluster evict ${signer}${at})`
 }
 
-function warningsOf(status: ClusterStatus, signers: readonly SignerHealth[], voters: readonly number[]): string[] {
+function warningsOf(
+  status: ClusterStatus,
+  signers: readonly SignerHealth[],
+  voters: readonly number[],
+  linked: readonly number[],
+): string[] {
   const where = (holds: (signer: SignerHealth) => boolean) => signers.filter(holds).map(({ index }) => index)
-  const down = where(({ state }) => state === 'down')
+  const down = where(({ state, index }) => state === 'down' && !linked.includes(index))
+  const hidden = where(({ state, index }) => state === 'down' && linked.includes(index))
   const absent = where(({ index }) => !voters.includes(index))
   const faulty = where(({ condition }) => condition === 'provably faulty')
   const start = `musig cluster ${down.length === status.n ? 'up' : `restart ${down.join(' ')}`}`
@@ -180,11 +190,12 @@ function warningsOf(status: ClusterStatus, signers: readonly SignerHealth[], vot
     ...overdueLines(status, absent),
     ...overdueBatchLines(
       signers,
-      where(({ condition }) => UNREACHABLE.includes(condition)),
+      where(({ condition, index }) => UNREACHABLE.includes(condition) && !linked.includes(index)),
     ),
     ...(down.length > 0
       ? [`To start the signers that are down, run: ${start}${clusterFlagSuffix(status.cluster)}`]
       : []),
+    ...hidden.map((signer) => `The others have a link to signer ${signer}, so its key runs in another process.`),
     ...faulty.map((signer) => evictionAdvice(status, signer, voters)),
     ...nonVotingWarnings(status),
     ...clockWarnings(status),

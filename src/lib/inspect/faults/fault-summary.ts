@@ -45,7 +45,10 @@ export function faultsVerdict({ evidence, suspicion, disruption, evicted = [] }:
     return { tone: 'warn', text: '? The cluster is stalled; cause unknown.' }
   if (suspected.length === 0) return { tone: 'good', text: '✓ No evidence was found, and nobody is suspected.' }
   const unresponsive = suspected.flatMap(({ kind, signer }) => (kind === 'silent' ? [signer] : []))
-  const others = suspected.flatMap(({ signer }) => (unresponsive.includes(signer) ? [] : [signer]))
+  // A faulty signer must not hide a confirmed flood by closing its API.
+  const others = suspected.flatMap(({ signer, kind, isShared }) =>
+    !unresponsive.includes(signer) || (kind === 'flood' && isShared) ? [signer] : [],
+  )
   const sentences = [
     ...(others.length > 0 ? [`${subject(others)} suspected, without proof.`] : []),
     ...(unresponsive.length > 0 ? [`${subject(unresponsive)} not responding.`] : []),
