@@ -48,7 +48,7 @@ import type {
   Suspicion,
 } from '../../../src/lib/contract/status.js'
 import type { TransactionPage, TransactionResult } from '../../../src/lib/contract/transactions.js'
-import type { ProvedValue } from '../../../src/lib/contract/watch.js'
+import type { Hint, ProvedValue } from '../../../src/lib/contract/watch.js'
 import type { EvidenceKind } from '../../../src/lib/core/model/evidence.js'
 import type {
   BatchStatus,
@@ -126,6 +126,7 @@ export interface ResponseTypes {
   ValuesResponse: ValuesResponse
   /** A value in a [watch](docs/watching.md#over-http). */
   ProvedValue: ProvedValue
+  Hint: Hint
   /** The digest of a recent state. */
   StateDigest: StateDigestResponse
   /** What a transaction would do. */

@@ -4,7 +4,7 @@ import { readTicket } from '../../contract/credentials.js'
 import { awaitCallback, CALLBACK_TIMEOUT_MS } from '../await-callback.js'
 import type { Timer } from '../platform/platform.js'
 
-/** The shortest time between two calls. It doubles with each failure while the old ticket lasts. */
+/** The pause after a failure, and before an early renewal, for which it doubles with each failure. */
 const MIN_PAUSE_MS = 1_000
 /** The part of a ticket's lifetime after which the client renews it. */
 const RENEWAL_POINT = 2 / 3
@@ -42,9 +42,9 @@ export class TicketRenewal {
     return ticket.text
   }
 
-  /** Returns the outcome of a new call, or of one that is running or has just ended. */
+  /** Returns the outcome of a new call, or of one that is running or has just failed. */
   renew(): Promise<string> {
-    if (this.#call && !this.#hasPaused(MIN_PAUSE_MS)) return this.#call
+    if (this.#call && !this.#hasPaused(this.#failures > 0 ? MIN_PAUSE_MS : 0)) return this.#call
     this.#calledAt = undefined
     this.#call = this.#fetch().finally(() => {
       this.#calledAt = Date.now()

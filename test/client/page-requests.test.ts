@@ -1,0 +1,119 @@
+// runs in CI
+/** The requests that a page in Chromium makes to a real signer. */
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { build } from 'esbuild'
+import type { Page } from 'playwright-core'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../src/lib/base/errors.js'
+import { manifestToJson } from '../../src/lib/core/model/manifest.js'
+import { addToken } from '../../src/lib/node/api/token-file.js'
+import { chromiumPath, withChromium } from '../library/chromium.js'
+import { grantOwn, secretKeyOf, startUserCluster, timeoutMs } from '../node/api/users/user-cluster.js'
+import { asError, LyingProxy, type ProxiedResponse } from '../node/lying-proxy.js'
+import { skipped } from '../skip.js'
+import { until } from '../until.js'
+
+const prelude = (settings: object) => `
+const { manifest, key, ...rest } = ${JSON.stringify(settings)}
+const timeoutMs = ${timeoutMs}
+var connect = () => { self.client = new musig.Client({ ...rest, manifest: musig.readManifest(manifest), user: { secretKey: new Uint8Array(key) } }) }
+var read = (path) => client.query(path, { timeoutMs })
+var writeAndRead = (n) => client.submitJson([['set', 'ann:' + n, n]], { deps: 'auto', timeoutMs }).then(() => read('ann:' + n))`
+
+async function needsNoFurtherPreflights(page: Page, proxy: LyingProxy): Promise<void> {
+  await page.evaluate(`connect(); read('ann:name').then(() => writeAndRead(0))`)
+  const responses: ProxiedResponse[] = []
+  proxy.lies.respond = async (_, forward) => {
+    const response = await forward()
+    responses.push(response)
+    return response
+  }
+  for (let n = 1; n <= 5; n++) assert.is(await page.evaluate(`writeAndRead(${n})`), n)
+  // A busy machine may cause one second request at a time, or a health check.
+  assert.ok(responses.filter(({ status }) => status === 204).length <= 2, proxy.requests.join('\n'))
+  const proved = responses.filter(({ body }) => body.includes('"proof":{'))
+  assert.equal(new Set(proved.map(({ body }) => body.includes('"keys":"link"'))), new Set([true]))
+  assert.not(proxy.requests.includes('/api/manifest'))
+}
+
+async function slowReadHoldsNoOtherBack(page: Page, proxy: LyingProxy): Promise<void> {
+  const held = new Set<string>()
+  proxy.lies.respond = async (url, forward) => {
+    const response = await forward()
+    if (url.pathname !== '/api/query' || response.status === 204) return response
+    held.add(url.href)
+    await until('both reads have arrived, with different URLs', () => held.size >= 2, 15_000)
+    return response
+  }
+  const keys = await page.evaluate(
+    `Promise.all(['ann:1*', 'ann:2*'].map(async (path) => (await read(path)).entries[0].key))`,
+  )
+  assert.equal(keys, ['ann:1', 'ann:2'])
+}
+
+/** What a request with the header gets from a strict proxy, from one that drops it, and from 0.6.0. */
+const OBSTACLES: ((response: ProxiedResponse) => ProxiedResponse)[] = [
+  (response) => ({ ...response, headers: {} }),
+  (response) => asError(response, 428, 'BAD_INPUT'),
+  (response) =>
+    asError({ ...response, headers: { ...response.headers, 'musig-capabilities': 'watch' } }, 400, 'BAD_INPUT'),
+]
+
+async function fallsBackToTheUrl(page: Page, proxy: LyingProxy): Promise<void> {
+  for (const [n, obstacle] of OBSTACLES.entries()) {
+    proxy.lies.respond = (url, forward) => (url.searchParams.has('slot') ? forward().then(obstacle) : forward())
+    assert.is(await page.evaluate(`connect(); read('ann:name').then(() => read('ann:${n}'))`), n)
+    proxy.requests.length = 0
+    assert.is(await page.evaluate(`writeAndRead(${n})`), n)
+    assert.not.match(proxy.requests.join(), 'slot')
+  }
+}
+
+if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)')
+else
+  test('a page repeats no preflights, checks link proofs, and also works without its header', async () => {
+    const site = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
+    await once(site, 'listening')
+    const origin = `http://127.0.0.1:${(site.address() as AddressInfo).port}`
+    const folder = mkdtempSync(join(tmpdir(), 'musig-page-'))
+    const access = join(folder, 'access.json')
+    const token = await addToken(access, { name: 'page', role: 'user', origins: [origin] })
+    const cluster = await startUserCluster(1, { access })
+    const proxy = await LyingProxy.start(present(cluster.addresses[0], 'an address'))
+    try {
+      await cluster.run(grantOwn('ann'), ['set', 'ann:name', 'Ann'])
+      assert.is((await fetch(`${proxy.url}/api/values?slot=0`)).status, 428)
+      const entryPoints = [fileURLToPath(new URL('../../dist/browser.js', import.meta.url))]
+      const { outputFiles } = await build({ entryPoints, bundle: true, globalName: 'musig', write: false })
+      const settings = {
+        addresses: [proxy.url],
+        manifest: manifestToJson(cluster.manifest),
+        token,
+        key: [...secretKeyOf('ann')],
+      }
+      await withChromium(
+        async (browser) => {
+          const page = await browser.newPage()
+          await page.goto(origin)
+          await page.addScriptTag({ content: outputFiles[0]?.text + prelude(settings) })
+          for (const step of [needsNoFurtherPreflights, slowReadHoldsNoOtherBack, fallsBackToTheUrl])
+            await step(page, proxy)
+        },
+        { offline: false },
+      )
+    } finally {
+      site.close()
+      proxy.close()
+      await cluster.stop()
+      rmSync(folder, { recursive: true })
+    }
+  })
+
+test.run()

@@ -1,0 +1,145 @@
+// runs in CI
+/** A customer's client with tickets and a signing callback, against real signers. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { fromHex } from '../../src/lib/base/bytes.js'
+import { present } from '../../src/lib/base/errors.js'
+import { Client } from '../../src/lib/client/client.js'
+import { TicketRenewal } from '../../src/lib/client/connections/ticket-renewal.js'
+import { ticketFor } from '../../src/lib/client/issue-tickets.js'
+import type { SigningKey } from '../../src/lib/client/signing-key.js'
+import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
+import { publicKeyOf, secretKeyOf, timeoutMs } from '../node/api/users/user-cluster.js'
+import { asError } from '../node/lying-proxy.js'
+import { until } from '../until.js'
+import { errorOf, type Shop, startShop } from './customers.js'
+
+const HOUR_MS = 3_600_000
+const publicKey = publicKeyOf('ann')
+const realNow = Date.now
+let shop: Shop
+test.before(async () => {
+  shop = await startShop()
+})
+test.after.each(() => {
+  Date.now = realNow
+  shop.reset()
+})
+test.after(() => shop.stop())
+
+const issue = (lifetimeMs = HOUR_MS) =>
+  ticketFor(shop.tokens.page, { publicKey, account: 'ann', expiresAtMs: Date.now() + lifetimeMs })
+const signAsAnn = async (message: Uint8Array) => nodeEd25519.sign(secretKeyOf('ann'), message)
+const keyWith = (sign: SigningKey['sign']): SigningKey => ({ publicKey: fromHex(publicKey), sign })
+const readName = (client: Client) => client.query('ann:name', { timeoutMs })
+/** Moves the clock of the client and of the signers. */
+function skipAhead(durationMs: number): void {
+  const earlier = Date.now
+  Date.now = () => earlier() + durationMs
+}
+/** Returns a login server that issues tickets with these lifetimes, and then for an hour. */
+function loginWith(...lifetimesMs: number[]) {
+  const login = { calls: 0, fetchTicket: () => issue(lifetimesMs[login.calls++]) }
+  return login
+}
+
+test('a signing callback works with a token, one ticket, and renewed tickets', async () => {
+  const [secretKey, login] = [keyWith(signAsAnn), loginWith()]
+  for (const client of [
+    shop.connect({ secretKey }),
+    shop.connect({ secretKey }, issue()),
+    shop.connect({ secretKey, ...login }),
+  ]) {
+    const { receipt, verified } = await client.submitJson([['get', 'ann:name']], { deps: 'auto', timeoutMs })
+    assert.equal([receipt, verified, await readName(client)], [{ ok: true, result: ['Ann'] }, true, 'Ann'])
+  }
+  assert.is(login.calls, 1)
+})
+
+test('a locked, wrong or hanging key gives a definite error, and is asked again', async () => {
+  let sign: SigningKey['sign'] = () => Promise.reject(new Error('it is locked'))
+  const client = shop.connect({ secretKey: keyWith((message) => sign(message)) })
+  assert.match(await errorOf(readName(client)), /^BAD_INPUT: .*it is locked/)
+  assert.match(await errorOf(client.watch(['ann:name'], () => {}, { timeoutMs })), /^BAD_INPUT: .*it is locked/)
+  sign = signAsAnn
+  assert.is(await readName(client), 'Ann')
+  sign = () => new Uint8Array(64)
+  assert.match(await errorOf(client.submitJson([], { deps: ['k'], timeoutMs })), /^BAD_INPUT: .*does not match/)
+  sign = () => new Promise(() => {})
+  assert.match(await errorOf(client.submitJson([], { deps: ['k'], timeoutMs: 50 })), /^TIMED_OUT: .*has not signed/)
+  assert.is(shop.countRequests('/api/transactions'), 0)
+})
+
+test('watches move to a new ticket while the old one is still valid', async () => {
+  const [login, seen, lists]: [ReturnType<typeof loginWith>, unknown[], unknown[]] = [loginWith(), [], []]
+  const client = shop.connect(login)
+  await client.watch(['ann:a'], ({ value }) => seen.push(value), { timeoutMs })
+  await client.watchQuery('ann:a', (value) => lists.push(value), { timeoutMs })
+  const before = shop.countRequests('/api/watch')
+  skipAhead(0.7 * HOUR_MS)
+  await until('the ticket is renewed', () => login.calls === 2)
+  Date.now = realNow
+  await until('both watches have moved at two signers', () => shop.countRequests('/api/watch') >= before + 4)
+  await shop.run(['set', 'ann:a', 1])
+  await until('the change arrives', () => seen.includes(1) && lists.includes(1))
+  assert.equal([seen, lists], Array(2).fill([undefined, 1]))
+})
+
+test('a ticket that only the signers find expired is replaced, for a read and for a watch', async () => {
+  for (const use of [readName, (client: Client) => client.watch(['ann:name'], () => {}, { timeoutMs })]) {
+    const login = loginWith(-HOUR_MS)
+    await use(shop.connect(login))
+    assert.is(login.calls, 2)
+  }
+})
+
+test('a signer that refuses every ticket cannot flood the login server', async () => {
+  const startedAt = Date.now()
+  const login = loginWith()
+  const client = shop.connect(login)
+  present(shop.proxies[0], 'a proxy').lies.respond = async (_, forward) => asError(await forward(), 401, 'BAD_INPUT')
+  for (let second = 0; second < 9; second++) {
+    Date.now = () => startedAt + 1000 * second
+    assert.match(await errorOf(client.query('ann:name', { from: 0, timeoutMs })), /^BAD_INPUT/)
+  }
+  assert.equal([await readName(client), login.calls], ['Ann', 2])
+})
+
+test('the old ticket serves while the login server is down, and none after it has expired', async () => {
+  let isDown = false
+  const tickets = new TicketRenewal(() => (isDown ? Promise.reject(new Error('it is down')) : issue()), publicKey)
+  const first = await tickets.renew()
+  isDown = true
+  skipAhead(0.9 * HOUR_MS)
+  assert.is(await errorOf(tickets.renew()), 'BAD_INPUT: fetchTicket has failed: it is down')
+  assert.is(tickets.current(), first)
+  skipAhead(0.2 * HOUR_MS)
+  assert.is(tickets.current(), undefined)
+  isDown = false
+  assert.is(await tickets.renew(), tickets.current())
+})
+
+test('mistakes are named, and neither shown nor sent', async () => {
+  const { addresses, manifest, tokens } = shop
+  const error = await errorOf(readName(shop.connect({ fetchTicket: () => tokens.page })))
+  assert.match(error, /^BAD_INPUT: .*the text from ticketFor/)
+  assert.equal([error.includes(tokens.page), shop.countRequests('/api')], [false, 0])
+  assert.throws(() => shop.connect({ secretKey: secretKeyOf('bob') }, issue()), /the ticket is for the key/)
+  assert.throws(() => new Client({ addresses, manifest, token: issue() }), /only with its key/)
+  for (const wrong of [{ account: '' }, { publicKey: 'ab' }, { expiresAtMs: 1_800_000_000 }])
+    assert.throws(
+      () => ticketFor(tokens.page, { publicKey, account: 'ann', ...wrong }),
+      new RegExp(Object.keys(wrong).join()),
+    )
+})
+
+test('signers without tickets are named as too old', async () => {
+  const headers = { 'musig-capabilities': 'result-proofs' }
+  for (const { lies } of shop.proxies)
+    lies.respond = async () => asError({ status: 0, headers, body: '' }, 401, 'BAD_INPUT')
+  const client = shop.connect(loginWith())
+  for (const call of [readName(client), client.submitJson([], { deps: 'auto', timeoutMs })].map(errorOf))
+    assert.match(await call, /not support tickets/)
+})
+
+test.run()

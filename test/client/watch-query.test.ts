@@ -1,0 +1,120 @@
+// runs in CI
+/** Live lists against real signers, some of which withhold changes (WATCH-8 to WATCH-10). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { WebSocket } from 'ws'
+import { present } from '../../src/lib/base/errors.js'
+import { platform } from '../../src/lib/client/platform/node.js'
+import { WatchedQuery } from '../../src/lib/client/watching/watched-query.js'
+import { HEARTBEAT } from '../../src/lib/contract/watch.js'
+import type { MachineRuntime } from '../../src/lib/execution/machine-runtime.js'
+import { findInputs } from '../../src/lib/node/api/hint-feed.js'
+import { publicKeyOf, timeoutMs } from '../node/api/users/user-cluster.js'
+import { withDocument } from '../node/lying-proxy.js'
+import { until } from '../until.js'
+import { errorOf, type Shop, startShop } from './customers.js'
+
+let shop: Shop
+test.before(async () => {
+  shop = await startShop()
+  await shop.run(...['count/a:', 'count/b:', 'count/bid:'].map((path) => ['grant', publicKeyOf('ann'), path]))
+})
+test.after.each(() => shop.reset())
+test.after(() => shop.stop())
+
+/** Returns the paths for which signer 0 sends hints because of these calls. */
+async function hintsAfter(calls: unknown[][], isUser = true): Promise<string[]> {
+  const url = new URL('/api/watch?path=count/bid:&path=ann:end', shop.addresses[0])
+  const socket = new WebSocket(url, isUser ? ['musig', `bearer.${shop.credentialOf('ann')}`] : [])
+  const hints: string[] = []
+  socket.on('message', (data) => hints.push(...(JSON.parse(String(data)).changed ?? [])))
+  await until('the first hints arrive', () => hints.splice(0).length === 2)
+  await shop.run(...calls, ['set', 'ann:end', JSON.stringify([calls, isUser])])
+  await until('the last hint arrives', () => hints.includes('ann:end')).finally(() => socket.terminate())
+  return hints.filter((path) => path !== 'ann:end')
+}
+
+test('a listing and a query show insertions and deletions that one signer withholds and denies', async () => {
+  const client = shop.connect()
+  const [counts, lengths]: [unknown[], unknown[]] = [[], []]
+  await Promise.all([
+    client.watchQuery('count/a:', (count) => counts.push(count), { timeoutMs }),
+    client.watchQuery<{ entries: [] }>('ann:a:*', (page) => lengths.push(page?.entries.length), { timeoutMs }),
+  ])
+  assert.equal([counts, lengths], [[0], [0]])
+  const liar = shop.proxies.find(({ requests }) => requests.some((request) => request.startsWith('/api/watch')))
+  present(liar, 'a signer that serves the watch').lies = {
+    stream: () => [HEARTBEAT],
+    respond: async (_, forward) => withDocument(await forward(), (reply: object) => ({ ...reply, value: 0 })),
+  }
+  await shop.run(...['a:1', 'a:2', 'ann:a:1', 'ann:a:2'].map((key) => ['set', key, 1]))
+  await until('the insertions arrive', () => counts.includes(2) && lengths.includes(2))
+  await shop.run(['delete', 'a:1'], ['delete', 'ann:a:1'])
+  await until('the deletions arrive', () => counts.includes(1) && lengths.includes(1))
+  assert.equal([counts, lengths], Array(2).fill([0, 2, 1]))
+})
+
+test('unrelated writes cause no hint', async () => {
+  assert.equal(await hintsAfter(['bid', 'bids:1', 'ann:end2'].map((key) => ['set', key, 1])), [])
+})
+
+test('hints do not show a user whether a transaction has changed a value that the query hides', async () => {
+  assert.equal(await hintsAfter([['set', 'bid:highest', 70]]), ['count/bid:'])
+  assert.equal(await hintsAfter([['get', 'bid:highest']]), ['count/bid:'])
+  assert.equal(await hintsAfter([['get', 'bid:highest']], false), [])
+})
+
+test('a path needs a grant, and its watch warns after a revocation and recovers', async () => {
+  assert.is((await shop.ask('ann', '/api/watch?path=count/b:&path=b:*')).status, 403)
+  const [client, events] = [shop.connect(), [] as unknown[]]
+  assert.match(await errorOf(client.watchQuery('b:*', () => {}, { timeoutMs })), /^BAD_INPUT: .*HTTP 403/)
+  await client.watchQuery('count/b:', (count) => events.push(count), {
+    timeoutMs,
+    warning: ({ code }) => code === 'BAD_INPUT' && !events.includes(code) && events.push(code),
+    recovered: () => events.push('recovered'),
+  })
+  await shop.run(['revoke', publicKeyOf('ann'), 'count/b:'], ['set', 'b:1', 1])
+  await until('the watch warns', () => events.length > 1)
+  await shop.run(['grant', publicKeyOf('ann'), 'count/b:'])
+  await until('the watch recovers', () => events.includes('recovered'))
+  assert.equal(events, [0, 'BAD_INPUT', 1, 'recovered'])
+})
+
+test('hints during a read cause one further read, and a failed read is repeated', async () => {
+  const seen: unknown[] = []
+  let reads = 0
+  const read = async () => {
+    if (++reads === 1) for (let i = 0; i < 100; i++) query.accept()
+    if (reads === 2) throw new Error('busy')
+    return reads
+  }
+  const query = new WatchedQuery(read, (value) => seen.push(value), { warning: (problem) => seen.push(problem) })
+  await query.start()
+  await until('the read is repeated', () => seen.length > 1).finally(() => query.stop())
+  assert.equal(seen, [1, 3])
+})
+
+test('too many keys, a malformed path and signers that ignore paths give errors', async () => {
+  const runtime = {
+    keysOf: async (_path: string): Promise<readonly string[]> => Array(200).fill('k'),
+  } as MachineRuntime
+  assert.match(await errorOf(findInputs(runtime, ['a', 'b'], new AbortController().signal)), /more than 256 keys/)
+  assert.match(await errorOf(shop.connect().watchQuery('', () => {})), /^BAD_INPUT: .*1 to 512 characters/)
+  for (const { lies } of shop.proxies) lies.subscribe = (url) => new URL(url.pathname, url)
+  assert.match(await errorOf(shop.connect().watchQuery('ann:*', () => {}, { timeoutMs })), /^UNSUPPORTED: .*upgrade/)
+})
+
+test('a watch of a custom query points to watchQuery', async () => {
+  const [{ warn }, warnings] = [platform, [] as string[]]
+  platform.warn = (message) => warnings.push(message)
+  try {
+    const stop = await shop.operator.watch(['absent', 'count/a:'], () => {}, { timeoutMs })
+    await until('the client warns', () => warnings.length > 0).finally(stop)
+  } finally {
+    platform.warn = warn
+  }
+  assert.match(warnings.join(), /^the watched key “count\/a:” [^“]* use watchQuery$/)
+  assert.match(await errorOf(shop.clientOf('ann').watch(['count/a:'], () => {}, { timeoutMs })), 'watchQuery')
+})
+
+test.run()
