@@ -1,24 +1,24 @@
-// A bidder's page. Its token has the role `user`, so the signers show it no other bidder's account.
+// A bidder's page. Its tickets have the role `user`, so the signers show it no other bidder's account.
 import { Client, readManifest } from 'musig-paxos/browser'
+import { openKey } from './stored-key.js'
 
 const element = (id) => document.getElementById(id)
 const show = (id, text) => element(id).replaceChildren(text)
 const showError = (error) => show('status', `Error: ${error.message}`)
 
-const { addresses, token, manifest } = JSON.parse(element('settings').textContent)
+const { addresses, manifest } = JSON.parse(element('settings').textContent)
 const { user, lot } = Object.fromEntries(new URLSearchParams(location.search))
-const secretKey = secretKeyOf(user ?? '')
-export const client = new Client({ addresses, token, manifest: readManifest(manifest), user: { secretKey } })
 const timeoutMs = 30_000
+export let client
 
-/** The key owns the user's name and money, so the browser keeps it. */
-function secretKeyOf(name) {
-  localStorage[`key:${name}`] ??= crypto.getRandomValues(new Uint8Array(32)).join()
-  return Uint8Array.from(localStorage[`key:${name}`].split(','), Number)
+async function fetchTicket(publicKey) {
+  const headers = { account: user, password: sessionStorage.password, 'public-key': publicKey }
+  const response = await fetch('/ticket', { method: 'POST', headers })
+  if (!response.ok) throw new Error(await response.text())
+  return response.text()
 }
 
-async function showOpenLots() {
-  const names = await client.query('open-lots', { timeoutMs })
+function showOpenLots(names) {
   show('lots', names.length > 0 ? `Open lots: ${names.join(', ')}.` : 'No lot is open.')
 }
 
@@ -28,7 +28,6 @@ function showAccount(account) {
 }
 
 function showLot(value) {
-  if (!value?.bid || value.isSettled) showOpenLots().catch(showError)
   element('offer').hidden = value !== undefined
   element('bid').hidden = value === undefined || value.isSettled || value.seller === user
   if (!value) return show('lot', `Nobody offers ${lot} yet.`)
@@ -55,11 +54,19 @@ for (const [op, field] of Object.entries({ offer: 'seconds', bid: 'amount' }))
 async function enter() {
   element('enter').user.value = user
   element('enter').lot.value = lot
+  element('password').value = sessionStorage.password ?? ''
+  // The key owns the user's name and money, so the browser keeps it.
+  const secretKey = await openKey(user)
+  client = new Client({ addresses, manifest: readManifest(manifest), user: { secretKey, fetchTicket } })
   // Joining grants this key its account, unless the name belongs to another key.
   if (!(await send({ op: 'join' }))) return
   const views = { [`user:${user}`]: showAccount, [`lot:${lot}`]: showLot }
-  await client.watch(Object.keys(views), ({ key, value }) => views[key](value), { timeoutMs })
+  const options = { timeoutMs, warning: showError, recovered: () => show('status', '') }
+  await Promise.all([
+    client.watch(Object.keys(views), ({ key, value }) => views[key](value), options),
+    client.watchQuery('open-lots', showOpenLots, options),
+  ])
 }
 
-showOpenLots().catch(showError)
+element('enter').addEventListener('submit', () => sessionStorage.setItem('password', element('password').value))
 if (user && lot) enter().catch(showError)

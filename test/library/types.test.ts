@@ -69,6 +69,19 @@ export async function open(clusterFile: string): Promise<TransactionResult> {
 }
 `
 
+const PAGE = `
+import { Client, readManifest, type SigningKey } from 'musig-paxos/browser'
+
+export function follow(publicKey: Uint8Array, privateKey: CryptoKey): Promise<() => void> {
+  const secretKey: SigningKey = { publicKey, sign: (message) => crypto.subtle.sign('Ed25519', privateKey, message) }
+  const fetchTicket = async (body: string) => (await fetch('/ticket', { method: 'POST', body })).text()
+  const client = new Client({ addresses: [], manifest: readManifest({}), user: { secretKey, fetchTicket } })
+  // @ts-expect-error: no declaration has pulled in Node's types
+  process.exit()
+  return client.watchQuery<string[]>('open-lots', (names) => document.body.append(...(names ?? [])))
+}
+`
+
 const RESOLUTIONS = [
   { module: 'node16', moduleResolution: 'node16' },
   { module: 'nodenext', moduleResolution: 'nodenext' },
@@ -99,6 +112,11 @@ for (const resolution of isLongRun ? RESOLUTIONS : RESOLUTIONS.slice(1, 2)) {
   test(`types of musig-paxos/pure, ${resolution.moduleResolution}, without Node's and the browser's`, async () => {
     project.write('pure.ts', PURE)
     assert.is(await typeCheck('pure.ts', { ...resolution, lib: ['es2023'], types: [], skipLibCheck: false }), '')
+  })
+
+  test(`types of musig-paxos/browser, ${resolution.moduleResolution}, without Node's`, async () => {
+    project.write('page.ts', PAGE)
+    assert.is(await typeCheck('page.ts', { ...resolution, lib: ['es2023', 'dom'], types: [], skipLibCheck: false }), '')
   })
 
   test(`types of musig-paxos, ${resolution.moduleResolution}`, async () => {

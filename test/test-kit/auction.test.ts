@@ -2,7 +2,6 @@
 // time limit: 300 s
 /** The auction example: its own tests, and its page in Chromium against a cluster. */
 import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { BrowserContext, Page } from 'playwright-core'
@@ -53,19 +52,28 @@ function read(page: Page, path: string): Promise<boolean | string> {
   )
 }
 
+/** What a hostile script could try. */
+const EXPORT_KEY = `new Promise((resolve) => {
+  indexedDB.open('auction').onsuccess = ({ target: { result: database } }) => {
+    database.transaction('keys').objectStore('keys').get('ann').onsuccess = ({ target }) => resolve(target.result)
+    database.close()
+  }
+}).then(({ privateKey }) => crypto.subtle.exportKey('pkcs8', privateKey)).then(String, String)`
+
 async function send(page: Page, field: string, value: number, outcome: string): Promise<void> {
   await page.getByLabel(field).fill(String(value))
   await page.getByLabel(field).press('Enter')
   await page.getByText(outcome).waitFor()
 }
 
-async function holdAuction(browser: BrowserContext, origin: string): Promise<void> {
+async function holdAuction(browser: BrowserContext, origin: string, serverLog: string): Promise<void> {
   const errors: string[] = []
   browser.setDefaultTimeout(90_000)
   browser.on('weberror', (error) => errors.push(String(error.error())))
   async function enter(page: Page, user: string, lot: string): Promise<void> {
     await page.goto(origin)
     await page.getByLabel('Your name').fill(user)
+    await page.getByLabel('Password').fill(new RegExp(`of ${user} is (\\w+)`).exec(serverLog)?.[1] ?? 'bad')
     await page.getByLabel('Lot').fill(lot)
     await page.getByRole('button', { name: 'Watch' }).click()
   }
@@ -84,9 +92,17 @@ async function holdAuction(browser: BrowserContext, origin: string): Promise<voi
   for (const path of ['user:ann', 'lot:vase', 'lot:*', 'open-lots']) assert.is(await read(ann, path), true, path)
   for (const path of ['user:bob', 'user:*']) assert.match(String(await read(ann, path)), 'this user may not read')
   await enter(other, 'admin', 'vase')
-  await other.getByText('Refused: the name admin belongs to someone else.').waitFor()
+  await other.getByText('wrong name or password').waitFor()
+  await enter(other, 'sam', 'rug')
+  await send(other, 'Seconds', 3600, 'No bids yet.')
+  await ann.getByText('Open lots: rug, vase.').waitFor()
   await enter(other, 'sam', 'lamp')
   await send(other, 'Seconds', 1, 'Closed without a bid.')
+  assert.not.match(await ann.content(), 'musig_token1_')
+  assert.match(await ann.evaluate<string>(EXPORT_KEY), 'not extractable')
+  await other.evaluate(`new Promise((resolve) => { indexedDB.deleteDatabase('auction').onsuccess = resolve })`)
+  await enter(other, 'sam', 'vase')
+  await other.getByText('Refused: the name sam belongs to someone else.').waitFor()
   assert.equal(errors, [])
 }
 
@@ -109,7 +125,11 @@ else
       await cluster.good(['access', 'add', 'page', ...access])
       const args = [examplePath('web-client/serve.mjs'), folder, token, String(port), examplePath('auction')]
       server = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
-      if (server.stdout) await once(server.stdout, 'data')
+      let log = ''
+      server.stdout?.on('data', (data) => {
+        log += data
+      })
+      await until('the server listens', () => log.includes(origin))
       for (const { url } of JSON.parse(readFileSync(join(folder, 'cluster.json'), 'utf8')).signers)
         await until('the origin is known', async () => (await fetch(`${url}/healthz`, { headers: { origin } })).ok)
       await cluster.good(['access', 'credentials', '--token-file', token, '--as', 'admin'])
@@ -118,7 +138,7 @@ else
       const statusOf = async (path: string) =>
         (await fetch(`${url}/api/query?path=${path}`, { headers: { authorization } })).status
       assert.equal([await statusOf('open-lots'), await statusOf('user:*')], [200, 403])
-      await withChromium((browser) => holdAuction(browser, origin), { offline: false })
+      await withChromium((browser) => holdAuction(browser, origin, log), { offline: false })
     } finally {
       server?.kill()
       await cluster.end()
