@@ -89,6 +89,16 @@ test('STALL-2: an order is skipped while the quorum needs its signer, and has no
   assert.ok(signerOf(guarded, 0).connected.has(3))
 })
 
+test('STALL-9: an order holds for a while although its signer is the first to link', () => {
+  const cluster = clusterOf(4)
+  for (const other of [1, 2, 3]) cluster.cut(0, other)
+  cluster.ignore(0, 3, 600_000)
+  cluster.join(0, 3)
+  cluster.join(0, 1)
+  assert.not.ok(signerOf(cluster, 0).connected.has(3))
+  assert.ok(cluster.runUntil(() => signerOf(cluster, 0).connected.has(3), 10_000))
+})
+
 test('STALL-1: messages wait and probes do not, and after an overflow the link is reopened', () => {
   for (const [count, answered, reopened] of [
     [3, 3, 0],
