@@ -23,6 +23,17 @@ test('a process uses the native backend if possible, and never the fake one', ()
   for (const crypto of [loadCrypto(), loadCrypto('noble')]) assert.is(crypto.ed25519, nodeEd25519)
 })
 
+test('loading the native module looks up no host names, and leaves the settings of reports alone', () => {
+  const script = `import { blstLoadError } from '${new URL('../../src/lib/crypto/blst-backend.ts', import.meta.url).href}'
+    const { report } = process
+    const { getReport } = report
+    let lookups = 0
+    report.getReport = () => (report.excludeNetwork || lookups++, getReport.call(report))
+    console.log(JSON.stringify([blstLoadError(), lookups, report.excludeNetwork]))`
+  const output = execFileSync(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script])
+  assert.equal(JSON.parse(String(output)), [null, 0, false])
+})
+
 test('without the native module a process reports why and uses noble, or stops if blst was requested', () => {
   const block = `import Module from 'node:module'
     const resolve = Module._resolveFilename

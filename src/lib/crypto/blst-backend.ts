@@ -20,12 +20,19 @@ let loaded: Native | undefined
 
 function native(): Native {
   if (loaded) return loaded
+  // The loader identifies the C library by a diagnostic report. With its network part, that report
+  // blocks the process while it looks up the host names of all open sockets.
+  const report = process.report as { excludeNetwork?: boolean }
+  const { excludeNetwork = false } = report
   try {
+    report.excludeNetwork = true
     loaded = createRequire(import.meta.url)('@chainsafe/blst') as Native
     return loaded
   } catch (error) {
     const why = (error instanceof Error ? error.message : String(error)).split('\n')[0]
     throw new MusigError('NOT_FOUND', `the native BLS module cannot be loaded here: ${why}`, { cause: error })
+  } finally {
+    report.excludeNetwork = excludeNetwork
   }
 }
 
