@@ -97,4 +97,25 @@ test('users get no certificate if this node or the others lack the salts', () =>
   }
 })
 
+test('a link certificate serves later reads of its values, unless it would reveal other values', () => {
+  const { cluster, certify } = start()
+  cluster.preferred = 'link'
+  const outcomeOf = (...call: Parameters<typeof certify>) => {
+    const started = certify(...call)
+    cluster.run(100)
+    assert.instance(started.outcome, ResultCertificate)
+    return started.outcome
+  }
+  assert.ok(outcomeOf('user:ann', 'alone') === outcomeOf('user:bob', 'alone'))
+  assert.ok(outcomeOf('users', 'a', 'b') === outcomeOf('user:bob', 'b'))
+  assert.ok(outcomeOf('user:ann', 'public', 'secret') !== outcomeOf('user:bob', 'public'))
+  assert.ok((outcomeOf('user:bob', 'alone', 'a') as ResultCertificate).prove(['alone', 'a'].map(subjectOf)))
+
+  const subject = subjectOf('alone')
+  cluster.node(0).subtrees.set(subjectName(subject), valueSubtree({ ...subject, valueHash: idOf('damaged') }))
+  const call = cluster.certify(0, subject)
+  cluster.run(60_000)
+  assert.is(call.outcome, 'diverged')
+})
+
 test.run()

@@ -11,6 +11,7 @@ import type { Audience, CertifyCallback, CertifyFailure, LinkSigning } from './r
 import { addSalts, MAX_SALTED_SUBJECTS, needsSalts } from './salts.js'
 import { ShareCollector, SignerPreference } from './share-collector.js'
 import { isSameSummary, type Subtree, subjectName } from './subjects.js'
+import { ValueCertificates } from './value-certificates.js'
 
 /** A request is repeated this many times in each `hopTimeoutMs`. */
 const TRIES_PER_HOP_TIMEOUT = 4
@@ -41,6 +42,7 @@ const isReady = ({ subjects, subtrees }: Call) => subtrees.size === subjects.siz
 export class CertificateRequester {
   readonly #preference: SignerPreference
   readonly #startedAt: number
+  readonly #kept = new ValueCertificates()
   readonly #waiting = new Set<Call>()
   /** The requests in flight, with the functions that cancel their timers. */
   readonly #requests = new Map<Request, () => void>()
@@ -66,6 +68,8 @@ export class CertificateRequester {
       done,
     }
     if (!this.#lookUp(call)) return done('not-retained')
+    const kept = isReady(call) && this.#kept.find(call.subtrees)
+    if (kept) return done(kept)
     this.#waiting.add(call)
     this.#startRequests()
     this.#scheduleExpiry()
@@ -235,6 +239,7 @@ export class CertificateRequester {
     this.#startRequests()
     // A salt that the signers could not supply has a digest of zeros, which hides nothing.
     const isSalted = request.salts !== undefined && matching.every((subtree, i) => i % 2 === 0 || subtree)
+    if (this.link) this.#kept.add(certificate, isSalted)
     const revealsOthers = !isSalted && needsSalts(request.calls)
     for (const { subjects, audience, done } of request.calls) {
       if (this.ctx.divergence) done('diverged')
