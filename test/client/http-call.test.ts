@@ -120,6 +120,20 @@ test('a connection that has been idle for as long as a node allows is not used',
     assert.equal([second === first, third === first], [true, false])
   }))
 
+test('a connection is kept through the turns of other signers, unless its node closes it sooner', async () => {
+  for (const idleMs of [API_LIMITS.idleMs, 10_000])
+    await withServer([good, good], async ({ post, heard, server }) => {
+      const { now } = Date
+      server.keepAliveTimeout = idleMs
+      await post()
+      Date.now = () => now() + 40_000
+      await post().finally(() => {
+        Date.now = now
+      })
+      assert.is(heard[0]?.port === heard[1]?.port, idleMs !== 10_000)
+    })
+})
+
 test('of several dead connections the second one is not tried', () =>
   withServer([good, good, dies, good], async ({ post, heard }) => {
     await Promise.all([post(), post()])

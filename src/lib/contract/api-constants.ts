@@ -10,7 +10,7 @@ export const API_LIMITS = {
   /** The time allowed for receiving a request's headers, and (below) the whole request. */
   headersMs: 5_000,
   requestMs: 15_000,
-  idleMs: 10_000,
+  idleMs: 120_000,
   /** How often connections are checked against these timeouts. */
   lookMs: 1_000,
   connections: 2_048,

@@ -99,6 +99,8 @@ export class LinkAgent extends Agent {
         port,
         ...(servername !== undefined && { servername }),
       })
+      // The first request would otherwise wait until the end of the handshake is acknowledged.
+      socket.setNoDelay()
       this.#handshakes.add(socket)
       const settled = () => {
         this.#handshakes.delete(socket)

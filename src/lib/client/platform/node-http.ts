@@ -12,11 +12,13 @@ import type { Agent, Agents, AgentsOptions, CallOptions } from './platform.js'
 
 /** How long a TLS handshake may take. */
 const HANDSHAKE_MS = 5_000
-/** A connection is not reused after this time, because the node is about to close it. */
-const MAX_IDLE_MS = API_LIMITS.idleMs - 1_000
+/** How long a node keeps an idle connection if a response does not say, as behind some proxies. */
+const DEFAULT_IDLE_MS = 10_000
+/** A connection is not reused if the node will close it within this time. */
+const IDLE_MARGIN_MS = 1_000
 
-/** When each connection was last used, by the wall clock, which also runs while the host sleeps. */
-const lastUsedAt = new WeakMap<Socket, number>()
+/** Until when each connection is reused, by the wall clock, which also runs while the host sleeps. */
+const usableUntil = new WeakMap<Socket, number>()
 
 /** Implements `Platform.createAgents`. A remote node must prove that it holds its link key. */
 export function createAgents({ url, name, linkKey, connections }: AgentsOptions): Agents {
@@ -50,9 +52,15 @@ export function nodeAgent(agent: Agent | false): HttpAgent | false {
  * A request on one would fail, and the client could not tell whether it had arrived (CLIENT-10).
  */
 function closeIdleConnections({ freeSockets }: HttpAgent): void {
-  const oldest = Date.now() - MAX_IDLE_MS
+  const now = Date.now()
   for (const sockets of Object.values(freeSockets))
-    for (const socket of sockets ?? []) if ((lastUsedAt.get(socket) ?? oldest) < oldest) socket.destroy()
+    for (const socket of sockets ?? []) if ((usableUntil.get(socket) ?? now) < now) socket.destroy()
+}
+
+/** Releases differ in how long their nodes keep an idle connection. */
+function idleMsAfter({ headers }: IncomingMessage): number {
+  const [, seconds] = /^timeout=(\d+)/.exec(String(headers['keep-alive'])) ?? []
+  return seconds === undefined ? DEFAULT_IDLE_MS : Math.min(1000 * Number(seconds), API_LIMITS.idleMs)
 }
 
 /** Implements `Platform.send`. */
@@ -122,7 +130,9 @@ function startRequest(options: CallOptions, connected: () => void): ClientReques
   const sent = (url.protocol === 'https:' ? secureRequest : request)(url, { method, agent, headers })
   sent.on('socket', (socket) => {
     if (isBackground) socket.unref()
-    sent.once('close', () => lastUsedAt.set(socket, Date.now()))
+    sent.once('response', (response) =>
+      sent.once('close', () => usableUntil.set(socket, Date.now() + idleMsAfter(response) - IDLE_MARGIN_MS)),
+    )
     const begin = () => {
       connected()
       void whenConnected?.().then(() => sent.end(content))

@@ -3,9 +3,10 @@
  * switch to another one every ten seconds. Conflicting transactions therefore meet in one batch,
  * and batches are large, which matters because a batch costs the signers about the same whatever
  * its size. Clients agree through their clocks, without communicating. A signer that cannot commit
- * is skipped until it recovers.
+ * is skipped until it recovers, and one that is much slower than the others for a while.
  */
 import { platform } from '../platform/node.js'
+import { SlowSigners } from './slow-signers.js'
 
 /** How long all transactions go to the same signer, in milliseconds. */
 const ROTATION_MS = 10_000
@@ -21,6 +22,7 @@ export interface SelectionInput {
 }
 
 export class SignerSelector {
+  readonly slow = new SlowSigners()
   /** Returns the indexes of the signers that have not been evicted. */
   readonly #signers: () => readonly number[]
   /** Resolves with true if a signer responds in time and reports that it can commit. */
@@ -45,9 +47,10 @@ export class SignerSelector {
     let best: { signer: number; weight: number } | undefined
     for (const signer of this.#signers()) {
       if (tried.has(signer)) continue
-      // Signers that cannot commit, and culprits, come last.
+      // Signers that cannot commit, and culprits, come last, after the slow ones.
       const isLast = this.#unhealthy.has(signer) || this.isAvoided(signer)
-      const weight = rendezvousWeight(turn, signer) - (isLast ? 2 ** 32 : 0)
+      const rank = isLast ? 2 : Number(this.slow.has(signer))
+      const weight = rendezvousWeight(turn, signer) - rank * 2 ** 32
       if (!best || weight > best.weight) best = { signer, weight }
     }
     return best?.signer

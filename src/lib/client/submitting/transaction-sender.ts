@@ -426,6 +426,8 @@ export class TransactionSender {
         continue
       }
       if (pending.to !== at) isChosen = true
+      if (pending.to === undefined && pending.wait === 'executed' && pending.tried.size === 0)
+        this.#options.selector.slow.record(at, pending.deadline - pending.timeoutMs)
       this.#settle(pending, outcome, true, at)
     }
     if (isChosen) this.#options.onExecuted(at)

@@ -1,0 +1,81 @@
+/**
+ * Asks nodes for their health. Clients probe a node when it is slow, so probes must add little to
+ * its load: they keep their connection, and a node has at most one of each kind in flight.
+ */
+import { getOrAdd } from '../../base/collections.js'
+import { MusigError } from '../../base/errors.js'
+import { platform } from '../platform/node.js'
+import type { Endpoint } from './endpoints.js'
+import { ConnectionFailed, call } from './http-call.js'
+
+/** The time that a node gets beyond a probe's timeout, so that it can report the timeout itself. */
+const GRACE_MS = 100
+/**
+ * How long a request outlasts the wait for it. Abandoning it closes its connection, so the next
+ * probe would cost an overloaded node a TLS handshake, which is more than a transaction.
+ */
+const LINGER_MS = 3_000
+
+type InFlight = Map<Endpoint, { startedAt: number; outcome: Promise<boolean> }>
+
+export class HealthProbes {
+  readonly #ofQuorum: InFlight = new Map()
+  readonly #ofProcess: InFlight = new Map()
+
+  /** `closed` ends all probes. */
+  constructor(private readonly closed: AbortSignal) {}
+
+  /** Whether a signer reports that it reaches a quorum of signers within `timeoutMs`. */
+  canCommit(endpoint: Endpoint, timeoutMs: number): Promise<boolean> {
+    return awaitShared(this.#ofQuorum, endpoint, timeoutMs + GRACE_MS, () =>
+      this.#request(endpoint, `/healthz?within=${Math.round(timeoutMs)}`, timeoutMs).then(
+        (document) => (document as { status?: unknown } | undefined)?.status === 'ready',
+        () => false,
+      ),
+    )
+  }
+
+  /** Whether a node responds at all, even with an error. */
+  responds(endpoint: Endpoint, timeoutMs: number): Promise<boolean> {
+    return awaitShared(this.#ofProcess, endpoint, timeoutMs, () =>
+      this.#request(endpoint, '/healthz', timeoutMs).then(
+        () => true,
+        (error) => !(error instanceof ConnectionFailed || (error instanceof MusigError && error.code === 'TIMED_OUT')),
+      ),
+    )
+  }
+
+  #request({ url, copyAgent, oneShotAgent }: Endpoint, path: string, timeoutMs: number): Promise<unknown> {
+    return call({
+      url: new URL(path, url),
+      agent: copyAgent,
+      oneShotAgent,
+      method: 'GET',
+      timeoutMs: timeoutMs + LINGER_MS,
+      isBackground: true,
+      signal: this.closed,
+    })
+  }
+}
+
+/**
+ * Joins the probe in flight, or starts one. The limit counts from the probe's start. Otherwise a
+ * slow node with an older probe would seem faster than an equally slow one, and cause a failover.
+ */
+function awaitShared(
+  inFlight: InFlight,
+  endpoint: Endpoint,
+  limitMs: number,
+  start: () => Promise<boolean>,
+): Promise<boolean> {
+  const now = performance.now()
+  const { startedAt, outcome } = getOrAdd(inFlight, endpoint, () => ({
+    startedAt: now,
+    outcome: start().finally(() => inFlight.delete(endpoint)),
+  }))
+  return new Promise((resolve) => {
+    // After the event loop was blocked, timers fire before pending responses are read.
+    const timer = setTimeout(() => platform.defer(() => resolve(false)), Math.max(0, startedAt + limitMs - now))
+    void outcome.then(resolve).finally(() => clearTimeout(timer))
+  })
+}

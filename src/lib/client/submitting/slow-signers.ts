@@ -1,0 +1,84 @@
+/**
+ * Finds the signers that delay a client's writes, but pass its health probes. Such a signer is
+ * skipped only while the others prove much faster. In a cluster that is slow as a whole, clients
+ * would otherwise scatter over the signers, whose batches would then be small and conflict.
+ */
+import { dropOldest } from '../../base/collections.js'
+import { present } from '../../base/errors.js'
+
+/** A write is slow from this multiple of the latency at other signers, or from `unknownMs` without one. */
+const SLOW = { factor: 4, leastMs: 250, unknownMs: 1_000 }
+/** A signer is skipped when this many of its latest writes were slow. */
+const SLOW_WRITES = 3
+const REMEMBERED = { writes: 5, signers: 8 }
+/** The other signers must be this many times as fast. */
+const MIN_GAIN = 2
+/** The period doubles each time that the same signer is skipped. */
+const SKIP_MS = { first: 30_000, max: 600_000 }
+/** After a comparison has shown no gain, no other begins for this long. */
+const PAUSE_MS = 10_000
+
+interface Skip {
+  until: number
+  periodMs: number
+  latencyMs: number
+  /** The latencies of the latest writes at other signers since the skip began. */
+  elsewhereMs: number[]
+}
+
+export class SlowSigners {
+  /** The latest latencies at the signers that were used last. */
+  readonly #latenciesMs = new Map<number, number[]>()
+  readonly #skips = new Map<number, Skip>()
+  #recordedAt = Number.NEGATIVE_INFINITY
+  #pausedUntil = 0
+
+  constructor(private readonly now = () => performance.now()) {}
+
+  has(signer: number): boolean {
+    const skip = this.#skips.get(signer)
+    return skip !== undefined && this.now() < skip.until
+  }
+
+  /** Records a write that has just got its result from the first signer that was tried. */
+  record(signer: number, startedAt: number): void {
+    // One pause of the cluster delays all concurrent writes, and must count only once.
+    if (startedAt < this.#recordedAt || this.has(signer)) return
+    this.#recordedAt = this.now()
+    const latencyMs = this.#recordedAt - startedAt
+    this.#compareSkipped(latencyMs)
+    const latest = withLatest(this.#latenciesMs.get(signer) ?? [], latencyMs)
+    this.#latenciesMs.delete(signer)
+    const others = [...this.#latenciesMs.values()].map(median)
+    const slowMs = others.length > 0 ? Math.max(SLOW.leastMs, SLOW.factor * median(others)) : SLOW.unknownMs
+    const slow = latest.filter((one) => one > slowMs)
+    const isSlow = latencyMs > slowMs && slow.length >= SLOW_WRITES
+    if (isSlow && this.now() >= this.#pausedUntil) this.#skip(signer, median(slow))
+    else dropOldest(this.#latenciesMs.set(signer, latest), REMEMBERED.signers)
+  }
+
+  #skip(signer: number, latencyMs: number): void {
+    const last = this.#skips.get(signer)
+    const isRepeat = last && this.now() < last.until + SKIP_MS.max
+    const periodMs = isRepeat ? Math.min(SKIP_MS.max, 2 * last.periodMs) : SKIP_MS.first
+    this.#skips.set(signer, { until: this.now() + periodMs, periodMs, latencyMs, elsewhereMs: [] })
+  }
+
+  #compareSkipped(latencyMs: number): void {
+    for (const [signer, skip] of this.#skips) {
+      if (!this.has(signer)) continue
+      skip.elsewhereMs = withLatest(skip.elsewhereMs, latencyMs)
+      if (MIN_GAIN * median(skip.elsewhereMs) <= skip.latencyMs) continue
+      this.#skips.delete(signer)
+      this.#pausedUntil = this.now() + PAUSE_MS
+      // The whole cluster has become slower, so the earlier latencies are no measure any more.
+      this.#latenciesMs.clear()
+    }
+  }
+}
+
+const withLatest = (values: readonly number[], latest: number) => [...values, latest].slice(-REMEMBERED.writes)
+
+function median(values: readonly number[]): number {
+  return present(values.toSorted((a, b) => a - b)[(values.length - 1) >> 1], 'a latency')
+}
