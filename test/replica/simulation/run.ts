@@ -41,6 +41,7 @@ import {
   withMutations,
   withOneThird,
   withSecondThoughts,
+  withSmallShares,
   withTrees,
 } from './variation.js'
 import { virtualizeProcess } from './virtual-globals.js'
@@ -56,7 +57,7 @@ export const replicaSweep: Sweep = {
   run(seed, { trace, without, isOneThird }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
     const simulate = drawsHistories(seed) ? simulateWithHistories : simulateReplicas
-    return simulate(sweptVariation(seed, isOneThird), { trace })
+    return simulate(withSmallShares(sweptVariation(seed, isOneThird)), { trace })
   },
 }
 

@@ -165,6 +165,14 @@ export function withTrees(variation: Variation): Variation {
   return { ...variation, fanout, treeBytes, overrides: [...variation.overrides, [THRESHOLDS, thresholds]] }
 }
 
+/** Gives half of the random seeds such small shares that ordinary batches have to wait for them. */
+export function withSmallShares(variation: Variation): Variation {
+  const dice = new Dice(`shares/${variation.seed}`)
+  if (variation.seed < FIRST_RANDOM_SEED || dice.chance(0.5)) return variation
+  const shares = { rootShare: dice.pick([4, 8, 32]), rootShareBytes: dice.pick([40_000, THRESHOLDS.rootShareBytes]) }
+  return { ...variation, overrides: [...variation.overrides, [THRESHOLDS, shares]] }
+}
+
 /** Lower seeds rarely lose a store, so that their runs stay the same. */
 const FIRST_SEED_WITH_LOST_STORE = 3_000_000_000
 

@@ -28,9 +28,9 @@ export class OwnShare {
   }
 
   recheck(): void {
-    if (!this.isFull) return
-    this.isFull = false
-    this.propose()
+    if (this.queue.waiting.length === 0) this.isFull = false
+    // Without room, `propose` could set a batching timer of 0 ms, whose tick would come here again.
+    if (this.isFull && this.room() > 0) this.propose()
   }
 
   /**

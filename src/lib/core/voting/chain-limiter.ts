@@ -84,6 +84,10 @@ export class ChainLimiter {
     dropOldest(getOrAdd(this.#heldBy, signer, () => new Set()).add(batchId), MAX_REMEMBERED_BATCHES)
   }
 
+  isHolder(batchId: Id, signer: number): boolean {
+    return this.#heldBy.get(signer)?.has(batchId) === true
+  }
+
   /**
    * Whether an honest signer holds the batch, provided that a quorum is honest. The synchrony guard
    * is safe only if no more holders than these are required (protocol/why.md, *Pausing admission*).
@@ -108,7 +112,7 @@ export class ChainLimiter {
    * holder does count, because enough holders make the batch needed.
    */
   wouldRefuseAgain(batchId: Id, signer: number): boolean {
-    if (!this.#heldBy.get(signer)?.has(batchId)) return false
+    if (!this.isHolder(batchId, signer)) return false
     for (const [root, ids] of this.#turnedAway)
       if (ids.has(batchId)) return !this.isNeeded(batchId) && this.isAtLimit(root, 0)
     return false

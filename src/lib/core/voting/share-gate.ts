@@ -3,7 +3,7 @@
  * protocol, a batch that waits here is a delayed message, and a dropped one is a lost message.
  */
 import type { Id } from '../../base/bytes.js'
-import { getOrAdd } from '../../base/collections.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { isTimestampChecked, timestampMsOf } from '../model/batch-time.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
@@ -14,6 +14,7 @@ import type { ChainLimiter } from './chain-limiter.js'
 
 /** Twice the default window. Further batches are fetched again when they time out (PROPOSE-13). */
 const MAX_WAITING_PER_ROOT = 8
+const MAX_DROPPED_PER_ROOT = 16_384
 /** At this age, in time bounds, a batch is untimely even at a signer whose clock lags a little. */
 const IDLE_AGE = 1.5
 /** Receipts cause a `tick`. Room that comes with time alone is noticed at this interval. */
@@ -22,6 +23,8 @@ export const SHARE_RECHECK_MS = 250
 export class ShareGate {
   /** By root signer. No inner map is empty. */
   readonly #waiting = new Map<number, Map<Id, Batch>>()
+  /** By root signer, the batches for which there was no place among those. */
+  readonly #dropped = new Map<number, Set<Id>>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -44,17 +47,36 @@ export class ShareGate {
     if (this.#fits(batch)) return true
     const waiting = getOrAdd(this.#waiting, batch.initiator, () => new Map())
     if (waiting.size < MAX_WAITING_PER_ROOT) waiting.set(batch.id, batch)
+    else dropOldest(getOrAdd(this.#dropped, batch.initiator, () => new Set()).add(batch.id), MAX_DROPPED_PER_ROOT)
+    // The root signer counts as a holder once another signer supplies the batch (PROPOSE-12), but
+    // this signer will not ask for that copy.
+    this.limiter.addHolder(batch.id, batch.initiator)
     this.ctx.upcalls.rounds.onVotePostponed(batch.id)
     this.#recheckLater()
     return false
   }
 
+  /** Whether another copy of a batch from this signer would change nothing (SYNC-26). */
+  wouldHoldAgain(batchId: Id, signer: number): boolean {
+    if (!this.isHolding || !this.limiter.isHolder(batchId, signer) || this.limiter.isNeeded(batchId)) return false
+    return [...this.#waiting].some(
+      ([root, waiting]) =>
+        waiting.has(batchId) || (waiting.size >= MAX_WAITING_PER_ROOT && this.#dropped.get(root)?.has(batchId)),
+    )
+  }
+
   onBatchArrived(batch: Batch): void {
     const { manifest, now, self } = this.ctx
     this.#remove(batch)
+    this.#dropped.get(batch.initiator)?.delete(batch.id)
     this.shares.onArrived(manifest, batch, now)
     if (batch.initiator !== self && isOverfilled(batch))
-      this.ctx.suspect(batch.initiator, 'a larger batch than any honest signer proposes', batch.id, 'flood')
+      this.ctx.suspect(
+        batch.initiator,
+        'flooding with larger batches than any honest signer proposes',
+        batch.id,
+        'flood',
+      )
   }
 
   /** Offers the waiting batches that fit by now. */
