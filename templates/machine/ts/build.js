@@ -4,8 +4,9 @@ import { build } from 'esbuild'
 await build({
   entryPoints: ['src/machine.ts'],
   outfile: 'dist/machine.js',
-  // This statement selects the sandbox. It can also set budgets: 'musig:sandbox?steps=500000000'.
-  banner: { js: "import 'musig:sandbox';" },
+  // This statement selects the sandbox, and limits the work of each call. Raise the steps only as far
+  // as your transactions need, because a faulty signer can order thousands that use them all.
+  banner: { js: "import 'musig:sandbox?steps=20000000';" },
   bundle: true,
   format: 'esm',
   platform: 'neutral',
