@@ -25,8 +25,8 @@ test.after.each(() => void Object.assign(LIMITS, realLimits))
 test.after.each(() => void Object.assign(THRESHOLDS, real))
 
 /** Signer 3 ignores its share, like a Byzantine signer or one of an earlier release. */
-function withShares(costMs: number) {
-  const rootShares = HONEST.map(() => new RootShares())
+function withShares(costMs: number, freeBytes = Number.POSITIVE_INFINITY) {
+  const rootShares = HONEST.map(() => new RootShares({ freeBytes: () => freeBytes }))
   const cluster = new SmallCluster({ n: 4, tolerance: '1/3', timeBoundMs: 10_000, batchSize: BATCH, rootShares })
   const machines = new BusyMachines(cluster, rootShares, () => costMs)
   const many = (count: number, keys: string[]) => Array.from({ length: count }, () => cluster.transaction(keys))
@@ -192,6 +192,23 @@ test('SHARE-2: behind a halted batch, even batches with receipts stay within the
   assert.is(executedOf(3).length, 3)
 })
 
+test('SHARE-4: when the disk runs short, even the old batches of the largest writer wait', () => {
+  const { cluster, machines, rootShares, submit, executedOf, ordered, usage } = withShares(0.1, 1e6)
+  for (let i = 0; i < 2; i++) {
+    submit(3, 1)
+    machines.run(500)
+    // A padded certificate counts as much as a payload.
+    const record = present(cluster.recordsOf(0, 'certificate').at(-1), 'a certificate')
+    for (const [signer, shares] of rootShares.entries())
+      shares.onStored(present(cluster.signers[signer], 'a signer').journal, record, 6e6)
+  }
+  for (const root of [0, 3]) submit(root, 1)
+  machines.run(40_000)
+  assert.equal([usage(3).isSlowed, executedOf(3).length, ordered(0)], [true, 2, 1])
+  machines.run(120_000)
+  assert.is(ordered(3), 3)
+})
+
 test('SHARE-8: only a batch that no honest signer would propose causes a suspicion', () => {
   const { cluster, machines, forge, supply, ordered } = withShares(0.1)
   const large = () => Array.from({ length: 4 }, () => cluster.transaction(['junk'], 'x'.repeat(261_900)))
@@ -229,7 +246,7 @@ function commitPadded(isBehindUndecided: boolean) {
       singleSignature(4, signer, digest, FAKE.bls.sign(present(cluster.keys[signer], 'keys').bls, digest)),
     )
     const votes = voteSetOf(
-      mergeMultiSignatures(FAKE.bls, signatures),
+      present(mergeMultiSignatures(FAKE.bls, signatures), 'four votes'),
       new Map(signed.map(({ view, digest }) => [toHex(digest), view])),
     )
     for (const signer of HONEST)
