@@ -8,6 +8,7 @@ import type { Transport } from '../storage/interfaces.js'
 import type { openStore } from '../storage/leveldb-record-store.js'
 import type { Clock } from '../system/clock.js'
 import type { ApplicationConfig } from './application.js'
+import type { ReplayProgress } from './checkpoints/restore-progress.js'
 import type { SinkSpec } from './sinks/sink-flag-parser.js'
 
 /** The links to the signers of one manifest. They are started and stopped once. */
@@ -52,6 +53,8 @@ export interface ReplicaOptions {
   /** These replace the store and the choice of the runtime, in tests. */
   openStore?: typeof openStore | undefined
   openRuntime?: typeof openRuntime | undefined
+  /** Called every few seconds while `Replica.open` waits for the state machine. */
+  onLongReplay?: (progress: ReplayProgress) => void
   /** Requests that the replica be stopped, closed and opened again from its store. */
   restart: () => void
   /** How often that has happened in this process. */

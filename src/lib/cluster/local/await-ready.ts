@@ -8,6 +8,7 @@ import type { Brief, SignerStatusResponse } from '../../contract/status.js'
 import { activeSigners, type ClusterFolder, type ClusterRecord, type SignerRecord } from '../cluster-folder.js'
 import {
   processGroups,
+  replayLines,
   restoreProgress,
   STALL_MS,
   startFailure,
@@ -109,7 +110,7 @@ export async function awaitReady(
       const logged = restoreProgress(folder, unresponsive)
       stalled.observe(`${maxLinks} ${lines} ${logged}`)
       if (performance.now() >= reportAt) {
-        for (const line of lines) onCatchingUp?.(line)
+        for (const line of [...lines, ...replayLines(folder, unresponsive)]) onCatchingUp?.(line)
         reportAt = performance.now() + REPORT_MS
       }
       const [late] = lacking(quorum)

@@ -14,7 +14,7 @@ import { Unauthorized } from '../../client/connections/http-call.js'
 import type { Brief, SignerStatusResponse } from '../../contract/status.js'
 import { createAccessFile } from '../../node/api/token-file.js'
 import type { SignerConfig } from '../../node/signer/signer-config.js'
-import { LEGACY_RESTORING, RESTORING } from '../../replica/checkpoints/restore-progress.js'
+import { describeReplay, LEGACY_RESTORING, RESTORING } from '../../replica/checkpoints/restore-progress.js'
 import { SHARED_SETTINGS } from '../../replica/signer-settings.js'
 import {
   activeSigners,
@@ -205,6 +205,16 @@ export function restoreProgress(folder: ClusterFolder, unresponsive: readonly { 
     .map(({ log }) => tailOf(folder.resolve(log), LINE_BYTES).at(-1) ?? '')
     .filter((line) => [RESTORING, LEGACY_RESTORING, EXECUTED].some((text) => line.includes(text)))
     .join()
+}
+
+/** Returns a sentence for each of these signers whose log shows that it is replaying. */
+export function replayLines(folder: ClusterFolder, unresponsive: readonly SignerRecord[]): string[] {
+  return unresponsive.flatMap((signer) => {
+    const [, remaining, transactions] =
+      /"remaining":(\d+),"transactions":(\d+)/.exec(restoreProgress(folder, [signer])) ?? []
+    const progress = { remaining: Number(remaining), transactions: Number(transactions) }
+    return remaining === undefined ? [] : `Signer ${signer.index} ${describeReplay(progress)}.`
+  })
 }
 
 /**

@@ -16,6 +16,11 @@ import type { AddressBook } from '../process/config-files.js'
 import { temporaryLinks } from '../process/temporary-links.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
 
+export function createSignerApiServer(config: RunningSignerOptions['config']): Server {
+  const { url, linkUrl = url, key, certificateByHost } = config
+  return createApiServer(url, key.linkSecretKey, certificateByHost, [url, linkUrl].map(hostOf))
+}
+
 export class SignerNetwork implements Network {
   readonly apiServer: Server
   addresses: AddressBook = new Map()
@@ -31,8 +36,7 @@ export class SignerNetwork implements Network {
   #transport: LinkTransport | undefined
 
   constructor(private readonly options: Pick<RunningSignerOptions, 'config' | 'crypto' | 'log' | 'local' | 'makers'>) {
-    const { url, linkUrl = url, key, certificateByHost } = options.config
-    this.apiServer = createApiServer(url, key.linkSecretKey, certificateByHost, [url, linkUrl].map(hostOf))
+    this.apiServer = createSignerApiServer(options.config)
     this.manifest = options.config.manifest
     this.self = options.config.self
   }

@@ -11,8 +11,6 @@ export const RESTORING = 'restoring the execution history from the store'
 /** The text that earlier releases log instead of `RESTORING`. */
 export const LEGACY_RESTORING = 'takes back what was executed before'
 const EVERY_MS = 2_000
-/** How often a replay checks whether to log its progress, in milliseconds. */
-const PROGRESS_CHECK_MS = 250
 
 type Log = { info(fields: object, message: string): void }
 
@@ -49,14 +47,40 @@ export function restoreHeads(logs: KeyLogs, log: Log): void {
   })
 }
 
+/** What a starting node has yet to execute. */
+export interface ReplayProgress {
+  /** The number of batches. */
+  remaining: number
+  /** The transactions without receipts in those that have started. One batch can take minutes. */
+  transactions: number
+}
+
+export function describeReplay({ remaining, transactions }: ReplayProgress): string {
+  return `is executing what was ordered before its restart (batches left: ${remaining}, transactions left: at least ${transactions})`
+}
+
+function progressOf({ queue, executedBatches }: Executor): ReplayProgress {
+  let transactions = 0
+  for (let at = executedBatches; at < queue.startedBatches; at++) transactions += queue.startedAt(at)?.missing ?? 0
+  return { remaining: queue.lag, transactions }
+}
+
 /**
  * Resolves when the replayed batches are committed, so that a node never serves an older state than
  * before its restart. It also resolves if execution halts, because a halted node must stay up, and
  * if a peer was stopped while it rebuilt its log, because the peer must then fetch batches again.
  */
-export async function finishReplay({ queue }: Executor, log: Log): Promise<void> {
-  const logProgress = restoreProgressLogger(log, () => ({ remaining: queue.lag }))
-  const timer = setInterval(logProgress, PROGRESS_CHECK_MS)
+export async function finishReplay(
+  executor: Executor,
+  log: Log,
+  onProgress?: (progress: ReplayProgress) => void,
+): Promise<void> {
+  const { queue } = executor
+  const timer = setInterval(() => {
+    const progress = progressOf(executor)
+    log.info(progress, RESTORING)
+    onProgress?.(progress)
+  }, EVERY_MS)
   await queue.until(() => queue.lag === 0 || queue.isHalted || queue.awaitsJournal)
   clearInterval(timer)
 }
