@@ -78,4 +78,16 @@ test('a call that is aborted at the last part of its response causes no unhandle
   assert.equal(await burst(), ['ok'])
 })
 
+test('a call that follows the last part of a response uses the same connection', async () => {
+  const server = createHttpsServer(tlsOptionsFor(SECRET), (_, response) =>
+    response.writeHead(200, { 'content-type': PARTS_TYPE }).end('{}\n'),
+  )
+  const { url, agent, sockets } = await connectTo(server, 64)
+  const calls: Promise<unknown>[] = []
+  for (const _ of [1, 2, 3])
+    await new Promise((onPart) => calls.push(send({ url, agent, method: 'GET', timeoutMs: 600_000, onPart })))
+  await Promise.all(calls)
+  assert.is(sockets.length, 1)
+})
+
 test.run()

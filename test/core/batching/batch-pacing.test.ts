@@ -4,10 +4,17 @@ import * as assert from 'uvu/assert'
 import { batchOf, SmallCluster } from '../small-cluster.js'
 
 /** Runs a cluster until a batch of `size` is decided, behind which `queued` transactions arrived. */
-function afterBatch({ size = 20, queued = 10, isSaturated = true, delayMs = 5 } = {}) {
+function afterBatch({
+  size = 20,
+  queued = 10,
+  isSaturated = true,
+  delayMs = 5,
+  before = (_: SmallCluster) => {},
+} = {}) {
   const cluster = new SmallCluster({ n: 4, fanout: 3, delay: () => delayMs })
   // Without a known latency, the signer would not queue anything.
   assert.ok(cluster.settle(cluster.propose(0, ['first']).id))
+  before(cluster)
   cluster.isSaturated = isSaturated
   let keys = 0
   const submit = (count: number) =>
@@ -20,6 +27,7 @@ function afterBatch({ size = 20, queued = 10, isSaturated = true, delayMs = 5 } 
       .recordsOf(0, 'batch')
       .slice(1)
       .map(({ batch }) => batch)
+      .filter(({ initiator }) => initiator === 0)
   const proposedAt = cluster.now
   submit(size)
   submit(queued)
@@ -57,6 +65,20 @@ test('a signer with spare time, few transactions or a single client does not wai
   const { submit, sizes } = afterBatch({ size: 100, queued: 0 })
   submit(1)
   assert.equal(sizes(), [100, 1])
+})
+
+test('a signer also waits for the crowd that another signer has just served', () => {
+  const sizesAfter = (pauseMs: number) => {
+    const before = (cluster: SmallCluster) => {
+      cluster.submitAll(
+        1,
+        Array.from({ length: 40 }, (_, i) => cluster.transaction([`other ${i}`])),
+      )
+      cluster.run(pauseMs)
+    }
+    return afterBatch({ size: 1, queued: 2, before }).sizes()
+  }
+  assert.equal([sizesAfter(100), sizesAfter(3000)], [[1], [1, 2]])
 })
 
 test('a batch that is full of bytes or keys does not wait', () => {

@@ -26,7 +26,10 @@ export class ConnectionPool implements Agent {
 
   add(request: WaitingRequest): void {
     this.#waiting.add(request)
-    this.#startWaiting()
+    // A caller gets a streamed result just before its connection is free. Its next request would
+    // otherwise open a second one.
+    if (this.#running.size === 1 && !this.#hasFreeSocket) setImmediate(() => this.#startWaiting())
+    else this.#startWaiting()
   }
 
   remove(request: WaitingRequest): void {

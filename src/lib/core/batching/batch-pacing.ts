@@ -11,15 +11,26 @@ const EFFICIENT_SIZE = 80
 /** A wait ends this long after the previous proposal, or after this many of its commit latencies. */
 const MAX_INTERVAL_MS = 400
 const MAX_WAIT_LATENCIES = 6
+/** For this long, a large batch shows that many clients are active. */
+const CROWD_MS = 2_000
 
 export class BatchPacing {
   /** Whether the signer was short of processor time at the latest submission. */
   isSaturated = false
   #wait: { size: number; until: number } | undefined
+  #crowd = { size: 0, until: 0 }
+
+  /**
+   * Called with the batches of all root signers. At the start of a turn, a crowd still waits for its
+   * connections, where no queue shows it, and small batches would leave no time to accept them.
+   */
+  onBatchExecuted(size: number, now: number): void {
+    if (size >= MIN_CONCURRENT) this.#crowd = { size, until: now + CROWD_MS }
+  }
 
   /** Called when the signer's only batch in flight is decided on the fast path. */
   onBatchCommitted(batch: { size: number; proposedAt: number }, queued: number, now: number): void {
-    const concurrent = batch.size + queued
+    const concurrent = Math.max(batch.size + queued, now < this.#crowd.until ? this.#crowd.size : 0)
     // With an empty queue, there may be only one client, whose next request would wait in vain.
     if (!this.isSaturated || queued === 0 || concurrent < MIN_CONCURRENT) return
     this.#wait = {
