@@ -19,7 +19,7 @@ export type SubmitOutcome = Outcome & { line: number }
 export interface SubmitManyOptions {
   /** Parses the input items for a cluster that runs the given state machine. */
   contentsOf: (machine: string) => readonly TransactionLine[]
-  /** Called when an item is finished. Items whose turn comes after an interruption are left out. */
+  /** Called when an item is finished. Items that an interruption leaves unsent are left out. */
   done: (sent: SubmitOutcome) => void
   /** The file for items that must be submitted again. */
   rest?: RetryFile | undefined
@@ -90,6 +90,7 @@ class BulkSubmission {
       // An item whose outcome is unknown stays signed, even after a rejection (CLIENT-10).
       const isSettled = result ? result.definite !== false : error?.definite
       if (isSettled) rest?.set(index, result && isAccepted(result) ? undefined : item.json).catch(fail)
+      if (error?.definite && this.settings.signal?.aborted) return
       done({ line: item.line, ...outcome })
     }
   }
