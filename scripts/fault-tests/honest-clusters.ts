@@ -22,6 +22,7 @@ const { values, positionals } = parseArgs({
 })
 const [n, phaseMs] = [Number(values.count), 1000 * Number(values.seconds)]
 const POLL_MS = 2000
+const LOAD_START_MS = 5000
 /** These reports are true of an honest signer that is slow or cut off. */
 const SYMPTOMS = ['late', 'silent', 'absent']
 const cluster = new TemporaryCluster()
@@ -61,6 +62,23 @@ async function partitionAndHeal(): Promise<void> {
   await wait(phaseMs)
 }
 
+/** The benchmark fails when its writes time out, so it is started again. */
+async function underLoad(disturb: () => Promise<unknown>): Promise<void> {
+  const flags = ['--cluster', cluster.cluster, '--clients', '256', '--group', '16', '--warm-up', '0', '--seconds', '10']
+  let isOver = false
+  const load = async () => {
+    while (!isOver) await cluster.bench(flags).catch(() => sleep(POLL_MS))
+  }
+  const loading = load()
+  try {
+    await wait(LOAD_START_MS)
+    await disturb()
+  } finally {
+    isOver = true
+    await loading
+  }
+}
+
 /** Polls the faults until `disturbance` has ended, and prints what the polls have shown. */
 async function observe(name: string, collect: () => Promise<FaultsData>, disturbance: Promise<unknown>): Promise<void> {
   const polls: FaultsData[] = []
@@ -92,17 +110,13 @@ try {
       new FaultReportCollector(client, n, 0, 10_000),
     )
     const collect = () => faults.collect()
-    const load = ['--clients', '256', '--group', '16', '--warm-up', '0', '--seconds', String((4 * phaseMs) / 1000)]
-    const bench = cluster.bench(['--cluster', cluster.cluster, ...load])
-    // Writes fail during the partition, but without any load the checks would show nothing.
-    const loaded = bench.catch((error: Error) => console.log(error.message.slice(0, 300)))
-    await observe('saturated', collect, wait(phaseMs))
-    await observe('starved', collect, starve())
     await observe(
-      'healing',
+      'saturated',
       collect,
-      partitionAndHeal().then(() => loaded),
+      underLoad(() => wait(phaseMs)),
     )
+    await observe('starved', collect, underLoad(starve))
+    await observe('healing', collect, underLoad(partitionAndHeal))
     const { transactions } = await client.briefStatus()
     console.log(`${transactions} transactions were executed`)
     if (transactions === 0) process.exitCode = 1
