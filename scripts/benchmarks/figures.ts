@@ -56,13 +56,15 @@ for (const folder of [packageFolder, earlier])
   if (folder && !existsSync(join(folder, 'dist', 'index.js'))) refuse(`${folder} has no build; run npm run build there`)
 
 const application = loads.filter(({ type }) => type === 'application')
-const service = loads.filter(({ type }) => type === 'service')
-const builtIn = loads.filter(({ type }) => type !== 'application' && type !== 'service')
+const builtIn = loads.filter(({ sides }) => sides.every(({ shop }) => !shop))
 const parts: Part[] = []
 if (application.some(isSelected))
   parts.push({ marker: 'application setup', setup: describeApplicationSetup(method), loads: application })
-if (service.some(isSelected))
-  parts.push({ marker: 'service setup', setup: describeServiceSetup(method), loads: service })
+for (const type of ['service', 'customers'] as const) {
+  const own = loads.filter((load) => load.type === type)
+  if (own.some(isSelected))
+    parts.push({ marker: `${type} setup`, setup: describeServiceSetup(method.turns, method[type]), loads: own })
+}
 if (builtIn.some(isSelected)) {
   const etcd = etcdVersion() ?? refuse('etcd is not on the PATH; install it, for example with apt install etcd-server')
   parts.push({ marker: 'setup', setup: describeSetup(method, etcd, earlier), loads: builtIn })

@@ -11,6 +11,7 @@ export const METHOD = {
   callers: 1000,
   application: { callers: 200, coldSeconds: 10, warmUpSeconds: 1, seconds: 6 },
   service: { callers: 100, warmUpSeconds: 4, seconds: 4 },
+  customers: { callers: 100, warmUpSeconds: 15, seconds: 10 },
   mediumSigners: 31,
   largeSigners: 127,
 }
@@ -26,6 +27,7 @@ export const TRIAL_METHOD: Method = {
   callers: 50,
   application: { callers: 20, coldSeconds: 0.5, warmUpSeconds: 0, seconds: 0.5 },
   service: { callers: 10, warmUpSeconds: 0.5, seconds: 0.5 },
+  customers: { callers: 10, warmUpSeconds: 0.5, seconds: 0.5 },
   mediumSigners: 9,
   largeSigners: 9,
 }
@@ -34,6 +36,8 @@ export const TRIAL_METHOD: Method = {
 export interface Traffic {
   operation: 'read' | 'fresh read' | 'order' | 'order with a key search'
   isIndependent?: true
+  /** Customers are independent, have the role `user`, and connect by TLS. */
+  isCustomer?: true
 }
 
 /** One row of a table. */
@@ -54,7 +58,7 @@ export interface Load {
   /** What `--only` matches. */
   name: string
   title: string
-  type: 'application' | 'service' | 'throughput' | 'latency' | 'conflicts'
+  type: 'application' | 'service' | 'customers' | 'throughput' | 'latency' | 'conflicts'
   /** The flags of `cluster up` that all sides share. */
   cluster: string
   /** The others are compared with the first. */
@@ -86,6 +90,14 @@ const SERVICE: Record<string, Traffic> = {
   "orders with `deps: 'auto'`, one client": { operation: 'order with a key search' },
 }
 
+const CUSTOMERS: Record<string, Traffic> = {
+  "orders with `deps: 'auto'`": { operation: 'order with a key search', isCustomer: true },
+  'reads of an unchanged account': { operation: 'read', isCustomer: true },
+}
+
+const shopSides = (rows: Record<string, Traffic>): Side[] =>
+  Object.entries(rows).map(([label, traffic]) => variantOf(FOUR, label, { shop: 'by-hand.ts', traffic }))
+
 export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigners, largeSigners }: Method): Load[] {
   const append = '--pack 1 --machine append'
   const medium = { cluster: `-n ${mediumSigners} --machine append`, sides: RELEASES }
@@ -99,8 +111,9 @@ export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigne
     },
     {
       ...{ name: 'service', title: 'The shop', type: 'service', cluster: '--pack 1 --retention 1d' },
-      sides: Object.entries(SERVICE).map(([label, traffic]) => variantOf(FOUR, label, { shop: 'by-hand.ts', traffic })),
+      sides: shopSides(SERVICE),
     },
+    { name: 'customers', title: 'Customers', type: 'customers', cluster: '', sides: shopSides(CUSTOMERS) },
     {
       ...{ name: 'append', title: '`append`, sustained', type: 'throughput', cluster: append },
       measure: sustainedSeconds,

@@ -6,7 +6,7 @@ import { present } from '../../../src/lib/base/errors.js'
 import { quantile } from '../../../src/lib/simulator/quantile.js'
 import { packageFolder } from '../../../src/lib/system/package-folder.js'
 import type { Method, Traffic } from './loads.js'
-import { transaction } from './shop/workload.mjs'
+import { secretKeys, transaction } from './shop/workload.mjs'
 
 const TIMEOUT_MS = 60_000
 
@@ -25,23 +25,29 @@ async function perform(client: Library.Client, operation: Traffic['operation'], 
 
 /** Returns the operations per second, and their median latency. */
 export async function measureService(
-  clusterFile: string,
-  { operation, isIndependent }: Traffic,
+  options: Library.ClientOptions,
+  { operation, isIndependent, isCustomer }: Traffic,
   { callers, warmUpSeconds, seconds }: Method['service'],
 ): Promise<{ figure: number; latencyMs: number }> {
   const { Client }: typeof Library = await import(pathToFileURL(join(packageFolder, 'dist', 'index.js')).href)
-  const clients = Array.from({ length: isIndependent ? callers : 1 }, () => new Client({ clusterFile }))
+  const clients = Array.from(
+    { length: isIndependent || isCustomer ? callers : 1 },
+    (_, i) => new Client({ ...options, ...(isCustomer && { user: { secretKey: present(secretKeys[i], 'a key') } }) }),
+  )
   let started = 0
   const runFor = async (durationSeconds: number) => {
     const startedAt = performance.now()
     const latencies: number[] = []
-    const call = async (client: Library.Client) => {
+    const call = async (caller: number) => {
+      const client = present(clients[caller % clients.length], 'a client')
       for (let now = startedAt; now < startedAt + 1000 * durationSeconds; now = performance.now()) {
-        await perform(client, operation, started++)
+        const index = started++
+        // A customer uses only its own account.
+        await perform(client, operation, isCustomer ? caller + index * secretKeys.length : index)
         latencies.push(performance.now() - now)
       }
     }
-    await Promise.all(Array.from({ length: callers }, (_, i) => call(present(clients[i % clients.length], 'a client'))))
+    await Promise.all(Array.from({ length: callers }, (_, i) => call(i)))
     return { figure: (1000 * latencies.length) / (performance.now() - startedAt), latencyMs: quantile(latencies, 0.5) }
   }
   try {

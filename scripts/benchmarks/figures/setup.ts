@@ -44,7 +44,7 @@ export function describeApplicationSetup({ turns, application }: Method): string
   ].join('\n')
 }
 
-export function describeServiceSetup({ turns, service: { callers, warmUpSeconds, seconds } }: Method): string {
+export function describeServiceSetup(turns: number, { callers, warmUpSeconds, seconds }: Method['service']): string {
   return [
     `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, and Node ${process.versions.node}.`,
     MACHINE,

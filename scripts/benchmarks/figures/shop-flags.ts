@@ -13,7 +13,7 @@ const pathOf = (name: string) => fileURLToPath(new URL(`shop/${name}`, import.me
 export const SHOP_BENCH_FLAGS = ['--workload', pathOf('workload.mjs')]
 
 /** Writes the bundle and the initial values into a folder, and returns the flags of `cluster up`. */
-export async function shopClusterFlags(entry: string, folder: string): Promise<string[]> {
+export async function shopClusterFlags(entry: string, folder: string, { hasUsers = false } = {}): Promise<string[]> {
   const [machine, values] = [join(folder, 'shop.mjs'), join(folder, 'values.json')]
   await build({
     entryPoints: [pathOf(entry)],
@@ -29,6 +29,7 @@ export async function shopClusterFlags(entry: string, folder: string): Promise<s
     `account:customer-${i}`,
     { owner: toHex(nodeEd25519.publicKey(key)), name: `Customer ${i}`, region: 'europe', balance: 1e12 },
   ])
-  writeFileSync(values, JSON.stringify({ settings, ...Object.fromEntries(accounts) }))
+  const grants = hasUsers ? accounts.map(([key, { owner }]) => [`musig:reader:${owner}`, [key]]) : []
+  writeFileSync(values, JSON.stringify({ settings, ...Object.fromEntries([...accounts, ...grants]) }))
   return ['--machine', machine, '--initial-values', values]
 }

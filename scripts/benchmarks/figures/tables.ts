@@ -25,6 +25,11 @@ const processorTime = (unit: string, perMs: number): Column[] => [
 
 const MEMORY: Column = { head: 'MiB per signer', value: ({ memoryBytes }) => memoryBytes && memoryBytes / 2 ** 20 }
 
+const SERVICE: Column[] = [
+  { head: 'Per second', value: (run) => run.figure, form: 'with range' },
+  { head: 'Latency, ms', value: (run) => run.latencyMs },
+]
+
 const COLUMNS: Record<Load['type'], Column[]> = {
   application: [
     { head: 'Per second, cold', value: (run) => run.coldPerSecond, form: 'with range' },
@@ -32,10 +37,8 @@ const COLUMNS: Record<Load['type'], Column[]> = {
     ...processorTime('µs', 1000),
     MEMORY,
   ],
-  service: [
-    { head: 'Per second', value: (run) => run.figure, form: 'with range' },
-    { head: 'Latency, ms', value: (run) => run.latencyMs },
-  ],
+  service: SERVICE,
+  customers: SERVICE,
   throughput: [...figure('Transactions per second'), ...processorTime('µs', 1000), MEMORY],
   latency: [...figure('Latency, ms'), ...processorTime('ms', 1)],
   conflicts: [

@@ -6,6 +6,7 @@ import { quantile } from '../../../src/lib/simulator/quantile.js'
 import { packageFolder } from '../../../src/lib/system/package-folder.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import { measureConflicts } from './conflicts.js'
+import { withDeployedShop } from './deployed-shop.js'
 import { etcd } from './etcd.js'
 import type { Load, Method, Side } from './loads.js'
 import { measureService } from './service.js'
@@ -94,6 +95,9 @@ async function runOnce(load: Load, side: Side, { method, earlier, signal }: Sett
     const { p50, perSecond, ...cpu } = await etcd(settings, signal)
     return { figure: isLatency ? p50 : perSecond, ...cpu }
   }
+  const { shop, traffic } = side
+  if (shop && traffic?.isCustomer)
+    return withDeployedShop(shop, (page) => measureService(page, traffic, method.customers))
   const folder = side.system === 'musig' ? packageFolder : present(earlier, 'the earlier release')
   const flags = wordsOf(`${load.cluster} ${side.cluster}`)
   if (load.type === 'conflicts') {
@@ -105,7 +109,7 @@ async function runOnce(load: Load, side: Side, { method, earlier, signal }: Sett
     if (side.shop) flags.push(...(await shopClusterFlags(side.shop, cluster.home)))
     const startedAt = performance.now()
     await cluster.up(flags)
-    if (side.traffic) return await measureService(cluster.folder.file, side.traffic, method.service)
+    if (side.traffic) return await measureService({ clusterFile: cluster.folder.file }, side.traffic, method.service)
     if (side.shop) return await benchShop(cluster, method)
     if (measure === 'cluster up') return { figure: performance.now() - startedAt }
     if (measure === 'tx submit') return await timeCommands(cluster)
