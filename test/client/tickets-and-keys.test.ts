@@ -70,6 +70,20 @@ test('a locked, wrong or hanging key gives a definite error, and is asked again'
   assert.is(shop.countRequests('/api/transactions'), 0)
 })
 
+test('closing the client ends a wait for a ticket', async () => {
+  const client = shop.connect({ fetchTicket: () => new Promise(() => setImmediate(() => client.close())) })
+  assert.match(await errorOf(readName(client)), /the client was closed/)
+})
+
+test('a watch outlives its first ticket', async () => {
+  const [login, seen, expiresAt] = [loginWith(1_500), [] as unknown[], Date.now() + 1_500]
+  await shop.connect(login).watch(['ann:b'], ({ value }) => seen.push(value), { timeoutMs })
+  await until('the signers have checked the tickets again', () => Date.now() > expiresAt + 1_500)
+  await shop.run(['set', 'ann:b', 1])
+  await until('the change arrives', () => seen.includes(1))
+  assert.equal([seen, login.calls], [[undefined, 1], 2])
+})
+
 test('watches move to a new ticket while the old one is still valid', async () => {
   const [login, seen, lists]: [ReturnType<typeof loginWith>, unknown[], unknown[]] = [loginWith(), [], []]
   const client = shop.connect(login)

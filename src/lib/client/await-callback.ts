@@ -1,6 +1,8 @@
 /** Limits the wait for a callback of the program, which may ask a person, a device or a server. */
 import { MusigError } from '../base/errors.js'
+import { ConnectionFailed, NO_RESPONSE } from './connections/http-response.js'
 import { platform } from './platform/node.js'
+import type { CallOptions } from './platform/platform.js'
 
 /** After this long, the client gives up a call for a ticket or a credential, and may make another. */
 export const CALLBACK_TIMEOUT_MS = 30_000
@@ -9,18 +11,26 @@ const MAX_TIMER_MS = 2 ** 31 - 1
 
 /**
  * Throws a definite `TIMED_OUT`, whose message starts with `failure`. A wait in the background does
- * not keep a process alive.
+ * not keep a process alive. An aborted one fails like a request that was never sent.
  */
 export function awaitCallback<T>(
   result: Promise<T>,
   failure: string,
-  { timeoutMs, isBackground }: { timeoutMs: number; isBackground?: boolean | undefined },
+  { timeoutMs, isBackground, signal }: Pick<CallOptions, 'timeoutMs' | 'isBackground' | 'signal'>,
 ): Promise<T> {
-  return new Promise((resolve, reject) => {
+  let cleanUp = () => {}
+  return new Promise<T>((resolve, reject) => {
     const timeOut = () =>
       reject(new MusigError('TIMED_OUT', `${failure} within ${Math.round(timeoutMs)} ms`, { isMaybe: false }))
+    const abort = () => reject(new ConnectionFailed(NO_RESPONSE, false))
     const delayMs = Math.min(timeoutMs, MAX_TIMER_MS)
     const timer = isBackground ? platform.setBackgroundTimeout(timeOut, delayMs) : setTimeout(timeOut, delayMs)
-    void result.then(resolve, reject).then(() => clearTimeout(timer))
-  })
+    if (signal?.aborted) abort()
+    signal?.addEventListener('abort', abort)
+    cleanUp = () => {
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', abort)
+    }
+    result.then(resolve, reject)
+  }).finally(cleanUp)
 }

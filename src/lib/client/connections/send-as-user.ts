@@ -12,14 +12,14 @@ export async function callAsUser(
   options: Omit<CallOptions, 'token'>,
   call: (options: CallOptions) => Promise<unknown>,
 ): Promise<unknown> {
-  const { url, name = url.host, isBackground } = options
+  const { url, name = url.host, isBackground, signal } = options
   const deadline = performance.now() + options.timeoutMs
   const leftMs = () => Math.max(1, deadline - performance.now())
   const waitFor = <T>(result: Promise<T>) =>
     awaitCallback(
       result.catch((cause: Error) => Promise.reject(new Unauthorized(url.host, cause.message, cause.cause))),
       'fetchTicket or the client key has not responded',
-      { timeoutMs: leftMs(), isBackground },
+      { timeoutMs: leftMs(), isBackground, signal },
     )
   let headers: ResponseHeaders = {}
   const onHeaders = (received: ResponseHeaders) => {
@@ -33,7 +33,10 @@ export async function callAsUser(
     if (!(error instanceof Unauthorized) || !credential.needsTickets) throw error
     if (!capabilitiesOf(headers).includes('tickets'))
       throw new Unauthorized(url.host, new Unsupported('tickets', [name]).message)
-    const renewed = await waitFor(credential.replace(token))
+    // The request was sent, so an aborted wait must not claim the opposite.
+    const renewed = await waitFor(credential.replace(token)).catch((failure: unknown) => {
+      throw failure instanceof MusigError ? failure : error
+    })
     if (renewed === undefined) throw error
     // A Byzantine signer may have kept the request that it has refused.
     options.onRepeat?.()
