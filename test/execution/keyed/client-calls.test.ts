@@ -75,6 +75,37 @@ test('a dry run overtakes a full line of slow queries, and the slow dry runs of 
   }
 })
 
+test('dry runs that end their workers are charged to their caller', async () => {
+  const code = await codeOf(`export const apply = ({ deps }) => (deps[0] === 'fatal' ? process.exit(1) : { ok: true })`)
+  const runtime = await startPooled(code, { workers: 1 })
+  try {
+    const dryRuns = (name: string, length: number) =>
+      new TestBatch(0, Array(length).fill({ deps: [name] })).tasks.map((task) =>
+        runtime.dryRun(task, [], controllerFor([name]).signal),
+      )
+    let failed = 0
+    await Promise.race(dryRuns('fatal', 20).map((call) => call.catch(() => failed++)))
+    await Promise.all(dryRuns('quick', 1))
+    assert.ok(failed <= 4, `${failed}`)
+  } finally {
+    await runtime.close()
+  }
+})
+
+test('ranges that wait for a busy key leave their seats to other users', async () => {
+  const code = await codeOf(`export const apply = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)`)
+  const runtime = await startPooled(code, { workers: 1, limits: { callMs: 600_000 } })
+  const greedy = controllerFor(['token', 'greedy'])
+  try {
+    new Bench(runtime).start([{ deps: ['busy:1'] }])
+    for (let i = 0; i < 4; i++) void codeIn(runtime.query('busy:*', 0, greedy.signal))
+    assert.equal(await runtime.query('other:*', 0, controllerFor(['token', 'ann']).signal), { entries: [], next: null })
+  } finally {
+    greedy.abort()
+    await runtime.close()
+  }
+})
+
 test('waiting checks are limited except for small submissions, and end with their client', async () => {
   const { runtime, calls, open } = await gatedMachine(1)
   try {
