@@ -247,8 +247,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The batches that come through the signer with the index {{ $labels.root }} are held back for their cost
-          description: its clients can cause that too; musig cluster status shows the cost, and what to do
+          summary: The cluster of the job {{ $labels.job }} holds back batches that are slow or large
+          description: a faulty signer, a client or a small machine can cause that; musig inspect faults shows the costs
       - alert: MusigOrderSkipped
         expr: musig_skipped_orders > 0
         for: 1m

@@ -12,6 +12,7 @@ import { withCluster } from '../../src/lib/cluster/open-cluster-client.js'
 import { FaultReportCollector } from '../../src/lib/cluster/status/fault-reports.js'
 import { verifiedEpochs } from '../../src/lib/cluster/status/load-and-verify-manifests.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
+import { isHeldBack } from '../../src/lib/inspect/faults/describe-disruption.js'
 import { FaultCollector } from '../../src/lib/inspect/faults/fault-collector.js'
 import type { FaultsData } from '../../src/lib/inspect/faults/merge-fault-reports.js'
 import { TemporaryCluster } from './chaos/temporary-cluster.js'
@@ -36,9 +37,6 @@ function blameIn({ evidence, suspicion, disruption }: FaultsData): string[] {
     ...evidence.map(({ signers, kind }) => `signer ${signers}: ${kind}`),
     ...suspected.map(({ signer, reason }) => `signer ${signer}: ${reason}`),
     ...(disruption?.suspects ?? []).map(({ signer }) => `signer ${signer}: overdue batches`),
-    ...(disruption?.costs ?? []).flatMap((cost) =>
-      cost.isShrunk || cost.isSlowed ? `signer ${cost.signer}: costly` : [],
-    ),
   ]
 }
 
@@ -93,9 +91,10 @@ async function observe(name: string, collect: () => Promise<FaultsData>, disturb
   polls.push(await collect())
   const blame = [...new Set(polls.flatMap(blameIn))]
   const stalls = polls.filter(({ disruption }) => disruption?.stall).length
+  const heldBack = polls.filter(({ disruption }) => disruption?.costs.some(isHeldBack)).length
   const symptoms = polls.flatMap(({ suspicion }) => suspicion.filter((one) => !one.isDismissed).map(({ kind }) => kind))
   console.log(
-    `${name}: ${polls.length} polls, ${stalls} with a stall; reported: ${[...new Set(symptoms)].join(', ') || 'nothing'}; blamed: ${blame.join('; ') || 'nobody'}`,
+    `${name}: ${polls.length} polls, ${stalls} with a stall, ${heldBack} with batches held back; reported: ${[...new Set(symptoms)].join(', ') || 'nothing'}; blamed: ${blame.join('; ') || 'nobody'}`,
   )
   if (blame.length > 0) process.exitCode = 1
 }

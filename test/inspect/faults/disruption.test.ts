@@ -1,7 +1,7 @@
 /** A stall, a suspect or a cost is shown only if an honest signer must be among its reporters. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { disruptionLines } from '../../../src/lib/inspect/faults/describe-disruption.js'
+import { costText, disruptionLines } from '../../../src/lib/inspect/faults/describe-disruption.js'
 import { mergeDisruption } from '../../../src/lib/inspect/faults/disruption.js'
 
 const stall = { batchId: 'ab'.repeat(32), waitedMs: 25_000 }
@@ -34,8 +34,15 @@ test('one signer can neither invent a stall nor name the cause of a real one', (
 test('two reports name a suspect by its number, and one of them cannot inflate the facts', () => {
   const text = describe(accusing(3, 40), accusing(3, 9999))
   assert.match(text, /40 overdue batches of signer 7.*musig cluster ignore 7/)
-  assert.match(text, /through signer 7 .*\(40 s of execution/)
   assert.not.match(text, 'cause unknown')
+})
+
+test('costly batches are listed by their root signer, but the warning names nobody', () => {
+  const status = { rootUsage: [{ signer: 1, isShrunk: true, workMs: 40_000, storedBytes: 0 }] }
+  assert.match(describe(status, status), 'Some batches are held back')
+  assert.not.match(describe(status, status), /signer \d/)
+  const reports = [0, 1].map((by) => ({ ...status, by, numbers: [0, 1] }))
+  assert.equal(mergeDisruption(reports, 1).costs.map(costText), ['40 s of execution, 0.0 MiB of records, held back'])
 })
 
 test('a turn of the rota names no cause', () => {

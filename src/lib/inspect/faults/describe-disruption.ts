@@ -40,15 +40,21 @@ export function disruptionLines({ disruption, evidence, evicted = [] }: Disrupti
       : 'An order is no evidence.'
     lines.push(`${reporting(by)} an operator’s order to ignore signer ${signer} until ${timeText(until)}. ${state}`)
   }
-  for (const cost of costs.filter(({ isShrunk, isSlowed }) => isShrunk || isSlowed))
+  // The warning names nobody, because a busy machine makes an honest signer's batches slow too.
+  if (costs.some(isHeldBack))
     lines.push(
-      `The batches that come through signer ${cost.signer} are held back, because they ${cost.isShrunk ? 'are slow to execute' : 'fill the disks'} (${costText(cost)}). Its clients can cause that too; see “Shutting a signer out” in docs/operating/faults.md.`,
+      `Some batches are held back, because they ${costs.some(({ isShrunk }) => isShrunk) ? 'are slow to execute' : 'fill the disks'}. A faulty signer, a client or a small machine can cause that. Compare the signers’ costs (musig inspect faults${at}), and see “Shutting a signer out” in docs/operating/faults.md.`,
     )
   return lines
 }
 
-export function costText({ workMs, storedBytes }: RootCost): string {
-  return `${seconds(workMs)} of execution, ${(storedBytes / 2 ** 20).toFixed(1)} MiB of records`
+export function isHeldBack({ isShrunk, isSlowed }: RootCost): boolean {
+  return isShrunk || isSlowed
+}
+
+export function costText(cost: RootCost): string {
+  const records = `${(cost.storedBytes / 2 ** 20).toFixed(1)} MiB of records`
+  return `${seconds(cost.workMs)} of execution, ${records}${isHeldBack(cost) ? ', held back' : ''}`
 }
 
 function reporting(signers: readonly number[]): string {
