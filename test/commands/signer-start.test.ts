@@ -42,7 +42,9 @@ function flags(): string[] {
 }
 
 test('the signer accepts transactions until Ctrl-C, and logs to stdout', async () => {
-  const child = spawn(process.execPath, [BIN, 'signer', 'start', ...flags()], {
+  // `--history` is the earlier name of `--rollback-file`.
+  const rollbackFile = join(bench.folder, 'rollback')
+  const child = spawn(process.execPath, [BIN, 'signer', 'start', ...flags(), '--history', rollbackFile], {
     env: { ...process.env, MUSIG_HOME: bench.home },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
@@ -66,6 +68,7 @@ test('the signer accepts transactions until Ctrl-C, and logs to stdout', async (
   assert.ok(lines.every((line) => typeof JSON.parse(line) === 'object'))
   assert.ok(lines.some((line) => line.includes('"executed"')))
   assert.not.ok(existsSync(join(files.configs[0]?.store ?? '', 'signer.pid')))
+  assert.ok(existsSync(rollbackFile))
 })
 
 test('--accept-lost-history applies alone or with this signer’s name', async () => {

@@ -197,7 +197,7 @@ else {
     )
     assert.deepEqual(versions.at(-1).value.bid, { user: 'ben', amount: 40 })
     for (const name of Object.keys(writers)) rmSync(auditor.at(name, epochFileName(closed)))
-    await assert.rejects(auditor.run(audit), { exitCode: 1, stdout: /INVALID/ })
+    await assert.rejects(auditor.run(audit), { exitCode: 1, stdout: /INCONCLUSIVE/ })
   })
 }
 
