@@ -104,6 +104,14 @@ test('the start event is delivered first, and only once', async () => {
   )
 })
 
+test('the transport reopens a link when the core asks for that', async () => {
+  const { transport, receive } = await setUp()
+  const reopened: number[] = []
+  Object.assign(transport, { reopen: (signer: number) => reopened.push(signer) })
+  receive({ type: 'reopen-link', signer: 3 })
+  await until('the request', () => reopened.includes(3))
+})
+
 test('inputs wait behind those whose signatures are being verified, and keep their order', async () => {
   const finishers: (() => void)[] = []
   const signing: Signing = { sign() {}, verify() {}, verifyAhead: (_, __, then) => finishers.push(then) > 0 }

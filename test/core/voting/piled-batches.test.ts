@@ -22,7 +22,9 @@ class PileAttack extends Attack {
   #sequence = 0
 
   constructor(n = 6, liars = [LIAR], rules: Partial<Rules> = {}, tolerance = '1/2', deltaMs = 0) {
-    super({ n, liars, tolerance, deltaMs, rules: { gossip: false, ...rules } })
+    // A signer that is ignored when the others close the epoch learns of that from them in the next.
+    const entersEpochs = rules.backstop === true
+    super({ n, liars, tolerance, deltaMs, entersEpochs, rules: { gossip: false, ...rules } })
   }
 
   batchOn(...keys: string[]): Batch {
@@ -167,10 +169,10 @@ const LIARS = [LIAR, ACCOMPLICE]
 const TOLERANCES = ['1/2', '1/3']
 
 /** A cluster that needs every honest signer, and whose short votes allow a root signer 32 batches. */
-function withShortVotes(tolerance = '1/2', deltaMs = 0): PileAttack {
+function withShortVotes(tolerance = '1/2', deltaMs = 0, backstop = false): PileAttack {
   const n = tolerance === '1/2' ? 11 : 7
   Object.assign(LIMITS, { pendingPerView: 10, pendingPerChange: 84 * (n - LIARS.length) })
-  const story = new PileAttack(n, LIARS, {}, tolerance, deltaMs)
+  const story = new PileAttack(n, LIARS, { backstop }, tolerance, deltaMs)
   assert.is(maxUnexecutedPerRoot(story.cluster.manifest), 32)
   return story
 }
@@ -230,39 +232,45 @@ for (const tolerance of TOLERANCES)
     assert.ok(cluster.runUntil(() => story.honest.every(hasEnded)))
   })
 
-test('an epoch ends although the signers request each other’s fences that wait for a lower sequence number', () => {
-  const story = withShortVotes('1/3')
-  const { cluster, honest } = story
-  const { transaction } = change(cluster, { type: 'renew', time: 1 }, cluster.manifest, 2)
-  story.isHeld = ({ message }) => message.type !== 'have'
-  for (const signer of honest) story.deliver(story.fence(), [signer])
-  // If each pair of signers shared a fence of its own, no fence would have three holders.
-  for (let turn = 1; turn < honest.length; turn++) {
-    const pairs = honest.map((holder) => {
-      const fence = story.batchWith(LIAR, 1000 * turn + holder, transaction)
-      const requester = (holder + turn) % honest.length
-      // A missing batch is requested from every signer, and these requests are slow.
-      cluster.inject(LIAR, requester, { type: 'timeout', batchId: fence.id, ballot: 1, signature: new Uint8Array(96) })
-      return { fence, holder, requester }
-    })
-    const requestOf = ({ fence, holder, requester }: (typeof pairs)[number]) =>
-      cluster
-        .sentOf('fetch')
-        .find(({ from, to, message }) => from === requester && to === holder && message.ids.includes(fence.id))
-    for (let waits = 0; waits < 100 && !pairs.every(requestOf); waits++) cluster.run(5000)
-    for (const pair of pairs) {
-      const request = requestOf(pair)
-      assert.ok(request)
-      story.arrive(pair.fence, [pair.holder])
-      cluster.inject(pair.requester, pair.holder, request.message)
+for (const backstop of [false, true])
+  test(`an epoch ends although the signers request each other’s fences that wait for a lower sequence number, ${backstop ? 'with' : 'without'} the backstop`, () => {
+    const story = withShortVotes('1/3', 0, backstop)
+    const { cluster, honest } = story
+    const { transaction } = change(cluster, { type: 'renew', time: 1 }, cluster.manifest, 2)
+    story.isHeld = ({ message }) => message.type !== 'have'
+    for (const signer of honest) story.deliver(story.fence(), [signer])
+    // If each pair of signers shared a fence of its own, no fence would have three holders.
+    for (let turn = 1; turn < honest.length; turn++) {
+      const pairs = honest.map((holder) => {
+        const fence = story.batchWith(LIAR, 1000 * turn + holder, transaction)
+        const requester = (holder + turn) % honest.length
+        // A missing batch is requested from every signer, and these requests are slow.
+        cluster.inject(LIAR, requester, {
+          type: 'timeout',
+          batchId: fence.id,
+          ballot: 1,
+          signature: new Uint8Array(96),
+        })
+        return { fence, holder, requester }
+      })
+      const requestOf = ({ fence, holder, requester }: (typeof pairs)[number]) =>
+        cluster
+          .sentOf('fetch')
+          .find(({ from, to, message }) => from === requester && to === holder && message.ids.includes(fence.id))
+      for (let waits = 0; waits < 100 && !pairs.every(requestOf); waits++) cluster.run(5000)
+      for (const pair of pairs) {
+        const request = requestOf(pair)
+        assert.ok(request)
+        story.arrive(pair.fence, [pair.holder])
+        cluster.inject(pair.requester, pair.holder, request.message)
+      }
+      cluster.run(cluster.manifest.timing.hopTimeoutMs)
+      cluster.forget()
     }
-    cluster.run(cluster.manifest.timing.hopTimeoutMs)
-    cluster.forget()
-  }
-  for (const signer of honest) fill(story, signer)
-  story.isHeld = () => false
-  assert.ok(cluster.runUntil(() => honest.every((signer) => cluster.orderAt(signer).length > 0), 200_000))
-})
+    for (const signer of honest) fill(story, signer)
+    story.isHeld = () => false
+    assert.ok(cluster.runUntil(() => honest.every((signer) => cluster.orderAt(signer).length > 0), 200_000))
+  })
 
 test('with the guard, an epoch ends although each signer has announced another fence to each other one', () => {
   const story = withShortVotes('1/2', 50)

@@ -1,0 +1,42 @@
+// runs in CI
+/** Runs of the sweep `staying`, and controls that show that its deadlines can fail. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { runSweep, type SweepOptions } from '../../scripts/fault-tests/sweep-runner.js'
+import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
+import { present } from '../../src/lib/base/errors.js'
+import { RootShares } from '../../src/lib/core/shares/root-shares.js'
+
+const UNKNOWN_ATTACK = 10_000_000_014
+const COSTLY_BATCHES = 10_000_000_001
+
+function run(first: number, options: Partial<SweepOptions> = {}) {
+  return runSweep(present(SWEEPS['staying'], 'the sweep'), { first, seeds: 1, priority: 'epoch', ...options })
+}
+
+for (const [seed, attack] of [
+  [UNKNOWN_ATTACK, 'an unknown attack'],
+  [COSTLY_BATCHES, 'private and costly batches'],
+  [10_000_000_029, 'a fence, until the operators ignore its author'],
+] as const)
+  test(`a write and the attacker’s replacement finish despite ${attack}`, async () => {
+    const { failures, verdicts } = await run(seed)
+    assert.equal([failures, verdicts.ok], [[], 1])
+  })
+
+test('the unknown attack succeeds without the backstop', async () => {
+  const { failures } = await run(UNKNOWN_ATTACK, { without: 'backstop' })
+  assert.match(String(failures[0]?.violations), '150 s during the attack')
+})
+
+test('costly batches pile up without the shares', async () => {
+  const { hasRoomFor } = RootShares.prototype
+  RootShares.prototype.hasRoomFor = () => true
+  try {
+    assert.match(String((await run(COSTLY_BATCHES)).failures[0]?.violations), 'costly transactions of one root signer')
+  } finally {
+    RootShares.prototype.hasRoomFor = hasRoomFor
+  }
+})
+
+test.run()
