@@ -41,6 +41,15 @@ test('the worst fact decides the verdict, and is named first', () => {
   assert.equal(verdictOn(changed({ signers })), ['Degraded', 'warn', ''])
 })
 
+test('a cluster whose history is failing is not healthy', () => {
+  const healthy = sampleOverview(5)
+  const sink = { name: 'a', type: 'history', target: '/a', position: 0, behind: 0, lastError: 'a gap', since: '' }
+  const sinks = [{ ...sink, state: 'failing' as const }]
+  const signers = healthy.status.signers.map((one) => (one.index === 2 ? { ...one, sinks } : one))
+  const overview = { ...healthy, status: { ...healthy.status, signers } }
+  assert.equal(verdictOn(overview), ['Degraded', 'warn', 'signer 2 is failing to keep the history'])
+})
+
 test('a signer that has waited long for a batch is not healthy, and the batch is named', () => {
   const healthy = sampleOverview(5)
   const overdueBatch = { batchId: 'ab'.repeat(32), isMissing: true, waitedMs: 20_000 }

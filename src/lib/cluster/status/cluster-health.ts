@@ -151,12 +151,17 @@ function causesOf(signers: readonly SignerHealth[], peers: ClusterStatus['peers'
       index,
       condition: state === 'no signer' ? 'cut off' : stateName(state),
     }))
+  const writers = (nodes: readonly Pick<SignerStatus, 'index' | 'sinks'>[]) =>
+    nodes
+      .filter(({ sinks }) => sinks.some(({ type, state }) => type === 'history' && state === 'failing'))
+      .map(({ index }) => ({ index, condition: 'failing to keep the history' }))
   return [
     ...sentences(
       'signer',
       unwell.sort((a, b) => rankOf(a) - rankOf(b)),
     ),
-    ...sentences('peer', stopped),
+    ...sentences('signer', writers(signers)),
+    ...sentences('peer', [...stopped, ...writers(peers)]),
   ].join('; ')
 }
 
