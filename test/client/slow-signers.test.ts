@@ -33,6 +33,10 @@ test('when the whole cluster becomes slow, one write goes elsewhere', () => {
   for (const from of [0, 101_000]) assert.is(run((_, now) => (now >= from ? 1500 : 50)).moved, 1)
 })
 
+test('an overload that eases a little moves only one write', () => {
+  assert.is(run((_, now) => (now < 6000 ? 2000 : 800)).moved, 1)
+})
+
 test('neither a pause of many concurrent writes nor a distant signer moves a write', () => {
   assert.is(run((_, now) => (now === 101_000 ? 3000 : 50), 100).moved, 0)
   assert.is(run((signer) => (signer === 2 ? 240 : 20)).moved, 0)

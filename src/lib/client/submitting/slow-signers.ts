@@ -11,8 +11,6 @@ const SLOW = { factor: 4, leastMs: 250, unknownMs: 1_000 }
 /** A signer is skipped when this many of its latest writes were slow. */
 const SLOW_WRITES = 3
 const REMEMBERED = { writes: 5, signers: 8 }
-/** The other signers must be this many times as fast. */
-const MIN_GAIN = 2
 /** The period doubles each time that the same signer is skipped. */
 const SKIP_MS = { first: 30_000, max: 600_000 }
 /** After a comparison has shown no gain, no other begins for this long. */
@@ -68,7 +66,8 @@ export class SlowSigners {
     for (const [signer, skip] of this.#skips) {
       if (!this.has(signer)) continue
       skip.elsewhereMs = withLatest(skip.elsewhereMs, latencyMs)
-      if (MIN_GAIN * median(skip.elsewhereMs) <= skip.latencyMs) continue
+      // Under overload, latencies often differ by a smaller factor for no fault of a signer.
+      if (SLOW.factor * median(skip.elsewhereMs) <= skip.latencyMs) continue
       this.#skips.delete(signer)
       this.#pausedUntil = this.now() + PAUSE_MS
       // The whole cluster has become slower, so the earlier latencies are no measure any more.
