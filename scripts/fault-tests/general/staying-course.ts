@@ -52,8 +52,9 @@ export function stayingVariationOf(seed: number): Variation {
     scenario: {
       ...broad.scenario,
       ...{ liars: Math.floor((n - 1) / 3), lie: 'mislead-peers', order: 'default' },
-      ...{ retentionSeconds: seed % 2 === 0 ? 0 : 86_400, peers: 0 },
-      ...(isCostly && { timeBoundMs: 10_000, retentionSeconds: 0 }),
+      ...{ retentionSeconds: isCostly || seed % 2 === 0 ? 0 : 86_400, peers: 0 },
+      // The rota needs the wall clock. Unlike a replica, the simulator may otherwise withhold it.
+      timeBoundMs: 10_000,
     },
     ...{ timing: {}, limits: {}, thresholds: isCostly ? { rootShare: 32 } : {} },
     moves: { ...broad.moves, hasMutations },
