@@ -126,6 +126,7 @@ export interface ResponseTypes {
   ValuesResponse: ValuesResponse
   /** A value in a [watch](docs/watching.md#over-http). */
   ProvedValue: ProvedValue
+  /** A message of a watch of query paths. */
   Hint: Hint
   /** The digest of a recent state. */
   StateDigest: StateDigestResponse
