@@ -28,7 +28,7 @@ function firing(time: string, ...names: string[]): object {
   return { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
 }
 
-if (withoutPromtool) skipped(isLongRun ? 14 : 7, withoutPromtool)
+if (withoutPromtool) skipped(isLongRun ? 14 : 7, withoutPromtool, 'promtool')
 else {
   test('the rules are valid', () => promtool('check', RULES))
 

@@ -114,7 +114,7 @@ function expectAllTrue(program: string, input: object, count: number): void {
 }
 
 const python = spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 9))'])
-if (python.status !== 0) skipped(2, 'there is no python3 (3.9 or later)')
+if (python.status !== 0) skipped(2, 'there is no python3 (3.9 or later)', 'python3')
 else {
   test('the Python implementation reproduces the certificates and orders of the vectors', () =>
     expectAllTrue(PROGRAM, laterEpoch(), 11))

@@ -49,7 +49,7 @@ test('the dashboard is up to date (if not, run scripts/generators/grafana-dashbo
   assert.ok(text === grafanaDashboard())
 })
 
-if (withoutPromtool) skipped(1, withoutPromtool)
+if (withoutPromtool) skipped(1, withoutPromtool, 'promtool')
 else
   test('every query is valid PromQL', () => {
     const rules = queries.map(({ expr }, i) => ({ record: `query_${i}`, expr }))
@@ -71,7 +71,8 @@ test('a signer or a peer exports every metric of the dashboard and of the alert 
 })
 
 longTest('a real Prometheus has a value for every query, with the labels of its legend', async () => {
-  if (spawnSync('prometheus', ['--version']).error) return skipped(1, 'there is no Prometheus on this machine')
+  if (spawnSync('prometheus', ['--version']).error)
+    return skipped(1, 'there is no Prometheus on this machine', 'prometheus')
   const { files, manifest, urls } = cluster
   const [port, closedPort] = await freePorts(2)
   const targets = [...urls, peer, `http://127.0.0.1:${closedPort}`].map((url) => new URL(url).host)

@@ -62,7 +62,8 @@ test('a command starts under a user id that has no entry in the user database', 
   assert.match(stdout, /^musig-paxos\//)
 })
 
-if (spawnSync('systemd-analyze', ['--version']).error) skipped(1, 'there is no systemd-analyze on this machine')
+if (spawnSync('systemd-analyze', ['--version']).error)
+  skipped(1, 'there is no systemd-analyze on this machine', 'systemd-analyze')
 else {
   test('systemd understands the units', () => {
     const folder = mkdtempSync(join(tmpdir(), 'musig-units-'))

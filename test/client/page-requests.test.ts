@@ -76,7 +76,7 @@ async function fallsBackToTheUrl(page: Page, proxy: LyingProxy): Promise<void> {
   }
 }
 
-if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)')
+if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
 else
   test('a page repeats no preflights, checks link proofs, and also works without its header', async () => {
     const site = createServer((_, response) => response.end()).listen(0, '127.0.0.1')

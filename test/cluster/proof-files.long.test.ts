@@ -111,7 +111,7 @@ const python = (args: string[], input = '') =>
   spawnSync('python3', ['-B', ...args], { cwd: 'examples/python', encoding: 'utf8', input })
 
 if (python(['-c', 'import sys; sys.exit(sys.version_info < (3, 9))']).status !== 0)
-  skipped(1, 'there is no python3 (3.9 or later)')
+  skipped(1, 'there is no python3 (3.9 or later)', 'python3')
 else
   test('the Python example accepts them and files with every kind of chain, and no tampered copy', () => {
     const seed = freshSeed()

@@ -287,4 +287,4 @@ async function judge(read: readonly Read[]): Promise<void> {
 
 const reason = noServer()
 if (reason === undefined) test.run()
-else skipped(1, reason)
+else skipped(1, reason, 'postgres')

@@ -38,7 +38,7 @@ async function upgradeOnTerminal(version: number, answer: string, ...flags: stri
 test.after(() => bench.remove())
 
 if (!/util-linux/.test(spawnSync('script', ['--version'], { encoding: 'utf8' }).stdout ?? ''))
-  skipped(1, 'there is no script command from util-linux')
+  skipped(1, 'there is no script command from util-linux', 'script')
 else
   test('only yes orders the upgrade, and a script is not asked', () =>
     withCounters('asks', async (cluster) => {

@@ -18,7 +18,7 @@ trap 'kill $(jobs -p) 2>/dev/null || true
 `
 
 if (!succeeds('type curl jq xxd && openssl version | grep -q "^OpenSSL [3-9]"'))
-  skipped(1, 'curl, jq, xxd or OpenSSL 3 is missing (apt-get install curl jq xxd openssl)')
+  skipped(1, 'curl, jq, xxd or OpenSSL 3 is missing (apt-get install curl jq xxd openssl)', 'openssl')
 else
   test('curl submits a signed transaction, reads, follows a stream across a restart and gets a proof', () => {
     const sections = (pageText('reference/client-walk-throughs.md') + pageText('api.md')).split(/^## /m)

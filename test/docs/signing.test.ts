@@ -76,7 +76,7 @@ test('the page shows the request, the id and the signature of the first vector',
 })
 
 if (!succeeds('type xxd && openssl version | grep -q "^OpenSSL [3-9]"'))
-  skipped(1, 'xxd or OpenSSL 3 is missing (apt-get install xxd openssl)')
+  skipped(1, 'xxd or OpenSSL 3 is missing (apt-get install xxd openssl)', 'openssl')
 else
   test('the commands print the id and the signature', () => {
     const folder = mkdtempSync(join(tmpdir(), 'musig-signing-'))
@@ -88,7 +88,7 @@ else
   })
 
 const python = ['python3', '/usr/bin/python3'].find((program) => succeeds(`${program} -c 'import cryptography'`))
-if (!python) skipped(1, 'Python lacks the package cryptography (apt-get install python3-cryptography)')
+if (!python) skipped(1, 'Python lacks the package cryptography (apt-get install python3-cryptography)', 'python3')
 else
   test('the Python program prints the id and the signature', () => {
     assert.is(execFileSync(python, ['-c', blocksOf(page, 'python').join('')], { encoding: 'utf8' }), printed)

@@ -135,7 +135,7 @@ test('the tests of the project detect a broken state machine', () => {
   assert.match(tested.stdout, /random numbers.*src\/machine\.ts:\d+/s)
 })
 
-if (!python) skipped(2, 'there is no python3 (3.9 or later)')
+if (!python) skipped(2, 'there is no python3 (3.9 or later)', 'python3')
 else {
   test('Python: the program passes its tests', async () => {
     const { code, stdout } = await musig('machine', 'new', 'pycounters', '--language', 'python')

@@ -50,7 +50,11 @@ test('tx why and inspect order give the same arrival times, and a batch id still
 })
 
 if (chromiumPath === undefined) {
-  skipped(1, 'no chromium on this machine: the arrival times were not shown in one (apt-get install chromium)')
+  skipped(
+    1,
+    'no chromium on this machine: the arrival times were not shown in one (apt-get install chromium)',
+    'chromium',
+  )
 } else {
   test('the transaction page shows the arrival times, accessibly and unclipped', async () => {
     await explorer.inBrowser(async (page) => {

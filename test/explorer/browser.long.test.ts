@@ -22,7 +22,11 @@ test.before(() => explorer.start())
 test.after(() => explorer.end())
 
 if (chromiumPath === undefined) {
-  skipped(3, 'no chromium on this machine: the explorer’s pages were not used in one (apt-get install chromium)')
+  skipped(
+    3,
+    'no chromium on this machine: the explorer’s pages were not used in one (apt-get install chromium)',
+    'chromium',
+  )
 } else {
   test('in every view untrusted text stays text, nothing is clipped, and the accessibility checker finds nothing', async () => {
     await cluster.good(['cluster', 'admit', '--name', SIGNER])

@@ -150,7 +150,11 @@ test('cluster up --explorer shows the cluster until Ctrl-C, which leaves it runn
 
 if (chromiumPath === undefined) {
   if (isLongRun)
-    skipped(1, 'no chromium on this machine: the explorer’s pages were not opened in one (apt-get install chromium)')
+    skipped(
+      1,
+      'no chromium on this machine: the explorer’s pages were not opened in one (apt-get install chromium)',
+      'chromium',
+    )
 } else {
   longTest(
     'in a browser, pages stay up to date, ids are links, and the authorized page can submit and kill',

@@ -67,7 +67,8 @@ const QUESTIONS: Record<string, (page: Page) => Promise<void>> = {
 }
 
 test(`the first screen answers: ${Object.keys(QUESTIONS).join(' ')}`, async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   await withChromium(async (browser) => {
     const page = await browser.newPage()
     for (const ask of Object.values(QUESTIONS)) await ask(page)

@@ -32,7 +32,8 @@ async function use(page: Page, label: string, values: Record<string, string> = {
 }
 
 test('keyboard focus and form selections are preserved when the page is redrawn', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   await explorer.inBrowser(async (page) => {
     const staysFocused = async (part: Locator) => {
       await part.focus()
@@ -50,7 +51,8 @@ test('keyboard focus and form selections are preserved when the page is redrawn'
 })
 
 test('every action that a page offers works, and matches the command shown beside it', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   await explorer.inBrowser(async (page) => {
     const commands: string[] = []
     const overview = async () => {
@@ -103,7 +105,8 @@ test('every action that a page offers works, and matches the command shown besid
 })
 
 test('documents have their own forms, and the shown commands name a non-default cluster', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   const { cluster } = explorer
   const other = ['--cluster', 'papers']
   await cluster.good(['cluster', 'up', '-n', '1', '--machine', 'documents', ...other])

@@ -101,7 +101,8 @@ test('if no node responds, the page makes no claim about transactions and faults
 })
 
 longTest('a diagram of many signers stays legible', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   const body = [text(20, 40, 'signer-126', { size: 10 })]
   await withChromium(async (browser) => {
     const opened = await browser.newPage()
@@ -114,7 +115,8 @@ longTest('a diagram of many signers stays legible', async () => {
 })
 
 longTest('on a laptop every column of the latest transactions is visible, however long their keys are', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   await withChromium(async (browser) => {
     const opened = await browser.newPage()
     await opened.setViewportSize({ width: 1280, height: 800 })
@@ -128,7 +130,8 @@ longTest('on a laptop every column of the latest transactions is visible, howeve
 })
 
 longTest('a number follows its name, also if the name is written from right to left', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   const name = 'חשבון-חיסכון'
   const body = [text(20, 40, `${name} 73`, { size: 12 })]
   const one = svgDocument({ title: 'name', description: '', width: 400, height: 80, body })
@@ -153,7 +156,8 @@ longTest('a number follows its name, also if the name is written from right to l
 })
 
 longTest('the pages of a troubled cluster are accessible, and legible with 31 signers', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   await withChromium(async (browser) => {
     const opened = await browser.newPage()
     for (const html of [overviewPage(sampleOverview(31, { down: [3], cutOff: [9, 10] }), []), ...pages('plain')]) {
@@ -164,7 +168,8 @@ longTest('the pages of a troubled cluster are accessible, and legible with 31 si
 })
 
 longTest('no text is clipped or covered, however long it is', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined)
+    return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   await withChromium(async (browser) => {
     const opened = await browser.newPage()
     for (const long of ['many words '.repeat(30), 'oneword'.repeat(40)])

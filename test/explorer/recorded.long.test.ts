@@ -27,7 +27,7 @@ test('the latest transactions are written into one page, with their markup escap
 })
 
 if (chromiumPath === undefined) {
-  skipped(1, 'no chromium on this machine: the recording was not opened in one (apt-get install chromium)')
+  skipped(1, 'no chromium on this machine: the recording was not opened in one (apt-get install chromium)', 'chromium')
 } else {
   test('the transactions are replayed completely and in order, and cannot be modified', () =>
     withChromium(async (browser) => {

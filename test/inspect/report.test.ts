@@ -302,7 +302,7 @@ test('untrusted keys, names, payloads, reasons and ids stay text', () => {
 longTest(
   'in a browser with scripts enabled, a hostile report runs nothing and requests nothing, and its diagrams have room',
   async () => {
-    if (chromiumPath === undefined) return skipped(1, 'there is no browser here')
+    if (chromiumPath === undefined) return skipped(1, 'there is no browser here', 'chromium')
     const folder = mkdtempSync(join(tmpdir(), 'musig-report-'))
     await withChromium(async (browser) => {
       for (const [i, evil] of MORE.entries()) {

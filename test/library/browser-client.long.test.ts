@@ -150,7 +150,7 @@ async function refusesOtherOrigins(browser: BrowserContext, port: number, html: 
   await cluster.refused(['query', 'acct:eve'], 2, 'NOT_FOUND', /acct:eve/)
 }
 
-if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)')
+if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
 else
   test('a page submits, reads, subscribes, fails over, and rejects forged results', async () => {
     const project = new Project(['esbuild'])

@@ -81,6 +81,7 @@ if (chromiumPath === undefined) {
   skipped(
     1,
     'no chromium on this machine: the pure entry was bundled for a browser and not run in one (apt-get install chromium)',
+    'chromium',
   )
 } else {
   longTest('the library gives the same results in a browser as in Node, and its diagrams render', async () => {

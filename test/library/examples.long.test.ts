@@ -97,7 +97,11 @@ async function seen(page: Page): Promise<string> {
 }
 
 if (chromiumPath === undefined) {
-  skipped(1, 'no chromium on this machine: the page that verifies was not opened (apt-get install chromium)')
+  skipped(
+    1,
+    'no chromium on this machine: the page that verifies was not opened (apt-get install chromium)',
+    'chromium',
+  )
 } else {
   test('the page verifies dropped files, rejects altered ones, and makes no network request', async () => {
     const built = await project.node(['verify-page/build.mjs', 'verify.html'])

@@ -81,7 +81,7 @@ const RECORD_CANVAS_TEXTS =
   'globalThis.texts = []; void (CanvasRenderingContext2D.prototype.fillText = (text) => texts.push(text))'
 
 if (chromiumPath === undefined) {
-  skipped(9, 'no chromium on this machine: the page to play with was not opened (apt-get install chromium)')
+  skipped(9, 'no chromium on this machine: the page to play with was not opened (apt-get install chromium)', 'chromium')
 } else {
   test('a transaction is played to its end, step by step, and back; the URL replays it', () =>
     opened(async (page) => {

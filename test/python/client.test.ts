@@ -26,7 +26,7 @@ const AWKWARD_JSON = [
   '{"\\uff5e": "\\ud800", "\\ud83d\\ude00": "\\u007f\\u2028\\u001f\\b/\\"", "10": null, "9": [true]}',
 ]
 
-if (pythonProblem) skipped(1, pythonProblem)
+if (pythonProblem) skipped(1, pythonProblem, 'python3')
 else {
   const cluster = new LiveCluster()
   let python = ''
@@ -62,7 +62,7 @@ else {
 
   longTest('the client survives killed, frozen and evicted signers', () => unittest('test_faults.Faults'))
 
-  if (!hasOpenssl()) skipped(1, 'there is no openssl')
+  if (!hasOpenssl()) skipped(1, 'there is no openssl', 'openssl')
   else
     longTest('the client authenticates a remote signer, and presents its token', async () => {
       const files = await clusterFiles(1, 'python', '127.0.0.1', 0, { machine: 'ledger/4' })

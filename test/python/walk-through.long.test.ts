@@ -10,9 +10,9 @@ import { Project } from '../library/packed.js'
 import { skipped } from '../skip.js'
 import { OFFLINE_PIP, pythonProblem } from './installed-client.js'
 
-if (pythonProblem) skipped(1, pythonProblem)
+if (pythonProblem) skipped(1, pythonProblem, 'python3')
 else if (!succeeds('/usr/bin/python3 -c "import ensurepip"'))
-  skipped(1, 'venv has no pip (apt-get install python3-venv)')
+  skipped(1, 'venv has no pip (apt-get install python3-venv)', 'python3')
 else
   test('Python submits a signed transaction, reads, follows a stream across a restart and verifies a proof', () => {
     const sections = pageText('reference/client-walk-throughs.md').split(/^## /m)

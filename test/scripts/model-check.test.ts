@@ -52,7 +52,7 @@ for (const model of models)
 const selected = INSTANCES.filter(({ isQuick }) => isQuick || isLongRun)
 const missing = findMissingPrograms()
 
-if (missing.length > 0) skipped(selected.length + 1, `${missing.join(' and ')} not installed`)
+if (missing.length > 0) skipped(selected.length + 1, `${missing.join(' and ')} not installed`, 'spin')
 else {
   for (const instance of selected)
     test(`${instance.name} is ${instance.expected}`, () => {

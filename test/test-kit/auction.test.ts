@@ -106,7 +106,7 @@ async function holdAuction(browser: BrowserContext, origin: string, serverLog: s
   assert.equal(errors, [])
 }
 
-if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)')
+if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
 else
   test('the page tells a bidder who was outbid, gets no other account, and shows a lot that its timer has settled', async () => {
     const cluster = new LiveCluster()

@@ -55,7 +55,7 @@ test.after(async () => {
 })
 
 test('an upgrade restarts no pod, and a recovery, a replacement or an admission only its own', async () => {
-  if (!KubernetesApi.isHere) return skipped(1, 'there is no Kubernetes on this machine')
+  if (!KubernetesApi.isHere) return skipped(1, 'there is no Kubernetes on this machine', 'kube-apiserver')
   const steps = (await app.create()).filter((command) => !command.includes('rollout status'))
   await api.start()
   api.startControllers()

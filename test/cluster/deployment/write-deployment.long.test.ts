@@ -185,13 +185,14 @@ function checked(program: string, ...args: string[]): void {
 // Compose 1 is not the `docker compose` that the manual uses, and rejects a project name in the file.
 const composeVersion = spawnSync('docker-compose', ['version', '--short'], { encoding: 'utf8' })
 if (composeVersion.error || composeVersion.stdout.startsWith('1.'))
-  skipped(1, 'there is no docker-compose of version 2 or later on this machine')
+  skipped(1, 'there is no docker-compose of version 2 or later on this machine', 'docker-compose')
 else
   test('Compose itself accepts the generated file', () => {
     checked('docker-compose', '--file', at('compose', 'compose.yaml'), 'config', '--quiet')
   })
 
-if (spawnSync('systemd-analyze', ['--version']).error) skipped(1, 'there is no systemd on this machine')
+if (spawnSync('systemd-analyze', ['--version']).error)
+  skipped(1, 'there is no systemd on this machine', 'systemd-analyze')
 else
   test('systemd itself reads the units', () => {
     const units = ['signer', 'peer'].map((name) => join(dirname(BIN), `../templates/musig-${name}@.service`))
@@ -202,7 +203,7 @@ else
   })
 
 const kubectl = ['kustomize', at('kubernetes')]
-if (spawnSync('kubectl', ['version', '--client']).error) skipped(1, 'there is no kubectl on this machine')
+if (spawnSync('kubectl', ['version', '--client']).error) skipped(1, 'there is no kubectl on this machine', 'kubectl')
 else
   test('kubectl puts the files of the signers into its objects', () => {
     const env = { ...process.env, KUBECONFIG: '/dev/null', HOME: bench.folder }
@@ -221,7 +222,7 @@ else
     )
   })
 
-if (!KubernetesApi.isHere) skipped(1, 'there is no Kubernetes on this machine')
+if (!KubernetesApi.isHere) skipped(1, 'there is no Kubernetes on this machine', 'kube-apiserver')
 else
   test('Kubernetes itself accepts the generated objects, and a second apply changes nothing', async () => {
     await kubernetesApi.start()

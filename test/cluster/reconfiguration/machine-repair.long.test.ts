@@ -98,7 +98,7 @@ async function checkRecovery(cluster: CounterCluster, held: readonly string[]): 
 test.after(() => bench.remove())
 
 const hasPython = spawnSync('python3', ['--version']).status === 0
-if (!hasPython) skipped(3, 'there is no python3 on this machine')
+if (!hasPython) skipped(3, 'there is no python3 on this machine', 'python3')
 
 for (const kind of hasPython ? (['keyed', 'whole-state'] as const) : [])
   test(`a local cluster recovers from a print in a ${kind} program`, () =>

@@ -109,7 +109,7 @@ test(`receipts and digests at the edge of each budget are equal on all hosts (se
   assert.is(2 * receipts.flat().filter(({ ok }) => ok).length, BATCHES * scripts.length)
 
   const other = process.env.MUSIG_OTHER_NODE
-  if (!other) skipped(1, 'MUSIG_OTHER_NODE names no other version of Node')
+  if (!other) skipped(1, 'MUSIG_OTHER_NODE names no other version of Node', 'other-node')
   for (const node of other ? [process.execPath, other] : [process.execPath])
     for (const { workers, zone, flags } of HOSTS) {
       const plan: Plan = { file, batches, workers, restartAt: random.pick([1, 2, 3]) }

@@ -234,7 +234,7 @@ test('an invalid origin is rejected before it is written to the file', async () 
   await give('wrong')
 })
 
-if (!authority) skipped(2, 'there is no openssl on this machine')
+if (!authority) skipped(2, 'there is no openssl on this machine', 'openssl')
 else {
   test('a caller that names the host gets the web certificate, also after renewal; other callers get the link key', async () => {
     const shown = async (servername: string) => (await ask('GET', '/healthz', { servername })).shown?.toString()
@@ -249,7 +249,7 @@ else {
     certified()
   })
 
-  if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
   else
     longTest(
       'a page of an allowed origin submits, reads and subscribes in a browser; another one learns nothing',

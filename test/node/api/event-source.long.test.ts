@@ -16,7 +16,8 @@ import { until } from '../../until.js'
 import { clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
 
-if (chromiumPath === undefined || !hasOpenssl()) skipped(1, 'no chromium or openssl on this machine')
+if (chromiumPath === undefined || !hasOpenssl())
+  skipped(1, 'no chromium or openssl on this machine', chromiumPath ? 'openssl' : 'chromium')
 else
   test('a page of another origin receives each transaction of its key once', async () => {
     const pages = createServer((_, response) => response.setHeader('content-type', 'text/html').end('<title>a</title>'))

@@ -76,7 +76,7 @@ test('a program that trusts the certificates of several signers verifies each by
   assert.is(wrong, 'ERR_TLS_CERT_ALTNAME_INVALID')
 })
 
-if (!hasOpenssl()) skipped(3, 'there is no openssl on this machine')
+if (!hasOpenssl()) skipped(3, 'there is no openssl on this machine', 'openssl')
 else
   for (const kind of ['rsa', 'ec', 'ed25519'] as const)
     test(`other programs get a web certificate with an ${kind} key, and clients get the link key`, async () => {

@@ -126,7 +126,7 @@ test('a signer reopens although its addresses and its access file have become un
   assert.instance(await load().catch((error: unknown) => error), Error, 'a new process refuses the file')
 })
 
-if (!hasOpenssl()) skipped(2, 'there is no openssl on this machine')
+if (!hasOpenssl()) skipped(2, 'there is no openssl on this machine', 'openssl')
 else {
   test('a signer reopens after a failed renewal of its web certificate', async () => {
     const file = certificateFile()

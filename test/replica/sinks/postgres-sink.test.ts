@@ -373,7 +373,7 @@ if (hasOpenssl()) {
       }
     },
   )
-} else skipped(1, 'there is no openssl on this machine')
+} else skipped(1, 'there is no openssl on this machine', 'openssl')
 
 longTest(
   'if the server stops, crashes or hangs, the status reports it, and all rows arrive once it is back',
@@ -520,7 +520,7 @@ if (noBouncer === undefined) {
       await bouncer.remove()
     }
   })
-} else skipped(1, noBouncer)
+} else skipped(1, noBouncer, 'pgbouncer')
 
 test('the password can come from a file, the environment or a URL in a file, and is never revealed', async () => {
   const secret = 's3cret/with:odd@characters'
@@ -561,4 +561,4 @@ test('the password can come from a file, the environment or a URL in a file, and
 })
 
 if (reason === undefined) test.run()
-else skipped(30, reason)
+else skipped(30, reason, 'postgres')

@@ -88,7 +88,7 @@ test('webhook', async () => {
 })
 
 const reason = noServer()
-if (reason !== undefined) skipped(1, reason)
+if (reason !== undefined) skipped(1, reason, 'postgres')
 else {
   test('postgres', async () => {
     const server = await PostgresServer.start()

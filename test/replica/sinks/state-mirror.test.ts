@@ -231,4 +231,4 @@ test('a hung database holds back neither a restart nor pruning, and its table ca
 
 const reason = noServer()
 if (reason === undefined) test.run()
-else skipped(8, reason)
+else skipped(8, reason, 'postgres')
