@@ -5,7 +5,10 @@ import { RootShares } from '../../core/shares/root-shares.js'
 import type { Signer } from '../../core/signer.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
 import { diskOf } from '../../system/disk.js'
+import { reuseResult } from '../../system/reuse-result.js'
 import type { Replica } from '../replica.js'
+
+const FREE_BYTES_MAX_AGE_MS = 2000
 
 /** Returns undefined with the guard, which needs timely messages, and with fair order. */
 export function openRootShares(replica: Replica, signer: () => Signer): RootShares | undefined {
@@ -15,7 +18,7 @@ export function openRootShares(replica: Replica, signer: () => Signer): RootShar
   const shares = new RootShares({
     // Without a time bound, a batch that exceeds a shrunk share could not be given up.
     limitsWork: () => checksTimestamps(manifest) && isMachineFile(signer().journal.manifest.machine),
-    freeBytes: watchFreeBytes(store),
+    freeBytes: reuseResult(FREE_BYTES_MAX_AGE_MS, watchFreeBytes(store), () => options.clock.now()),
   })
   const onBatchWork = (batchId: Id, durationMs: number) => shares.onApplied(batchId, durationMs, options.clock.now())
   executor.queue.onCommit(({ batch }) => shares.onCommitted(batch.id))
