@@ -4,7 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type CallGroup, type CallGroupBuilder, readCallGroup } from '../../../src/lib/execution/keyed/call-group.js'
 import { GroupProgress } from '../../../src/lib/execution/keyed/group-progress.js'
-import { Job, JobQueue, Line } from '../../../src/lib/execution/keyed/job-queue.js'
+import { Job, JobQueue, Line, ReadLine } from '../../../src/lib/execution/keyed/job-queue.js'
 import { PoolWorker } from '../../../src/lib/execution/keyed/pool-worker.js'
 import { usefulWorkers } from '../../../src/lib/execution/keyed/worker-pool.js'
 import { type Clock, sleep } from '../../../src/lib/system/clock.js'
@@ -49,7 +49,7 @@ class SimulatedPool {
 
   readonly onProgress = (): void => {
     for (const worker of this.workers) {
-      const group = worker.isIdle ? this.queue.takeWrites() : undefined
+      const group = worker.isIdle ? (this.queue.takeWrites() ?? this.queue.takeReads()) : undefined
       if (group) void worker.run(group).then(this.onProgress)
     }
   }
@@ -122,6 +122,18 @@ test('a long chain gives way to a job that arrives later', async () => {
     assert.ok(later.endedAt <= 60, `it ended at ${later.endedAt}`)
     assert.is(last.endedAt, 300 * ms + 1)
   }
+})
+
+test('in a shared group, one caller’s many reads give way to another’s, and count as its own', async () => {
+  const pool = new SimulatedPool(1)
+  const [greedy, modest] = [new ReadLine(['greedy']), new ReadLine(['modest'])]
+  const last = new TimedJob(modest, pool.clock, 1)
+  for (const ms of times(300, 1)) pool.queue.offer(new TimedJob(greedy, pool.clock, ms))
+  pool.queue.offer(last)
+  pool.onProgress()
+  await pool.finish()
+  assert.ok(last.endedAt <= 60, `it ended at ${last.endedAt}`)
+  assert.ok(pool.queue.readTime.leadOver(greedy.caller, modest.caller) > 290_000)
 })
 
 test('a worker is slow after several moderately slow groups, and recovers after a few quick jobs', async () => {
