@@ -23,9 +23,10 @@ export function apply(transaction, state) {
 }
 export const keysOf = (path) => (path.endsWith('secret') ? [path] : undefined)
 export const query = () => 'masked'`
-const ROWS = 900
+const ROWS = 2000
 const ALL_ROWS = { count: ROWS, sum: (ROWS * (ROWS - 1)) / 2 }
-const SUBMIT = ['tx', 'submit', '--timeout', '60000']
+/** The timeout exceeds this file's time limit, so no command may wait for it. */
+const SUBMIT = ['tx', 'submit', '--timeout', '300000']
 const cluster = new LiveCluster()
 
 test.before(async () => {
@@ -61,7 +62,8 @@ function prepareImport(name: string, rows: readonly object[]) {
 
 async function stopAtFirstResult(args: readonly string[], signal: NodeJS.Signals): Promise<void> {
   const child = spawn(process.execPath, [BIN, ...args, '--json'], { env: { ...process.env, MUSIG_HOME: cluster.home } })
-  child.stdout.once('data', () => child.kill(signal))
+  // The delay lets the command send further rows.
+  child.stdout.once('data', () => setTimeout(() => child.kill(signal), 50))
   await once(child, 'close')
 }
 
@@ -81,6 +83,15 @@ test('an import that is killed twice applies each row once', async () => {
   await cluster.good(resume)
   assert.equal(await read('killed'), ALL_ROWS)
   assert.not.ok(existsSync(rest))
+})
+
+test('a row that has expired in flight is never signed again, and does not hold up the others', async () => {
+  const payload = Buffer.from('{"book":"expired"}').toString('hex')
+  const expiry = Math.floor(Date.now() / 1000) - 60
+  const saved = { transaction: { deps: ['expired'], payload, client: null, nonce: '01', expiry, signature: null } }
+  const { rest, start } = prepareImport('expired', [saved, ...rowsOf('expired').slice(0, 2)])
+  assert.is((await cluster.musig(start)).code, 3)
+  assert.equal([await read('expired'), linesIn(rest).map((line) => JSON.parse(line))], [{ count: 2, sum: 1 }, [saved]])
 })
 
 test('--deps auto imports rows that all take their key from one counter, and saves an invalid row unsigned', async () => {
