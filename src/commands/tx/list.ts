@@ -4,11 +4,11 @@
 import { Flags } from '@oclif/core'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { readClientPublicKey } from '../../lib/cli/client-public-key.js'
 import type { Cell } from '../../lib/cli/render-table.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import type { Client, ListOptions } from '../../lib/client/client.js'
 import { collectPages } from '../../lib/client/reading/collect-pages.js'
+import { readClientPublicKey } from '../../lib/cluster/client-public-key.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import type { TransactionPage, TransactionResult } from '../../lib/contract/transactions.js'
 import {
