@@ -22,7 +22,7 @@ const BOUNDS_MS: Readonly<Record<number, number>> = { 4: 150_000, 5: 165_000, 6:
 const KNOWN_ATTACK_MS = 60_000
 const UNRELATED_KEY_MS = 20_000
 /** The bounds assume that one cut is enough to recover from whatever the attackers have left. */
-const CUT_MS = 10_000
+const CUT_MS = 9000
 
 export function stayingPlanOf(seed: number) {
   const dice = new Dice(`staying/${seed}`)

@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import { rotaOf } from '../../../src/lib/core/recovery/backstop.js'
 import { Attack } from '../attack.js'
-import { HOP_MS, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
+import { batchOf, HOP_MS, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
 
 const signerOf = ({ signers }: SmallCluster, index: number) => present(signers[index], 'a signer')
 const stateOf = (cluster: SmallCluster, index = 0) => signerOf(cluster, index).backstop
@@ -65,6 +65,19 @@ test('STALL-6: a flood is cut first, but only for one turn, and the rota then re
   assert.ok(stateOf(cluster).cuts > 3)
   assert.not.ok(cluster.runUntil(() => stateOf(cluster).ignored.length > 0, 150_000))
   assert.ok(cluster.runUntil(() => stateOf(cluster).ignored.length > 0))
+})
+
+test('STALL-6: a batch that a signer proposes at the start of its own cut is still timely', () => {
+  const cluster = clusterOf(4, { timeBoundMs: 10_000 })
+  const stalled = cluster.propose(1, ['hot']).id
+  cluster.delay = ({ message }) => (batchOf(message) === stalled && message.type !== 'timeout' ? undefined : HOP_MS)
+  const isCut = () => [1, 2, 3].every((signer) => !signerOf(cluster, signer).connected.has(0))
+  assert.ok(cluster.runUntil(isCut, 150_000))
+  const since = cluster.now
+  const txId = cluster.submit(0, cluster.transaction(['cold']))
+  cluster.runUntil(() => !isCut())
+  assert.ok(cluster.now - since <= 9500, 'the cut leaves room for the delay of a message')
+  assert.ok(cluster.runUntil(() => signerOf(cluster, 0).journal.hasExecuted(txId), 1000))
 })
 
 test('STALL-9: the operators end an unknown attack before the rota does', () => {

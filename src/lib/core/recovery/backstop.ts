@@ -14,9 +14,13 @@ import { type Stall, StallDetector, type StallSuspect } from './stall-detector.j
 
 /** Durations, in recovery timeouts. A turn begins with a cut, and everybody is heard after it. */
 const ANNOUNCE_TIMEOUTS = 2
-const CUT_TIMEOUTS = 2
 const TURN_TIMEOUTS = 3
 const MIN_REST_TIMEOUTS = 36
+/**
+ * A cut is shorter than the default time bound. A held batch would otherwise become untimely, and
+ * its honest root signer would propose nothing more until its stalled batch is executed (TIME-15).
+ */
+const CUT_TIMEOUTS = 1.8
 /** The rota begins this many turns into a stall, which lets a slow honest ballot finish first. */
 const TURNS_BEFORE_ROTA = 3
 /** These turns allow for signers that have noticed the stall at different times. */
