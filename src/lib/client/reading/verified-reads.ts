@@ -153,10 +153,11 @@ export class VerifiedReads {
     const initial = this.#keyReadOf(read)
     if (initial && !this.#knowsFloor(initial)) await this.#readKey({ ...initial, leftMs }).catch(ignoreFailure)
     const keyRead = this.#keyReadOf(read)
-    const reply =
-      keyRead && this.#knowsFloor(keyRead) && (await this.#prove(endpoint, keyRead).catch(unlessUnsupported))
-    if (keyRead && reply) {
-      if (isBelow(reply.stored, keyRead.floor?.exact)) throw olderValueError(endpoint, reply.stored)
+    const knowsFloor = keyRead && this.#knowsFloor(keyRead)
+    const reply = keyRead && (await this.#prove(endpoint, keyRead).catch(unlessUnsupported))
+    // A height that was seen holds even if the signers were too slow to confirm a later one.
+    if (keyRead && reply && isBelow(reply.stored, keyRead.floor?.exact)) throw olderValueError(endpoint, reply.stored)
+    if (keyRead && reply && knowsFloor) {
       const brief = { ...keyRead, leftMs }
       if (reply.isProved && isBelow(reply.stored, keyRead.floor)) {
         // No proof shows that the node ran the barrier, so a majority must make the shared limit exact.
