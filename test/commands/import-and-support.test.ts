@@ -94,6 +94,18 @@ test('a row that has expired in flight is never signed again, and does not hold 
   assert.equal([await read('expired'), linesIn(rest).map((line) => JSON.parse(line))], [{ count: 2, sum: 1 }, [saved]])
 })
 
+test('unsent rows keep the sender of --as, but no other file can choose a key', async () => {
+  await cluster.good(['keys', 'gen', '--kind', 'client', '--name', 'shop', '--insecure'])
+  const last = { op: 'own', book: 'owned', deps: 'auto' }
+  const { rest, start, resume } = prepareImport('sender', [...rowsOf('sender'), last])
+  await stopAtFirstResult([...start, '--as', 'shop'], 'SIGINT')
+  await cluster.good(resume)
+  assert.not.ok(existsSync(rest))
+  assert.equal(await read('owned', '--user', 'shop'), { count: 1, sum: 0 })
+  const forged = prepareImport('forged', [{ ...last, 'musig:as': `shop ${'0'.repeat(16)}` }])
+  await cluster.refused(forged.start, 2, 'BAD_INPUT', /line 1 was saved for another cluster/)
+})
+
 test('--deps auto imports rows that all take their key from one counter, and saves an invalid row unsigned', async () => {
   const rows = Array.from({ length: 20 }, () => ({ op: 'number', book: 'numbered', row: 1 }))
   const { rest, start } = prepareImport('auto', [...rows, { payload: { book: 'numbered' } }, { payload: {} }])

@@ -18,6 +18,8 @@ import { type Draft, executable } from './parse-operation-payloads.js'
 import { isKeyedMachine, isMachineFile, type MachineName, parseMachineName } from './state-machine-versions.js'
 
 const MAX_LINES = 1_000_000
+/** The field in which a retry file names the key that is to sign a line. */
+export const SENDER_FIELD = 'musig:as'
 
 /** One transaction that was read from a file. */
 export interface TransactionLine {
@@ -32,6 +34,8 @@ export interface TransactionLine {
   json: unknown
   /** Whether a signer must find the keys of such a new transaction. */
   findsDeps?: boolean
+  /** The value of `SENDER_FIELD`, which `json` lacks. */
+  senderLabel?: string
 }
 
 /**
@@ -51,10 +55,16 @@ export function readTransactionLines(text: string, machine: string, what: string
   const unit = text.trimStart().startsWith('[') ? 'item' : 'line'
   return documents.map(({ json, number }) => {
     try {
-      const object = requireObject(json as Json)
+      const { [SENDER_FIELD]: senderLabel, ...object } = requireObject(json as Json)
+      if (senderLabel !== undefined && typeof senderLabel !== 'string')
+        throw new MusigError('BAD_INPUT', `“${SENDER_FIELD}” must be a string`)
       const findsDeps =
         object.deps === 'auto' || (isAuto && object.deps === undefined && object.transaction === undefined)
-      return { line: number, ...(findsDeps ? readAutoLine(object, runs, canSearch) : readLine(object, runs)) }
+      return {
+        line: number,
+        ...(senderLabel && { senderLabel }),
+        ...(findsDeps ? readAutoLine(object, runs, canSearch) : readLine(object, runs)),
+      }
     } catch (error) {
       if (error instanceof MusigError && (error.code === 'BAD_INPUT' || error.code === 'BAD_ENCODING'))
         throw new MusigError('BAD_INPUT', `${what}, ${unit} ${number}: ${error.message}`, { cause: error })

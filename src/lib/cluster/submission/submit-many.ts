@@ -6,12 +6,13 @@ import { toJson } from '../../base/codec.js'
 import { present } from '../../base/errors.js'
 import { defaultAttemptsOf } from '../../client/submitting/submit-new.js'
 import { type Transaction, transactionCodec } from '../../core/model/transaction.js'
-import type { TransactionLine } from '../../machines/transaction-file-parser.js'
+import { SENDER_FIELD, type TransactionLine } from '../../machines/transaction-file-parser.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from './find-current-machine.js'
 import { type Outcome, RetryingSubmitter } from './retrying-submitter.js'
-import { isAccepted, openSigningKey, type SubmitSettings, signNew } from './submit-one.js'
+import { openSenders, type SenderOf } from './sender-keys.js'
+import { isAccepted, type SubmitSettings, signNew } from './submit-one.js'
 import type { RetryFile } from './unfinished-transactions-file.js'
 
 export type SubmitOutcome = Outcome & { line: number }
@@ -37,8 +38,8 @@ export function submitMany(settings: SubmitSettings, options: SubmitManyOptions)
   // outcomes would be unknown permanently if the import is resumed after their receipts are pruned.
   return withCluster({ ...settings, signal: options.rest ? undefined : settings.signal }, async (connection) => {
     const items = options.contentsOf(await findCurrentMachine(connection))
-    const { secretKey } = await openSigningKey(connection, settings)
-    await new BulkSubmission(connection, settings, { ...options, items, secretKey }).run()
+    const senderOf = await openSenders(connection, settings, items)
+    await new BulkSubmission(connection, settings, { ...options, items, senderOf }).run()
   })
 }
 
@@ -56,14 +57,16 @@ class BulkSubmission {
   constructor(
     private readonly connection: ClusterConnection,
     private readonly settings: SubmitSettings,
-    private readonly options: SubmitManyOptions & { items: readonly TransactionLine[]; secretKey: Uint8Array },
+    private readonly options: SubmitManyOptions & { items: readonly TransactionLine[]; senderOf: SenderOf },
   ) {
     this.#submitter = new RetryingSubmitter(connection, settings)
   }
 
   async run(): Promise<void> {
     const { items, rest } = this.options
-    await rest?.begin(items.map((item) => ('nonce' in item.content ? signedLineOf(item, item.content) : item.json)))
+    await rest?.begin(
+      items.map((item) => ('nonce' in item.content ? this.#signedLineOf(item, item.content) : this.#withSender(item))),
+    )
     const errors: unknown[] = []
     const fail = (error: unknown) => {
       errors.push(error)
@@ -89,7 +92,9 @@ class BulkSubmission {
       this.#isUntouched &&= error?.definite === true
       // An item whose outcome is unknown stays signed, even after a rejection (CLIENT-10).
       const isSettled = result ? result.definite !== false : error?.definite
-      if (isSettled) rest?.set(index, result && isAccepted(result) ? undefined : item.json).catch(fail)
+      // Programs rely on a failed item with listed keys being saved exactly as it was written.
+      const unsigned = result && !item.findsDeps ? item.json : this.#withSender(item)
+      if (isSettled) rest?.set(index, result && isAccepted(result) ? undefined : unsigned).catch(fail)
       if (error?.definite && this.settings.signal?.aborted) return
       done({ line: item.line, ...outcome })
     }
@@ -101,7 +106,7 @@ class BulkSubmission {
       ? this.#submitter.submit(content, index, true)
       : this.#submitNew(item, index))
     if (!item.findsDeps || !(await this.#lackedKey(outcome))) return outcome
-    await this.options.rest?.set(index, item.json)
+    await this.options.rest?.set(index, this.#withSender(item))
     this.#waitingAlone++
     return this.#alone(async () => {
       try {
@@ -121,21 +126,28 @@ class BulkSubmission {
   }
 
   async #submitNew(item: TransactionLine, index: number): Promise<Outcome> {
-    const { rest, secretKey } = this.options
+    const { rest, senderOf } = this.options
+    const { secretKey } = senderOf(item)
     const prepared = item.findsDeps
       ? await this.#submitter.prepare({ deps: 'auto', payload: item.content.payload, secretKey }, index)
       : signNew(this.connection, secretKey, item.content)
     if (!('nonce' in prepared)) return prepared
-    if (!this.#submitter.isStopped) await rest?.set(index, signedLineOf(item, prepared))
+    if (!this.#submitter.isStopped) await rest?.set(index, this.#signedLineOf(item, prepared))
     return this.#submitter.submit(prepared, index, false)
   }
 
   async #lackedKey({ result }: Outcome): Promise<boolean> {
     return result !== undefined && this.connection.client.lackedKey(result, this.settings)
   }
-}
 
-/** Returns the line that submits exactly this transaction again. */
-function signedLineOf({ findsDeps }: TransactionLine, transaction: Transaction): object {
-  return { transaction: toJson(transactionCodec, transaction), ...(findsDeps && { deps: 'auto' }) }
+  /** Returns the line that submits exactly this transaction again. */
+  #signedLineOf(item: TransactionLine, transaction: Transaction): unknown {
+    const json = { transaction: toJson(transactionCodec, transaction) }
+    return item.findsDeps ? this.#withSender(item, { ...json, deps: 'auto' }) : json
+  }
+
+  #withSender(item: TransactionLine, json = item.json): unknown {
+    const { label } = this.options.senderOf(item)
+    return label ? { ...(json as object), [SENDER_FIELD]: label } : json
+  }
 }
