@@ -3,12 +3,13 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
-import { MusigError } from '../../src/lib/base/errors.js'
+import { MusigError, present } from '../../src/lib/base/errors.js'
 import { checkMachineFile } from '../../src/lib/execution/state-machine-loader.js'
-import { withDocument } from '../node/lying-proxy.js'
+import { asError, withDocument } from '../node/lying-proxy.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
 const SHOP = `import 'musig:sandbox'
@@ -79,6 +80,38 @@ test('after a prepared transaction has lacked a key, another signer finds the ke
   const pay = async () => client.submit(await client.prepare(payment(5, 5), options), { ...options, to: 0 })
   assert.ok(await client.lackedKey(await pay(), options))
   assert.ok((await pay()).receipt?.ok)
+})
+
+test('a missing key does not leave the client with a signer that fails its searches', async () => {
+  lieAboutKeys({ deps: ['wrong'] })
+  const { client } = cluster.connect()
+  const result = await client.submit(await client.prepare(payment(7, 5), options), { ...options, to: 0 })
+  assert.ok(await client.lackedKey(result, options))
+  let searches = 0
+  present(cluster.proxies[1], 'a proxy').lies.respond = async ({ pathname }, forward) => {
+    if (pathname === '/api/deps') searches++
+    return asError(await forward(), 503, 'BUSY')
+  }
+  for (let i = 0; i < 3; i++) assert.match((await client.prepare(payment(7, 5), options)).deps.join(), 'paid:')
+  assert.is(searches, 1)
+})
+
+test('a signer that delays writes and then passes them on is skipped', async () => {
+  const { client } = cluster.connect()
+  const [now, time] = [Date.now, Date.now()]
+  // The turn must not end by itself.
+  Date.now = () => time
+  try {
+    const slow = client.presentSigner
+    present(cluster.proxies[slow], 'a proxy').lies.respond = async ({ pathname }, forward) => {
+      if (pathname !== '/api/transactions') return forward()
+      return sleep(1_050, asError({ status: 0, headers: {}, body: '' }, 503, 'BUSY'))
+    }
+    for (const id of [8, 9, 10]) await client.submitNew(payment(id, 5), options)
+    assert.is.not(client.presentSigner, slow)
+  } finally {
+    Date.now = now
+  }
 })
 
 test('a replaced payment that a signer proposes after all does not pay again', async () => {

@@ -30,15 +30,15 @@ export class DepsFinder {
   /** The signers in the order in which they are asked. One that was asked moves to the end. */
   readonly #signers: Endpoint[]
 
-  /** `skipped` moves that many signers to the end. */
   constructor(
     private readonly nodes: NodeConnections,
     private readonly verifier: ResultVerifier | undefined,
     private readonly searches: KeySearches,
-    skipped = 0,
   ) {
-    this.#signers = nodes.order()
-    this.#signers.push(...this.#signers.splice(0, skipped % this.#signers.length))
+    const signers = nodes.order()
+    const trusted = signers.filter((signer) => !nodes.culprits.has(signer))
+    const start = searches.skipped % (trusted.length || signers.length)
+    this.#signers = nodes.culprits.last([...signers.slice(start), ...signers.slice(0, start)])
   }
 
   /**
@@ -51,6 +51,7 @@ export class DepsFinder {
     const startedAt = performance.now()
     const refusals = this.verifier?.replies()
     const rejections = this.verifier?.replies()
+    const [first] = this.#signers
     const tooOld: string[] = []
     let doubtful: string[] | undefined
     let best: MusigError | undefined
@@ -59,7 +60,10 @@ export class DepsFinder {
         const rejection = check ? suggestion.rejection : undefined
         if (rejection && (rejections?.add(suggestion.signer, rejection.kind + rejection.message) ?? true))
           throw rejection
-        if (!rejection && !suggestion.isCutOff) return suggestion.deps
+        if (!rejection && !suggestion.isCutOff) {
+          if (suggestion.signer !== first) this.#prefer(suggestion.signer)
+          return suggestion.deps
+        }
         doubtful ??= suggestion.deps
         continue
       }
@@ -74,6 +78,12 @@ export class DepsFinder {
     if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE'))
       throw notSubmitted(withWholeTimeout(best, timeoutMs, startedAt))
     throw new Unsupported('auto-deps', tooOld.sort(), 'the keys must be listed until then')
+  }
+
+  /** A signer that stalls would otherwise be asked first again, and delay every search. */
+  #prefer(signer: Endpoint): void {
+    this.nodes.prefer(this.nodes.indexOf(signer))
+    this.searches.skipped = 0
   }
 
   /**

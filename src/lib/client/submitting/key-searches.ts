@@ -21,6 +21,8 @@ const GROUPS = { gatherMs: 300, maxItems: MAX_KEY_SEARCHES, maxSize: API_LIMITS.
 const unsigned = (transaction: Transaction): unknown => toJson(transactionCodec, { ...transaction, signature: null })
 
 export class KeySearches {
+  /** How many signers a search passes over, because they may have left out a key (CLIENT-17). */
+  skipped = 0
   readonly #groupers = new Map<Endpoint, RequestGrouper<Transaction, unknown>>()
 
   constructor(

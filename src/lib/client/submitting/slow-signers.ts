@@ -38,7 +38,7 @@ export class SlowSigners {
     return skip !== undefined && this.now() < skip.until
   }
 
-  /** Records a write that has just got its result from the first signer that was tried. */
+  /** Records a write that has just got its result. `signer` is the first one that was tried. */
   record(signer: number, startedAt: number): void {
     // One pause of the cluster delays all concurrent writes, and must count only once.
     if (startedAt < this.#recordedAt || this.has(signer)) return

@@ -426,8 +426,10 @@ export class TransactionSender {
         continue
       }
       if (pending.to !== at) isChosen = true
-      if (pending.to === undefined && pending.wait === 'executed' && pending.tried.size === 0)
-        this.#options.selector.slow.record(at, pending.deadline - pending.timeoutMs)
+      // A signer could otherwise delay each write unnoticed, by ending it with an error.
+      const [first = at] = pending.tried
+      if (pending.to === undefined && pending.wait === 'executed')
+        this.#options.selector.slow.record(first, pending.deadline - pending.timeoutMs)
       this.#settle(pending, outcome, true, at)
     }
     if (isChosen) this.#options.onExecuted(at)
