@@ -4,7 +4,7 @@ import { checksTimestamps } from '../../core/model/batch-time.js'
 import { RootShares } from '../../core/shares/root-shares.js'
 import type { Signer } from '../../core/signer.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
-import { diskOf } from '../../system/disk.js'
+import { measureDiskSpace } from '../../system/disk-space.js'
 import { reuseResult } from '../../system/reuse-result.js'
 import type { Replica } from '../replica.js'
 
@@ -37,10 +37,8 @@ function watchFreeBytes(folder: string): () => number {
   const measure = async () => {
     isMeasuring = true
     // The store reports a failing disk itself. Some file systems report no size at all.
-    const space = await diskOf(folder)
-      .fs.promises.statfs(folder)
-      .catch(() => undefined)
-    if (space && space.blocks !== 0) freeBytes = space.bavail * space.bsize
+    const space = await measureDiskSpace(folder).catch(() => undefined)
+    if (space && space.used + space.free !== 0) freeBytes = space.free
     isMeasuring = false
   }
   return () => {
