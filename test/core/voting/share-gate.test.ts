@@ -165,6 +165,15 @@ test('a signer whose state machine lags admits a waiting batch on its certificat
   assert.equal(cluster.suspicions, [])
 })
 
+test('SHARE-5: a halted state machine does not stop the writes whose quorum needs its signer', () => {
+  const { cluster, rootShares, submit, ordered } = withShares(0)
+  const machines = new BusyMachines(cluster, rootShares.with(1, new RootShares()), () => 0.1)
+  cluster.crash(3)
+  submit(0, 3 * SHARE)
+  machines.run(60_000)
+  assert.equal([ordered(0), cluster.suspicions.filter(({ signer }) => signer !== 3)], [3 * SHARE, []])
+})
+
 test('a batch over the share is not downloaded again and again', () => {
   const { cluster, many, forge, supply, submit } = withShares(HALTED)
   submit(3, SHARE)
