@@ -8,7 +8,7 @@ import { THRESHOLDS } from '../model/thresholds.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /** Held messages are handled in one step, so this charge also limits their number. */
-const MIN_MESSAGE_BYTES = 2048
+export const MIN_MESSAGE_BYTES = 2048
 
 export interface LinkListener {
   onConnected(signer: number): void
@@ -59,6 +59,10 @@ export class IgnoredSigners implements LinkListener {
     const backlog = this.#backlogs.get(from)
     if (backlog && !isAlwaysAnswered(message)) backlog.add(message)
     else this.listener.onMessage(from, message)
+  }
+
+  ignores(signer: number): boolean {
+    return this.#backlogs.has(signer)
   }
 
   /** Whether a quorum is linked without these signers, which may include this one. */
