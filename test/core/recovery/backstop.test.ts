@@ -90,8 +90,9 @@ test('STALL-9: the operators end an unknown attack before the rota does', () => 
 
 test('STALL-2: an order is skipped while the quorum needs its signer, and has no effect with the guard', () => {
   const cluster = clusterOf(4)
-  cluster.ignore(0, 3, 5000)
+  cluster.ignore(0, 3, 9000)
   cluster.crash(2)
+  cluster.run(4000)
   assert.equal([stateOf(cluster).ignored, stateOf(cluster).skippedOrders], [[], [3]])
   cluster.restart(2)
   assert.equal([stateOf(cluster).ignored, stateOf(cluster).skippedOrders], [[{ signer: 3, reason: 'order' }], []])
@@ -110,6 +111,32 @@ test('STALL-9: an order holds for a while although its signer is the first to li
   cluster.join(0, 1)
   assert.not.ok(signerOf(cluster, 0).connected.has(3))
   assert.ok(cluster.runUntil(() => signerOf(cluster, 0).connected.has(3), 10_000))
+})
+
+test('STALL-9: an order holds while a needed link reopens', () => {
+  const cluster = clusterOf(4)
+  cluster.ignore(0, 3, 600_000)
+  const txId = cluster.submit(3, cluster.transaction(['k']))
+  for (const other of [1, 2]) cluster.ignore(other, 3, 600_000)
+  cluster.run(10_000)
+  cluster.cut(0, 1)
+  cluster.run(1000)
+  cluster.join(0, 1)
+  assert.not.ok(cluster.runUntil(() => signerOf(cluster, 0).journal.hasExecuted(txId), 30_000))
+})
+
+test('STALL-4: an attacker that disconnects while an honest link reopens does not put off the rota', () => {
+  const { attack, cluster, write } = unknownAttack(4, [3])
+  attack.isHeld = ({ to, message }) => message.type === 'order' && !signerOf(cluster, to).ignores(3)
+  const isExecuted = write()
+  while (!cluster.runUntil(isExecuted, 49_000)) {
+    assert.ok(cluster.now < 140_000, 'the write is executed within the bound')
+    for (const other of [1, 2, 3]) cluster.cut(0, other)
+    for (const other of [1, 2]) cluster.cut(3, other)
+    cluster.run(600)
+    for (const other of [1, 2, 3]) cluster.join(0, other)
+    for (const other of [1, 2]) cluster.join(3, other)
+  }
 })
 
 test('STALL-1: messages wait and probes do not, and after an overflow the link is reopened', () => {

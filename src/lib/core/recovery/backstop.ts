@@ -28,8 +28,6 @@ const SPARE_TURNS = 2
 /** Durations, in hop timeouts: of a ballot during a cut, and between two checks. */
 const BALLOT_HOPS = 3
 const CHECK_HOPS = 1 / 2
-/** The time that the links of a new run or epoch get to open, in hop timeouts. */
-const LINKING_HOPS = 3
 
 export interface IgnoredSigner {
   readonly signer: number
@@ -70,11 +68,6 @@ export class Backstop {
   #cut = { signers: '', since: 0 }
   #state: BackstopState = { stall: undefined, ignored: [], skippedOrders: [], suspects: [], cuts: 0 }
   #checkedAt = 0
-  /**
-   * Until this time, orders apply without a linked quorum. An ignored signer could otherwise link
-   * first in every epoch, and propose the next fence before its eviction.
-   */
-  #linkingUntil = 0
 
   constructor(
     private readonly ctx: SignerContext,
@@ -93,11 +86,10 @@ export class Backstop {
     const { manifest, self, now } = this.ctx
     if (!manifest.hasLockRound || signer === self || !manifest.signers[signer]) return
     this.#orderedUntil.set(signer, now + durationMs)
-    if (this.links.linked.size === 0) this.#linkingUntil = now + LINKING_HOPS * manifest.timing.hopTimeoutMs
     this.#check()
   }
 
-  /** An order applies as soon as a quorum is linked without its signer, and only for that long. */
+  /** An order applies as soon as a quorum is linked without its signer. */
   onLinkChanged(): void {
     if (this.#orderedUntil.size > 0) this.#check()
   }
@@ -180,7 +172,6 @@ export class Backstop {
 
   /** Returns as many of these signers as a linked quorum can do without, the first ones first. */
   #keepingQuorum(wanted: readonly IgnoredSigner[]): IgnoredSigner[] {
-    if (this.ctx.now < this.#linkingUntil) return wanted.slice(0, this.ctx.manifest.crashBound)
     const cut = new Map<number, IgnoredSigner>()
     for (const one of wanted)
       if (!cut.has(one.signer) && this.links.hasQuorumWithout([...cut.keys(), one.signer])) cut.set(one.signer, one)

@@ -9,6 +9,8 @@ import type { SignerContext } from '../shared-signer-state.js'
 
 /** Held messages are handled in one step, so this charge also limits their number. */
 export const MIN_MESSAGE_BYTES = 2048
+/** The time that a link gets to open or to reopen, in hop timeouts. */
+const LINKING_HOPS = 3
 
 export interface LinkListener {
   onConnected(signer: number): void
@@ -36,11 +38,17 @@ export class IgnoredSigners implements LinkListener {
   /** The signers whose links are open, even if they are ignored. */
   readonly linked = new Set<number>()
   readonly #backlogs = new Map<number, Backlog>()
+  /** When each link last closed, or when this run or epoch began. */
+  #closedAt: number[] = []
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly listener: LinkListener,
   ) {}
+
+  start(): void {
+    this.#closedAt = this.ctx.manifest.signers.map(() => this.ctx.now)
+  }
 
   onConnected(signer: number): void {
     this.linked.add(signer)
@@ -50,7 +58,7 @@ export class IgnoredSigners implements LinkListener {
   }
 
   onDisconnected(signer: number): void {
-    this.linked.delete(signer)
+    if (this.linked.delete(signer)) this.#closedAt[signer] = this.ctx.now
     if (this.#backlogs.has(signer)) this.#backlogs.set(signer, new Backlog())
     else this.listener.onDisconnected(signer)
   }
@@ -65,10 +73,17 @@ export class IgnoredSigners implements LinkListener {
     return this.#backlogs.has(signer)
   }
 
-  /** Whether a quorum is linked without these signers, which may include this one. */
+  /**
+   * Whether a quorum is linked without these signers, which may include this one. A link that may be
+   * opening counts. Otherwise each new epoch or reopened link would let an ignored signer in, with
+   * all its held messages, and an attacker could restart a stall by disconnecting at that moment.
+   */
   hasQuorumWithout(signers: readonly number[]): boolean {
-    const { self, manifest } = this.ctx
-    return [self, ...this.linked].filter((signer) => !signers.includes(signer)).length >= manifest.quorum
+    const { self, manifest, now } = this.ctx
+    const since = now - LINKING_HOPS * manifest.timing.hopTimeoutMs
+    const opening = this.#closedAt.flatMap((at, signer) => (at > since ? signer : []))
+    const linked = new Set([self, ...this.linked, ...opening])
+    return [...linked].filter((signer) => !signers.includes(signer)).length >= manifest.quorum
   }
 
   /** Ignores these signers from now on, and hears all others. */
