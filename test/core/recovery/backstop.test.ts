@@ -80,6 +80,26 @@ test('STALL-6: a batch that a signer proposes at the start of its own cut is sti
   assert.ok(cluster.runUntil(() => signerOf(cluster, 0).journal.hasExecuted(txId), 1000))
 })
 
+test('STALL-5: a signer does not report as late the honest signers that ignore it for a turn', () => {
+  const cluster = clusterOf(4, { timeBoundMs: 10_000 })
+  const stalled = cluster.propose(1, ['hot']).id
+  cluster.delay = ({ message }) => (batchOf(message) === stalled && message.type !== 'timeout' ? undefined : HOP_MS)
+  assert.ok(cluster.runUntil(() => [1, 2, 3].every((signer) => signerOf(cluster, signer).ignores(0)), 150_000))
+  const suspectedAfterWrite = () => {
+    cluster.forget()
+    cluster.submit(0, cluster.transaction(['cold']))
+    cluster.run(15_000)
+    return cluster.suspicions.map(({ signer }) => signer)
+  }
+  assert.equal(suspectedAfterWrite(), [])
+  cluster.delay = () => HOP_MS
+  cluster.run(120_000)
+  // Only after a timely vote are the others awaited again.
+  assert.equal(suspectedAfterWrite(), [])
+  cluster.delay = ({ from, message }) => (from > 1 && message.type !== 'heads' ? undefined : HOP_MS)
+  assert.equal(suspectedAfterWrite().sort(), [2, 3])
+})
+
 test('STALL-9: the operators end an unknown attack before the rota does', () => {
   const { cluster, honest, write } = unknownAttack(4, [3])
   const isExecuted = write()

@@ -107,9 +107,11 @@ export class Backstop {
   }
 
   #check(): void {
-    const { now, self } = this.ctx
+    const { now, self, manifest } = this.ctx
     this.#measureWaits()
     const { stall } = this.#detector
+    // A turn can outlast its stall, and others may have begun one before this signer does.
+    if (stall) this.ctx.delaysExcusedUntil = now + TURN_TIMEOUTS * manifest.timing.recoveryTimeoutMs
     const suspects = stall ? this.#detector.suspects : []
     for (const [signer, until] of this.#orderedUntil) if (until <= now) this.#orderedUntil.delete(signer)
     const ordered = [...this.#orderedUntil.keys()]
