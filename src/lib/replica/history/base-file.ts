@@ -1,5 +1,6 @@
 /** The format of a base, the snapshot of an epoch's end (reference/history-files.md, *A base*). */
-import { type Decoded, fromCbor, id, list, object, uint } from '../../base/codec.js'
+import { type Decoded, fromCbor, id, list, object, toCbor, uint } from '../../base/codec.js'
+import { MusigError } from '../../base/errors.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { transactionCodec } from '../../core/model/transaction.js'
 import { padEpoch } from './epoch-file.js'
@@ -17,6 +18,16 @@ export const descriptionCodec = object({
 })
 
 export type BaseDescription = Decoded<typeof descriptionCodec>
+
+/** Encodes the second frame. Throws `UNSUPPORTED` if a verifier would take it for a damaged one. */
+export function encodeDescription(description: BaseDescription): Uint8Array {
+  const [frame, { length }] = [toCbor(descriptionCodec, description), description.changes]
+  if (length <= LIMITS.changesTold && frame.length <= MAX_FRAME_BYTES) return frame
+  throw new MusigError(
+    'UNSUPPORTED',
+    `the cluster’s ${length} reconfigurations do not fit into a base, which holds ${LIMITS.changesTold} in ${MAX_FRAME_BYTES} bytes; audit from an earlier base, or from genesis`,
+  )
+}
 
 /** Decodes the second frame. Throws `BAD_ENCODING`. */
 export function decodeDescription(frame: Uint8Array = new Uint8Array()): BaseDescription {

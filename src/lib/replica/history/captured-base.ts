@@ -1,13 +1,12 @@
 /** Holds the state at the end of an epoch while the node goes on, and encodes it as a base. */
 import { concat } from '../../base/bytes.js'
-import { toCbor } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { captureSnapshotOf } from '../../machines/table.js'
 import { SnapshotHistory } from '../../protocols/state-sync/snapshot-history.js'
 import type { ReplicaOptions } from '../options.js'
 import { type ServedState, ServedValues } from '../snapshots/served-state.js'
-import { descriptionCodec } from './base-file.js'
+import { encodeDescription } from './base-file.js'
 import { encodeEpochFile, encodeFrames } from './epoch-file.js'
 import { collectPast, type PastSource } from './epoch-past.js'
 import type { HeadTracker } from './head-tracker.js'
@@ -68,7 +67,7 @@ export class CapturedBase {
         ...{ changes: past.chain, executed: this.#executed, pastBytes: file.length, machineBytes: state.length },
         ...{ orderDigest: head.orderDigest, machineDigest: head.stateDigest, pastDigest },
       }
-      yield* encodeEpochFile({ clusterId: manifest.clusterId, epoch }, [toCbor(descriptionCodec, description)], 'base')
+      yield* encodeEpochFile({ clusterId: manifest.clusterId, epoch }, [encodeDescription(description)], 'base')
       for (let at = 0; at < file.length + state.length; at += LIMITS.partBytes) {
         const end = Math.min(at + LIMITS.partBytes, file.length + state.length)
         const pieces = [file.slice(Math.min(at, file.length), Math.min(end, file.length))]

@@ -3,16 +3,17 @@
  * for accidents and verifies no signature. Honest nodes' files differ, so it cannot compare bytes.
  */
 import { toHex } from '../../base/bytes.js'
+import { fromCbor } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { newHasher } from '../../base/hash.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { isVersion1Reconfiguration } from '../../core/model/dependency-keys.js'
 import { decodeMessage, messageCodec } from '../../core/model/message.js'
-import { transactionId } from '../../core/model/transaction.js'
+import { type Transaction, transactionCodec, transactionId } from '../../core/model/transaction.js'
 import { decodeDescription } from './base-file.js'
 import { type HistorySource, isHeld, startOf } from './closed-epochs.js'
 import { decodeHeader, type FileKind } from './epoch-file.js'
-import type { Frames } from './frame-reader.js'
+import { type Frames, MAX_FRAME_BYTES } from './frame-reader.js'
 
 /** A file of `another-past` is left when a whole cluster is restored from a backup. */
 export type Finding = 'whole' | 'damaged' | 'another-cluster' | 'another-past'
@@ -45,8 +46,8 @@ async function checkEpoch(source: HistorySource, epoch: number, frames: Frames):
   const isFound = new Uint8Array(canCompare ? startOf(journal, epoch + 1) - start : 0)
   let lastFrame: Uint8Array = new Uint8Array()
   let batches = 0
-  // The reconfiguration comes again in the last batch.
-  await frames.next()
+  const end = fromCbor(transactionCodec, (await frames.next()).value ?? lastFrame, MAX_FRAME_BYTES, 'reconfiguration')
+  const hasAnotherEnd = isAnotherEnd(journal, epoch, end)
   for await (const frame of frames) {
     lastFrame = frame
     const message = canCompare ? decodeMessage(codec, frame) : undefined
@@ -60,16 +61,22 @@ async function checkEpoch(source: HistorySource, epoch: number, frames: Frames):
   // A file that is cut between two gzip members passes all checksums.
   const last = decodeMessage(codec, lastFrame)
   if (last.type !== 'closed' && !(last.type === 'have' && isVersion1Reconfiguration(last.batch.keys))) return 'damaged'
+  if (hasAnotherEnd) return 'another-past'
   // A version 1 reconfiguration comes with batches that it has left unexecuted.
   return isFound.includes(0) || (last.type === 'closed' && batches > isFound.length) ? 'another-past' : 'whole'
 }
 
-async function checkBase({ epochs, manifest }: Journal, epoch: number, frames: Frames): Promise<Finding> {
-  const { changes, pastBytes, machineBytes } = decodeDescription((await frames.next()).value)
+/** A node knows how its latest epoch ended, even if it has none of that epoch's batches. */
+function isAnotherEnd({ epochs, manifest }: Journal, epoch: number, found: Transaction | undefined): boolean {
   const known = epochs.upTo(epoch + 1)
   const own = known.manifest.epoch === epoch + 1 ? known.reconfigurations.at(-1)?.transaction : undefined
-  const [ownId, foundId] = [own, changes.at(-1)].map((one) => one && transactionId(manifest.clusterId, one))
-  if (own && ownId !== foundId) return 'another-past'
+  const [ownId, foundId] = [own, found].map((one) => one && transactionId(manifest.clusterId, one))
+  return ownId !== undefined && ownId !== foundId
+}
+
+async function checkBase(journal: Journal, epoch: number, frames: Frames): Promise<Finding> {
+  const { changes, pastBytes, machineBytes } = decodeDescription((await frames.next()).value)
+  if (isAnotherEnd(journal, epoch, changes.at(-1))) return 'another-past'
   let bytes = 0
   for await (const { length } of frames) bytes += length
   return bytes === pastBytes + machineBytes ? 'whole' : 'damaged'

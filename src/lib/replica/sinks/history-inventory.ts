@@ -37,13 +37,10 @@ const FAULTS: Record<Fault, string> = {
   'another-cluster':
     'is not a file of this cluster’s history; move the folder’s content away, or give the sink another folder',
   'another-past':
-    'has other batches than this node has executed, as after a restore from a backup; move the files from that epoch on to a place of their own, apart from this history',
+    'has other batches than this node has executed, as after a restore from a backup; move the files of all epochs that ended after that backup to a place of their own, apart from this history',
 }
 
 export class HistoryInventory {
-  /** A faulty file is read again only once it has changed. */
-  readonly #faults = new Map<string, { stamp: string; fault: Fault }>()
-
   constructor(
     private readonly folder: HistoryFolder,
     private readonly marker: FolderMarker,
@@ -90,7 +87,11 @@ export class HistoryInventory {
   /** Reads the files before the epoch `next` that are new or have changed. */
   async review(next: number): Promise<Review> {
     const names = await this.folder.list()
+    const marks = names.flatMap((name) => rangeInGapName(name) ?? [])
+    const isInGap = (epoch = -1): boolean => marks.some(({ first, last }) => first <= epoch && epoch <= last)
     const watched = new Set([
+      // An unchecked file would count as filling its gap.
+      ...names.filter((name) => isInGap(epochInFileName(name))).slice(0, WATCHED_FILES),
       ...names.filter((name) => (epochOf(name) ?? next) < next).slice(-WATCHED_FILES),
       ...names.filter((name) => name === GENESIS_FILE && this.source.journal.epochs.first.genesisState),
       ...(names.includes('machines') ? await this.folder.list('machines') : []).filter((name) => CODE_NAME.test(name)),
@@ -121,9 +122,9 @@ export class HistoryInventory {
   async #updateGaps(names: ReadonlySet<string>): Promise<Gap[]> {
     const gaps: Gap[] = []
     for (const name of names) {
-      const match = /^(\d{10})-(\d{10})\.gap$/.exec(name)
-      if (!match) continue
-      const gap = { first: Number(match[1]), last: Number(match[2]), path: join(this.folder.path, name) }
+      const range = rangeInGapName(name)
+      if (!range) continue
+      const gap = { ...range, path: join(this.folder.path, name) }
       while (gap.first <= gap.last && names.has(epochFileName(gap.first))) gap.first++
       if (gap.first <= gap.last) gaps.push(gap)
       else await this.folder.remove(name)
@@ -134,13 +135,14 @@ export class HistoryInventory {
   /** Returns undefined if there is no such file. */
   async #find(name: string): Promise<Finding | undefined> {
     const stamp = await this.folder.stampOf(name)
-    const [{ stamps }, known] = [this.marker.content, this.#faults.get(name)]
+    const { stamps } = this.marker.content
     if (stamp === undefined) return undefined
     if (stamp === stamps.get(name)) return 'whole'
-    if (stamp === known?.stamp) return known.fault
+    // After pruning and a restart, the node could not recognize another past again.
+    const known = (Object.keys(FAULTS) as Fault[]).find((fault) => stamps.get(name) === `${stamp} ${fault}`)
+    if (known) return known
     const finding = await this.#check(name).catch(ignoreMissing)
-    if (finding === 'whole') stamps.set(name, stamp)
-    else if (finding) this.#faults.set(name, { stamp, fault: finding })
+    if (finding) stamps.set(name, finding === 'whole' ? stamp : `${stamp} ${finding}`)
     return finding
   }
 
@@ -178,6 +180,11 @@ export class HistoryInventory {
 
 function epochOf(name: string): number | undefined {
   return epochInFileName(name) ?? epochInBaseName(name)
+}
+
+function rangeInGapName(name: string): Omit<Gap, 'path'> | undefined {
+  const match = /^(\d{10})-(\d{10})\.gap$/.exec(name)
+  return match ? { first: Number(match[1]), last: Number(match[2]) } : undefined
 }
 
 function gapName(first: number, last: number): string {

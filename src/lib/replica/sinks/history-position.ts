@@ -24,7 +24,7 @@ const markerCodec = object({
   baseAtMs: uint(),
   /** Whether the latest epochs cannot be audited, because no base precedes them. */
   lacksBase: bool,
-  /** The stamps of the files that were found whole. */
+  /** The stamps of the checked files. That of a faulty file is followed by its fault. */
   stamps: mapOf(text(255), text(64), MAX_MARKER_BYTES),
 })
 

@@ -112,8 +112,10 @@ export class HistoryWriter {
       )
     if (found !== 'found') await this.#adoptFolder(found === 'blank')
     await folder.removeUnfinished()
-    // A folder that was restored from a backup lacks the later epochs.
-    await position.moveTo(found === 'blank' ? 0 : Math.min(position.next, marker.content.next))
+    // A folder that was restored from a backup lacks the later epochs. If it has none at all, its
+    // history would otherwise seem to begin late.
+    if (marker.content.next === 0 && position.next > 0) await this.#inventory.addGap(0, position.next - 1)
+    await position.moveTo(Math.min(position.next, marker.content.next))
     // The store deletes its copy when it prunes, which waits for epoch 0 to be written.
     const genesis = join(this.options.config.store, GENESIS_FILE)
     if (this.next === 0 && existsSync(genesis))
@@ -126,6 +128,8 @@ export class HistoryWriter {
     const [{ clock, source }, { next }] = [this.options, this]
     await this.#folder.create()
     await this.#inventory.requireOwnCluster()
+    // Once the marker is filled in, nothing shows after a crash that the folder is new.
+    if (isReplacement) await this.#position.moveTo(0)
     const lacksBase = isReplacement && isPruned(source.journal, 0)
     const baseAtMs = next === 0 ? Math.floor(clock.wallMs()) : 0
     await this.#marker.save({ next, lastBatch: null, baseAtMs, lacksBase, stamps: new Map() })
@@ -169,7 +173,8 @@ export class HistoryWriter {
     const before = this.#review.faults
     await this.#marker.requireUnchanged()
     this.space = await this.#folder.measure()
-    this.#review = await this.#inventory.review(this.next)
+    // The position can be past the open epoch, whose file cannot be compared with anything yet.
+    this.#review = await this.#inventory.review(Math.min(this.next, this.options.source.journal.manifest.epoch))
     const faulty = [...this.#review.faults.keys()]
     const hasLostBase = faulty.some((name) => epochInBaseName(name) !== undefined && !before.has(name))
     await this.#marker.save(hasLostBase ? { lacksBase: true } : {})
@@ -179,13 +184,15 @@ export class HistoryWriter {
 
   /** Passes over epochs that the node has pruned, or has skipped with a snapshot. */
   async #skipTo(epoch: number): Promise<void> {
-    const { next } = this.#marker.content
+    const { next, stamps } = this.#marker.content
+    // The snapshot tells how that epoch ended, and the file may date from before a restore.
+    stamps.delete(epochFileName(this.options.source.journal.manifest.epoch - 1))
     if (next < epoch) {
       // In a folder that has never had an epoch, the history begins late and has no gap.
       const last = next > 0 ? next - 1 : await this.#inventory.lastEpochBefore(epoch)
       if (last !== undefined && last + 1 < epoch) await this.#inventory.addGap(last + 1, epoch - 1)
       await this.#marker.save({ next: epoch, lastBatch: null, lacksBase: true })
-    }
+    } else await this.#marker.save({ baseAtMs: 0 })
     await this.#position.moveTo(epoch)
     this.#reviewAt = 0
   }
