@@ -18,6 +18,7 @@ import {
   baseFileName,
   decodeDescription,
   descriptionCodec,
+  encodeDescription,
 } from '../../src/lib/replica/history/base-file.js'
 import { encodeEpochFile, epochFileName } from '../../src/lib/replica/history/epoch-file.js'
 import { makeTemporaryFolder } from '../../src/lib/system/temporary-folder.js'
@@ -181,6 +182,20 @@ test('periods share a work folder, and a store never serves another starting hea
   )
   assert.equal((await accepted(without(epochFileName(3)), { workFolder })).resumedEpochs, 1)
   assert.ok(!(await audit(without(), { workFolder, from: headOf(BASE).replace(/\w+$/, '0'.repeat(64)) })).valid)
+})
+
+test('a period whose files are all decompressed is not taken for one that lacks its beginning', async () => {
+  const late = [...without(epochFileName(0))].map(([name, bytes]) => [name.slice(0, -3), gunzipSync(bytes)] as const)
+  assert.match(Object(await audit(new Map(late))).reason, /decompressed/)
+})
+
+test('no base is written with more reconfigurations than a verifier reads', () => {
+  forge((base) => {
+    const encode = (length: number) => encodeDescription({ ...base, changes: Array(length).fill(base.changes[0]) })
+    assert.equal(decodeDescription(encode(4096)).changes.length, 4096)
+    assert.throws(() => encode(4097), /do not fit/)
+    return {}
+  })
 })
 
 test('the heads must be full, true and in order', async () => {

@@ -7,7 +7,7 @@ import { finishSteps } from '../base/interruptible-computation.js'
 import type { Crypto } from '../bls/backend.js'
 import { decodeEntry } from '../core/journal/execution-history-entries.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
-import { isKeyedMachine } from '../machines/state-machine-versions.js'
+import { isKeyedMachine, isMachineFile } from '../machines/state-machine-versions.js'
 import { validateStoredEntry } from '../machines/stored-values.js'
 import { ReconfigurationChain } from '../protocols/following/chain-verification.js'
 import { BlockCache } from '../protocols/state-sync/blocks.js'
@@ -19,13 +19,13 @@ import type { Frames } from '../replica/history/frame-reader.js'
 import type { HistoryHead } from '../replica/history/history-head.js'
 import { newSpillFile } from '../replica/history/spill-file.js'
 import type { ReplicaConfig } from '../replica/options.js'
-import type { TrialResult } from '../replica/snapshots/snapshot-trial.js'
+import { type TrialResult, UNREADABLE_STATE } from '../replica/snapshots/snapshot-trial.js'
 import { TrialHost } from '../replica/snapshots/trial-host.js'
 import { openStore } from '../storage/leveldb-record-store.js'
 import { systemClock } from '../system/clock.js'
 import { type EpochFile, withFrames } from './epoch-reader.js'
 import { PEER_KEY, SILENT_LOG } from './offline-peer.js'
-import { Refusal } from './refusal.js'
+import { Inconclusive, Refusal } from './refusal.js'
 
 export interface BaseLoaderOptions {
   config: ReplicaConfig
@@ -127,6 +127,11 @@ export class BaseLoader {
     else host.confirm([])
     await host.settled
     const error = host.error ?? outcome.error
+    if (isMachineFile(chain.manifest.machine) && error?.message.includes(UNREADABLE_STATE))
+      throw new Inconclusive(
+        this.place,
+        `the application fails on the base (${error.message}); give it more memory, or use another copy`,
+      )
     if (error || !outcome.result) throw error
     return outcome.result
   }
@@ -136,7 +141,7 @@ export class BaseLoader {
   #refuse(reason: string): never {
     throw new Refusal(
       this.place,
-      `the base is false or damaged: ${reason}; use another copy, or move it away to use an earlier base`,
+      `the base is false or damaged: ${reason}; check the starting head, use another copy, or move it away to use an earlier base`,
     )
   }
 }

@@ -72,8 +72,10 @@ export class HistoryFiles {
 
   /** Throws `Inconclusive` if the epoch has no file. */
   fileOf(epoch: number): EpochFile {
-    const [file, decompressed] = [this.#epochs.get(epoch), this.#decompressed.get(epoch)]
+    const file = this.#epochs.get(epoch)
     if (file !== undefined) return { epoch, file }
+    // If all files are decompressed, the audit has missed its base, and asks for too early an epoch.
+    const [decompressed] = this.#epochs.size > 0 ? [this.#decompressed.get(epoch)] : this.#decompressed.values()
     if (decompressed !== undefined)
       throw new Inconclusive(
         { epoch, file: decompressed },

@@ -32,6 +32,9 @@ import { summarizeBatch } from '../checkpoints/checkpoint.js'
 import { HistoryEncoder } from './history-encoder.js'
 import { SkippedDuplicates } from './skipped-duplicates.js'
 
+/** The state machine has failed, which it can also do on a true snapshot. */
+export const UNREADABLE_STATE = 'the state machine cannot read it'
+
 export interface SnapshotTrialOptions {
   /** Both are new. The value store of a keyed state machine has the snapshot's entries already. */
   learner: Learner
@@ -84,6 +87,7 @@ export class SnapshotTrial implements Trial {
     this.#restore(download, chain)
     if (learner.journal.logs.orderDigest !== offer.orderDigest)
       rejectValue('snapshot', 'its order does not match its digest')
+    if (executor.reportedDigest === undefined) rejectValue('snapshot', `${UNREADABLE_STATE}: it gives no digest`)
     if (executor.reportedDigest !== offer.machineDigest) rejectValue('snapshot', 'its state does not match its digest')
     executor.queue.attach({ journal: () => this.learner.journal, failed })
     executor.queue.onCommit((executed, outcomes, _, started) => {
@@ -101,7 +105,7 @@ export class SnapshotTrial implements Trial {
     try {
       if (state) executor.machine.restore(state)
     } catch (error) {
-      rejectValue('snapshot', `the state machine cannot read it: ${shorten((error as Error).message, 100)}`)
+      rejectValue('snapshot', `${UNREADABLE_STATE}: ${shorten((error as Error).message, 100)}`)
     }
     const restoring = executor.beginRestore()
     const onKeylessBatch = (): void => {
