@@ -29,6 +29,7 @@ test('every value that is exported is on the page as a function, class or consta
 
 /** The names that are built into the language. */
 const LANGUAGE = new Set([
+  'ArrayBuffer',
   'Uint8Array',
   'Promise',
   'AbortSignal',

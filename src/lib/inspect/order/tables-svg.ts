@@ -74,7 +74,7 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
   })
   return section(
-    `Scores: signers and counted votes that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}`,
+    `Scores: signers, and votes, that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}`,
     rows,
     top,
     ROW,
