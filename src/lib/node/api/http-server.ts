@@ -2,13 +2,14 @@
  * Creates the HTTP server for a node's API: plain HTTP for loopback, or TLS with the signer's link
  * key.
  */
-import { createServer, IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { tlsOptionsFor } from '../../crypto/link-agent.js'
 import { closeLateHandshakes } from '../links/link-tls.js'
 import { preferWebCertificate, type SniCallback } from './browser-tls-certificate.js'
 import { limitConnections } from './connection-limit.js'
+import { LimitedRequest, limitFloods } from './flood-limits.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 
 /**
@@ -17,7 +18,7 @@ import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
  * them (RFC 9110, section 7.8). Node.js would instead detach the socket and leave the body
  * unparsed.
  */
-class ApiRequest extends IncomingMessage {
+class ApiRequest extends LimitedRequest {
   /** Declared without a value, because the base constructor already sets `upgrade`. */
   declare private offersUpgrade: boolean
 
@@ -57,6 +58,7 @@ export function createApiServer(
           ...(byHost && preferWebCertificate(byHost)),
         })
   limitConnections(server)
+  limitFloods(server)
   closeLateHandshakes(server)
   return server.on('clientError', rejectUnreadable)
 }
