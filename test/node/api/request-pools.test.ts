@@ -22,11 +22,32 @@ test('a visitor with many open requests gives way only while another account is 
     connection.keep()
     return pools.mustGiveWay(request, Object({ account, visitor: ['token', account] }))
   }
-  assert.not(Array(20).fill('greedy').some(mustGiveWay))
+  assert.not(Array(200).fill('greedy').some(mustGiveWay))
   assert.equal(['ann', 'greedy', 'ann'].map(mustGiveWay), [false, true, false])
+  assert.not(Array(60).fill('bob').some(mustGiveWay), 'a customer may load a page at once')
   for (const socket of sockets) socket.emit('close')
   assert.not(mustGiveWay('greedy'))
   sockets.at(-1)?.emit('close')
+})
+
+test('a guest gives way after a burst, even with one request at a time', () => {
+  const pools = new RequestPools()
+  const ask = (user: object) => pools.mustGiveWay(Object({ socket: {} }), Object(user))
+  const guestAt = (address: string) => ({ isGuest: true, visitor: ['token', address] })
+  const customer = { account: 'ann', visitor: ['token', 'ann'] }
+  assert.not(Array(200).fill(customer).some(ask))
+  const verdicts = Array(200).fill(guestAt('first')).map(ask)
+  assert.equal([verdicts[50], verdicts[199], ask(guestAt('second'))], [false, true, false])
+})
+
+test('a health check overtakes those that other connections of its address keep repeating', async () => {
+  const pools = new RequestPools()
+  pools.mustGiveWay(Object({}), Object({ account: 'ann' }))
+  const [greedy, modest] = [new EventEmitter().setMaxListeners(0), new EventEmitter()]
+  const check = (socket: EventEmitter) => pools.awaitTurnOfStranger(Object({ socket }), 'health').then(() => socket)
+  const last = Array(100).fill(greedy).map(check).at(-1)
+  assert.ok((await Promise.race([last, check(modest)])) === modest)
+  greedy.emit('close')
 })
 
 test.run()

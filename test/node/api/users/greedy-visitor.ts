@@ -15,6 +15,7 @@ import {
   ticketCredentialFor,
   userCredentialFor,
 } from '../../../../src/lib/contract/credentials.js'
+import { signTransaction } from '../../../../src/lib/core/model/transaction.js'
 import { nodeEd25519 } from '../../../../src/lib/crypto/ed25519.js'
 import type { PublicShop } from './public-shop.js'
 
@@ -126,7 +127,8 @@ export class Visitor {
       'content-type': 'application/json',
       ...(withholdsBody && { 'content-length': API_LIMITS.bodyBytes }),
     }
-    const transaction = payload && newTransaction(manifest, { deps, payload: utf8(JSON.stringify(payload)), secretKey })
+    const unsigned = payload && newTransaction(manifest, { deps, payload: utf8(JSON.stringify(payload)) })
+    const transaction = unsigned && signTransaction(nodeEd25519, manifest.clusterId, secretKey, unsigned)
     return new Promise((resolve) => {
       const outcome = { status: 0, text: '' }
       const sent = request(url, { agent: this.#agent, headers, method: payload || withholdsBody ? 'POST' : 'GET' })
