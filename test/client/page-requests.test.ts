@@ -11,6 +11,7 @@ import { build } from 'esbuild'
 import type { Page } from 'playwright-core'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { getOrAdd } from '../../src/lib/base/collections.js'
 import { present } from '../../src/lib/base/errors.js'
 import { manifestToJson } from '../../src/lib/core/model/manifest.js'
 import { addToken } from '../../src/lib/node/api/token-file.js'
@@ -76,6 +77,17 @@ async function fallsBackToTheUrl(page: Page, proxy: LyingProxy): Promise<void> {
   }
 }
 
+async function takesNoAnswerToAnotherQuery(page: Page, proxy: LyingProxy): Promise<void> {
+  const cache = new Map<string, ProxiedResponse>()
+  proxy.lies.respond = async ({ href }, forward) => {
+    const response = await forward()
+    return response.status === 204 ? response : getOrAdd(cache, href, () => response)
+  }
+  await page.evaluate(`connect(); read('ann:name')`)
+  for (const key of ['ann:1', 'ann:2'])
+    assert.is(await page.evaluate(`read('${key}*').then(({ entries }) => entries[0].key)`), key)
+}
+
 if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
 else
   test('a page repeats no preflights, checks link proofs, and also works without its header', async () => {
@@ -103,7 +115,12 @@ else
           const page = await browser.newPage()
           await page.goto(origin)
           await page.addScriptTag({ content: outputFiles[0]?.text + prelude(settings) })
-          for (const step of [needsNoFurtherPreflights, slowReadHoldsNoOtherBack, fallsBackToTheUrl])
+          for (const step of [
+            needsNoFurtherPreflights,
+            slowReadHoldsNoOtherBack,
+            fallsBackToTheUrl,
+            takesNoAnswerToAnotherQuery,
+          ])
             await step(page, proxy)
         },
         { offline: false },

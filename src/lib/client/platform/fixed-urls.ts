@@ -1,6 +1,6 @@
 /** Sends a web page's requests to one node with few different URLs (`contract/query-header.ts`). */
 import { capabilitiesOf } from '../../contract/capabilities.js'
-import { MISSING_QUERY_STATUS, QUERY_HEADER, slotQuery } from '../../contract/query-header.js'
+import { ECHO_HEADER, MISSING_QUERY_STATUS, QUERY_HEADER, slotQuery } from '../../contract/query-header.js'
 import type { CallOptions } from './platform.js'
 
 /** How long the parameters stay in the URL after a request with the header has failed. */
@@ -31,13 +31,18 @@ export class FixedUrls {
     return response
   }
 
-  async #sendInSlot(url: URL, send: Send): Promise<Response> {
+  /** Returns undefined if the response belongs to another request. */
+  async #sendInSlot(url: URL, send: Send): Promise<Response | undefined> {
+    const echo = Math.random().toString(36).slice(2)
     let slot = 0
     while (this.#inUse.has(url.pathname + slotQuery(slot))) slot++
     const target = url.pathname + slotQuery(slot)
     this.#inUse.add(target)
     try {
-      return await send(new URL(slotQuery(slot), url), { [QUERY_HEADER]: url.search.slice(1) })
+      const response = await send(new URL(slotQuery(slot), url), {
+        [QUERY_HEADER]: `${url.search.slice(1)}&echo=${echo}`,
+      })
+      return response.headers.get(ECHO_HEADER) === echo ? response : undefined
     } finally {
       this.#inUse.delete(target)
     }
