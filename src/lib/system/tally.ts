@@ -29,6 +29,12 @@ export class Tally<Item = never> {
     return largest
   }
 
+  /** Returns the tallies with this many names that have more than `amount`. */
+  above(amount: number, names: number): Tally<Item>[] {
+    if (this.amount <= amount) return []
+    return names === 0 ? [this] : [...this.below.values()].flatMap((one) => one.above(amount, names - 1))
+  }
+
   /** Follows the largest sum at each level. */
   get itemsOfLargest(): Set<Item> {
     return this.largest?.itemsOfLargest ?? this.items

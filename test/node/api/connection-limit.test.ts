@@ -21,7 +21,7 @@ async function smallServer() {
       present(connectionOf(request), 'a connection'),
       String(request.url).split('/'),
     ]
-    if (name) connection.caller = [name]
+    if (name) connection.caller = name === 'visitor' ? ['page', 'guests', 'address', 'key'] : [name]
     try {
       if (isKept) connection.keep()
     } catch (error) {
@@ -101,6 +101,12 @@ testDisplacement(
   'requests that wait leave room for a new connection, and give way to another caller',
   ['1', '2', '3', 'refused'].map((name) => [name, 'POST /greedy/kept']),
   ['refused', '3'],
+)
+
+testDisplacement(
+  'newcomers do not displace each other while one visitor holds most connections',
+  [...['1', '2', '3'].map((name): [string, string] => [name, 'POST /visitor/kept']), ['newcomer']],
+  ['3', '2'],
 )
 
 test('connections and workers fit into the descriptors and the memory of the process', () => {
