@@ -98,7 +98,8 @@ export class PrunedCursorWatch {
     const isCatchingUp = period.delivered >= MIN_TRANSACTIONS_PER_PERIOD && cursor()?.reached !== period.reached
     if (isCatchingUp && period.number < MAX_PERIODS) return this.#schedule(this.#newPeriod(period.number + 1))
     this.stop()
-    expired('other signers cannot serve the cursor, and no node has led it to the present in time')
+    const cause = isMajority('pruned') ? 'have pruned the batches after' : 'cannot serve'
+    expired(`other signers ${cause} the cursor, and no node has led it to the present in time`)
   }
 
   /** Resolves with `ended` if the signer accepts the cursor. */
