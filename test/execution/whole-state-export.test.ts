@@ -33,7 +33,13 @@ function batchAt(height: number): ExecutedBatch {
   const id = String(height).repeat(64)
   const content = { transactions: [transactionOf({ deps: ['a'], payload: id })], txIds: [id], bytes: new Uint8Array() }
   const batch = { id, epoch: 0, initiator: 0, sequence: height, time: 0, keys: ['a'], ...content }
-  return { batch, heights: new Map([['a', height]]), skipped: new Map() } as unknown as ExecutedBatch
+  return {
+    batch,
+    heights: new Map([['a', height]]),
+    skipped: new Map(),
+    certificate: { type: 'fast' },
+    value: {},
+  } as unknown as ExecutedBatch
 }
 
 for (const path of ['fine', 'kill'])

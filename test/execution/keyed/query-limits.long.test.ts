@@ -40,7 +40,7 @@ test('a query that exceeds a limit or throws names the cause, and the next one i
     assert.is(await ask({ prefix: 'a0', answer: 'none' }), undefined)
     const keys = large.slice(0, 8).map(([key]) => key)
     const answers = await Promise.all(Array.from({ length: 17 }, () => ask(keys)))
-    for (const answer of answers) assert.match(String(answer), /^(8$|BUSY the queries in flight)/)
+    for (const answer of answers) assert.match(String(answer), /^(8$|BUSY .* bytes of queries in flight)/)
     assert.is(new Set(answers).size, 2)
     assert.is(await ask(keys), 8)
   } finally {

@@ -125,6 +125,8 @@ export function executedBatchOf(entry: Entry, nameOf: (version: Version) => stri
     batch: { id: entry.id, epoch: 0, initiator: 0, sequence: 0, time: 0, bytes: [], keys, txIds, transactions },
     heights: new Map(keys.map((key) => [key, 1])),
     skipped: skippedIn(entry),
+    certificate: { type: 'fast' },
+    value: {},
   }
   return executed as unknown as ExecutedBatch
 }

@@ -83,7 +83,7 @@ export class TestNode {
     }
     const queue = new ExecutionQueue(target, { ...QUEUE_LIMITS, batches: this.window })
     const journal = {
-      get: (id: string) => ({ batch: this.#executed.get(id)?.batch, committed: {} }),
+      get: (id: string) => ({ batch: this.#executed.get(id)?.batch, committed: this.#executed.get(id) }),
       logs: { heightsOf: (id: string) => this.#executed.get(id)?.heights },
       hasExecuted: () => false,
     }
