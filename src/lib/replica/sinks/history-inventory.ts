@@ -90,7 +90,6 @@ export class HistoryInventory {
     const marks = names.flatMap((name) => rangeInGapName(name) ?? [])
     const isInGap = (epoch = -1): boolean => marks.some(({ first, last }) => first <= epoch && epoch <= last)
     const watched = new Set([
-      // An unchecked file would count as filling its gap.
       ...names.filter((name) => isInGap(epochInFileName(name))).slice(0, WATCHED_FILES),
       ...names.filter((name) => (epochOf(name) ?? next) < next).slice(-WATCHED_FILES),
       ...names.filter((name) => name === GENESIS_FILE && this.source.journal.epochs.first.genesisState),
@@ -106,7 +105,7 @@ export class HistoryInventory {
     // The mark remains if the faulty file is moved away together with the good ones.
     for (const epoch of [...faults.keys()].flatMap((name) => epochInFileName(name) ?? []))
       if (!names.includes(gapName(epoch, epoch))) names.push(await this.addGap(epoch, epoch))
-    const gaps = await this.#updateGaps(new Set(names.filter((name) => !faults.has(name))))
+    const gaps = await this.#updateGaps(new Set(names), (name) => watched.has(name) && !faults.has(name))
     return { gaps, faults, lastEpoch: names.map(epochOf).findLast((epoch) => epoch !== undefined) ?? -1 }
   }
 
@@ -119,13 +118,19 @@ export class HistoryInventory {
   }
 
   /** Returns the epochs that are still missing, and removes the marks of the gaps that are filled. */
-  async #updateGaps(names: ReadonlySet<string>): Promise<Gap[]> {
+  async #updateGaps(names: ReadonlySet<string>, isWhole: (name: string) => boolean): Promise<Gap[]> {
     const gaps: Gap[] = []
     for (const name of names) {
       const range = rangeInGapName(name)
       if (!range) continue
       const gap = { ...range, path: join(this.folder.path, name) }
-      while (gap.first <= gap.last && names.has(epochFileName(gap.first))) gap.first++
+      while (gap.first <= gap.last && isWhole(epochFileName(gap.first))) gap.first++
+      // A review checks only the start of a long gap, so the next one must begin further on.
+      if (gap.first <= gap.last && gap.first - range.first >= WATCHED_FILES) {
+        const rest = gapName(gap.first, gap.last)
+        await this.folder.rename(name, rest)
+        gap.path = join(this.folder.path, rest)
+      }
       if (gap.first <= gap.last) gaps.push(gap)
       else await this.folder.remove(name)
     }
