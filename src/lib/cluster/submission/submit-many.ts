@@ -93,7 +93,7 @@ class BulkSubmission {
       // An item whose outcome is unknown stays signed, even after a rejection (CLIENT-10).
       const isSettled = result ? result.definite !== false : error?.definite
       // Programs rely on a failed item with listed keys being saved exactly as it was written.
-      const unsigned = result && !item.findsDeps ? item.json : this.#withSender(item)
+      const unsigned = result && !item.findsDeps && !item.senderLabel ? item.json : this.#withSender(item)
       if (isSettled) rest?.set(index, result && isAccepted(result) ? undefined : unsigned).catch(fail)
       if (error?.definite && this.settings.signal?.aborted) return
       done({ line: item.line, ...outcome })
