@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const MAX_BUSY_FRACTION = 1 / 4
+const MAX_BUSY_FRACTION = 1 / 8
 const PAUSE_MS = { min: 10, max: 250 }
 
 /**
