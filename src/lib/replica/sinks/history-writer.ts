@@ -62,7 +62,7 @@ export class HistoryWriter {
 
   /** The earliest epoch that the node has, and that the folder may lack. */
   get firstNeeded(): number {
-    return Math.min(this.#firstUnpruned, ...this.#mendableEpochs)
+    return Math.min(this.#firstUnpruned, ...this.#rewritableEpochs)
   }
 
   get #firstUnpruned(): number {
@@ -72,7 +72,7 @@ export class HistoryWriter {
     return epoch
   }
 
-  get #mendableEpochs(): number[] {
+  get #rewritableEpochs(): number[] {
     return this.#review.gaps.map(({ first }) => first).filter((epoch) => isHeld(this.options.source, epoch))
   }
 
@@ -139,10 +139,10 @@ export class HistoryWriter {
   /** Does the next piece of work. Returns false if there was none. */
   async step(): Promise<boolean> {
     const { source, clock } = this.options
-    const [epoch, base, [mendable]] = [this.#firstUnpruned, this.#base, this.#mendableEpochs]
+    const [epoch, base, [rewritable]] = [this.#firstUnpruned, this.#base, this.#rewritableEpochs]
     let hasWorked = true
     if (epoch > this.next) await this.#skipTo(epoch)
-    else if (mendable !== undefined) await this.#mend(mendable)
+    else if (rewritable !== undefined) await this.#rewrite(rewritable)
     else if (base && base.epoch < epoch && isClosed(source, base.epoch)) await this.#addBase(base)
     else if (isClosed(source, epoch)) await this.#addNextEpoch(epoch)
     else hasWorked = false
@@ -197,7 +197,7 @@ export class HistoryWriter {
     this.#reviewAt = 0
   }
 
-  async #mend(epoch: number): Promise<void> {
+  async #rewrite(epoch: number): Promise<void> {
     await this.#addEpoch(epoch)
     this.#reviewAt = 0
   }
