@@ -15,7 +15,8 @@ async function execute({ file, batches, workers, restartAt }: Plan): Promise<obj
   const code = await readMachineCode(await machineFileName(file), file)
   const folder = newFolder()
   async function runUpTo(end: number): Promise<object> {
-    const runtime = await startPooled(code, { workers, values: await openValues(folder) })
+    // Without spare cores, the pool grows only for slow calls, and on a fast host no call is slow.
+    const runtime = await startPooled(code, { workers, spareCores: () => workers, values: await openValues(folder) })
     // The pool grows only while calls wait.
     while (end === batches.length && runtime.workers < workers)
       await Promise.allSettled(Array.from({ length: 16 }, () => runtime.query('busy')))
