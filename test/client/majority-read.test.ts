@@ -26,6 +26,17 @@ test('if a minority reports the same false value or is down, the other signers d
   assert.is(await readMajorityValue([0, 1, 2], async (place) => (place === 0 ? 'there' : undefined), 1000), undefined)
 })
 
+test('a signer that is down does not hide a refusal, whichever fails first', async () => {
+  const refuse = () => Promise.reject(new MusigError('BAD_INPUT', 'may not read'))
+  for (const replies of [
+    [refuse, gone],
+    [gone, refuse],
+  ]) {
+    const read = readMajorityValue([0, 1, 2, 3], (place) => replies[place]?.() ?? sleep(10).then(refuse), 60_000)
+    assert.is(await read.catch(({ code }) => code), 'BAD_INPUT')
+  }
+})
+
 test('a read succeeds although the value changes during the read', async () => {
   const begun = performance.now()
   const value = await readMajorityValue(

@@ -33,7 +33,7 @@ interface MajorityOptions<Endpoint> {
  * (undefined if there is none), and throws if it cannot do so in time.
  *
  * Throws `UNSUPPORTED` if the read failed because signers are too old, and otherwise the last error
- * of a signer, or `TIMED_OUT`.
+ * of a signer, or `TIMED_OUT`. A signer that is down does not hide why the others have refused.
  */
 export async function readMajorityValue<Endpoint, Value>(
   endpoints: readonly Endpoint[],
@@ -67,7 +67,7 @@ export async function readMajorityValue<Endpoint, Value>(
         if (signersByValue.size > 1) for (const latch of [others, disagreement]) latch.open()
       } catch (error) {
         if (error instanceof Unsupported) tooOld.push(error)
-        else if (!found) last = error
+        else if (!found && (isUnreachable(last ?? error) || !isUnreachable(error))) last = error
         others.open()
         if (++failed > toleratedFailures) finished.open()
         return
@@ -103,6 +103,10 @@ export async function readMajorityValue<Endpoint, Value>(
   const consequence = `${needed} of ${endpoints.length} signers must give the same value${otherFailure}`
   const nodes = tooOld.flatMap((error) => error.nodes).sort()
   throw new Unsupported(unsupported.capability, nodes, endpoints.length > 1 ? consequence : undefined)
+}
+
+function isUnreachable(error: unknown): boolean {
+  return error instanceof MusigError && error.code === 'UNREACHABLE'
 }
 
 /** Opens once. It is much cheaper than an `AbortController`, of which each read would need three. */
