@@ -76,4 +76,8 @@ test('seed 10000000004: after a read of a range, a Byzantine signer proves an ol
   assert.equal((await simulateReplicas(sweptVariation(10000000004, true))).violations, [])
 })
 
+test('seed 12896156133: after a watched value, a client that does not verify reads at a lagging signer', async () => {
+  assert.equal((await simulateReplicas(sweptVariation(12896156133))).violations, [])
+})
+
 test.run()

@@ -50,6 +50,7 @@ export async function plainRead(
   const response = (await failover.read({
     path: queryOf(path),
     inSession: true,
+    isPlain: true,
     needs: nodes.session.isEmpty ? undefined : 'query-after',
     timeoutMs: Math.round(deadline - performance.now()),
     order: nodes.order(from),

@@ -25,6 +25,20 @@ interface Claim {
   at: number
 }
 
+/** When the client last saw something that no token may cover, and the nodes that are known to have it. */
+interface Sighting {
+  at: number
+  caughtUp: Set<Endpoint>
+}
+
+/** What a read must include besides the tokens. That can need a barrier, which fails without a quorum. */
+export interface ReadKind {
+  /** The response is matched with others, so it must include what a node has shown without its token. */
+  isMatched?: boolean
+  /** Nothing verifies the response, so no height would reveal that it is older than a watched value. */
+  isPlain?: boolean
+}
+
 export class Session {
   /**
    * Transactions that no watermark may cover, because the signer that executed them is too old to
@@ -34,8 +48,8 @@ export class Session {
   readonly #claims = new Map<Endpoint, Claim>()
   /** The batches whose execution was proved to the client. Any node may be told about them. */
   #proved: ExecutedWatermark | undefined
-  /** When the client last saw something that no token may cover, and the nodes that have caught up since. */
-  #uncovered: { at: number; caughtUp: Set<Endpoint> } | undefined
+  #uncovered: Sighting | undefined
+  #watched: Sighting | undefined
 
   /** Whether the client has seen nothing that a read must include. */
   get isEmpty(): boolean {
@@ -64,6 +78,13 @@ export class Session {
     this.#uncovered = { at: performance.now(), caughtUp: new Set() }
   }
 
+  /** Records a value of a watch, with which not even an honest node sends a token. */
+  recordWatched(sender: Endpoint): void {
+    this.recordUncovered()
+    const hasEarlierValues = this.#watched?.caughtUp.has(sender) ?? true
+    this.#watched = { at: performance.now(), caughtUp: new Set(hasEarlierValues ? [sender] : []) }
+  }
+
   /** Records the executed transactions in a response that came without a watermark. */
   recordUntracked({ results }: PackedResults): void {
     const rows = Array.isArray(results) ? results.filter((result) => Array.isArray(result)) : []
@@ -74,12 +95,16 @@ export class Session {
 
   /**
    * Reads from one node so that the response includes everything seen before the call. `send`
-   * appends URL parameters to the query and sends it. Only a response that `isMatched` with others
-   * must include what no token covers, because a barrier can fail while the cluster has no quorum.
+   * appends URL parameters to the query and sends it.
    */
-  async read(endpoint: Endpoint, send: (parameters: string) => Promise<unknown>, isMatched = false): Promise<unknown> {
+  async read(
+    endpoint: Endpoint,
+    send: (parameters: string) => Promise<unknown>,
+    kind: ReadKind = {},
+  ): Promise<unknown> {
     let uncovered = this.#uncoveredAt(endpoint, [...this.#claims.values()])
-    const seen = isMatched && !this.#uncovered?.caughtUp.has(endpoint) ? this.#uncovered : undefined
+    const sighting = kind.isMatched ? this.#uncovered : kind.isPlain ? this.#watched : undefined
+    const seen = sighting?.caughtUp.has(endpoint) ? undefined : sighting
     if (uncovered.length > 0 || seen) {
       const sentAt = performance.now()
       const response = send(this.#tokenParameter(endpoint))

@@ -32,6 +32,7 @@ export interface WatchedValue<T = unknown> {
 export class WatchedValues implements WatchSubject {
   readonly parameter = 'key'
   readonly #latest = new Map<string, WatchedValue>()
+  readonly #senders = new Map<string, Endpoint>()
   #isDelivering = false
 
   constructor(
@@ -56,6 +57,7 @@ export class WatchedValues implements WatchSubject {
     const hasChanged = this.#latest.get(key)?.text !== text
     const value = text === null ? undefined : parseExactly(text)
     this.#latest.set(key, { ...proved, value, verified: this.verifier !== undefined })
+    this.#senders.set(key, sender)
     if (hasChanged) this.#deliver(key)
   }
 
@@ -75,11 +77,11 @@ export class WatchedValues implements WatchSubject {
   }
 
   #deliver(key: string): void {
-    const value = this.#latest.get(key)
-    if (!value || !this.#isDelivering) return
+    const [value, sender] = [this.#latest.get(key), this.#senders.get(key)]
+    if (!value || !sender || !this.#isDelivering) return
     // Later reads of this client must include the value (READ-10, CLIENT-13).
     this.verifier?.heights.record(key, value)
-    this.session.recordUncovered()
+    this.session.recordWatched(sender)
     // An exception in the user's callback must not count as a failure of the node.
     queueMicrotask(() => this.#isDelivering && this.onValue({ ...value }))
   }
