@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import { epochFileName } from '../../src/lib/replica/history/epoch-file.js'
 import { LiveCluster } from '../commands/live-cluster.js'
@@ -12,17 +13,20 @@ import { until } from '../until.js'
 const cluster = new LiveCluster()
 const folder = join(cluster.folder, 'history')
 const fileOf = (head: string): string => join(folder, epochFileName(Number.parseInt(head, 10)))
+const baseOf = (head: string): string => fileOf(head).replace('.epoch.gz', '.base.gz')
 const audit = async (...flags: string[]) => (await cluster.here(['verify', 'history', folder, ...flags])).stdout
 test.after(() => cluster.end())
 
 async function closePeriod(account: string): Promise<string> {
   await cluster.tx(['open', account, '1'])
   const { epoch } = await cluster.document(['cluster', 'status'])
+  // An epoch that ends within `base-every` of the last base gets none.
+  await sleep(1100)
   await cluster.good(['cluster', 'renew'])
   let head = ''
-  await until('the full head and its file', async () => {
+  await until('the full head and its files', async () => {
     head = String((await cluster.document(['cluster', 'status']))['fullHead'])
-    return Number.parseInt(head, 10) === epoch && existsSync(fileOf(head))
+    return Number.parseInt(head, 10) === epoch && [fileOf(head), baseOf(head)].every(existsSync)
   })
   return head
 }
