@@ -10,16 +10,17 @@ import type { Effect } from '../../src/lib/core/events-and-effects.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import { chooseByzantineSigners } from '../../src/lib/simulator/choose-byzantine-signers.js'
 import type { Fault } from '../../src/lib/simulator/fault-planning.js'
-import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
+import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { type Run, startRun } from '../../src/lib/simulator/set-up-simulation.js'
 import { START_UNIX_SECONDS } from '../../src/lib/simulator/simulated-cluster.js'
 import type { SimulatedSigner } from '../../src/lib/simulator/simulated-machine-running-a-signer.js'
+import { newClusterScenario } from './new-cluster-scenario.js'
 
 /** Every attack strategy, and three faults that are none. */
 export const FAULTS: readonly string[] = ['crash', 'slow-links', 'abandon', ...ATTACK_NAMES]
 
 /** `fault` is one of `FAULTS`, or `none`. */
-export interface Experiment extends Pick<Scenario, 'n' | 'seed' | 'order'> {
+export interface Experiment extends Pick<Scenario, 'n' | 'tolerance' | 'seed' | 'order'> {
   fault: string
 }
 
@@ -29,7 +30,6 @@ const FAULT_AT_MS = 100
 const LOAD_FROM_MS = 500
 const LONE_TRANSACTIONS = 18
 const LONE_LIMIT_MS = 600_000
-const NEW_CLUSTER = { txs: 0, delay: '5-15', deltaMs: 50, timeBoundMs: 10_000, priority: 'epoch' } as const
 
 /** Returns the clients' transactions per second of virtual time. */
 export function measureThroughput({ seconds, ...experiment }: Experiment & { seconds: number }): number {
@@ -76,7 +76,7 @@ function startWithFault(
   endMs: number,
   onEffect: (host: number, effect: Effect) => void,
 ): { run: Run; faulty: number } {
-  const honest: Scenario = { ...DEFAULT_SCENARIO, ...NEW_CLUSTER, ...cluster }
+  const honest: Scenario = { ...newClusterScenario(cluster.n, cluster.tolerance), delay: '5-15', ...cluster }
   const [faulty = 0] = chooseByzantineSigners({ ...honest, liars: 1 }).byzantineSigners
   const lie = ATTACK_NAMES.find((name) => name === fault)
   const run = startRun(lie ? { ...honest, liars: 1, lie } : honest, {

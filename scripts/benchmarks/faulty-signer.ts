@@ -4,7 +4,7 @@
  * Each run for throughput is reported on standard error. `--lone` leaves those runs out.
  *
  *   node --import tsx scripts/benchmarks/faulty-signer.ts [--sizes 7,31] [--seeds 1,2,3] [--lone]
- *     [FAULT…]
+ *     [--tolerance 1/3] [FAULT…]
  */
 import { parseArgs } from 'node:util'
 import { getOrAdd } from '../../src/lib/base/collections.js'
@@ -18,10 +18,12 @@ const { values, positionals } = parseArgs({
   options: {
     sizes: { type: 'string', default: '7,31' },
     seeds: { type: 'string', default: '1,2,3' },
+    tolerance: { type: 'string', default: '1/3' },
     lone: { type: 'boolean', default: false },
   },
 })
 const [sizes, seeds] = [values.sizes.split(',').map(Number), values.seeds.split(',').map(Number)]
+const { tolerance } = values
 const unknown = positionals.find((fault) => fault !== 'none' && !FAULTS.includes(fault))
 if (unknown) throw new Error(`unknown fault ${unknown}: choose among ${FAULTS.join(', ')}`)
 const measured = new Map<string, number>()
@@ -29,7 +31,7 @@ const measured = new Map<string, number>()
 function throughputOf(n: number, order: Experiment['order'], fault: string, seed: number): number {
   const name = `n=${n} ${order} ${fault} seed=${seed}`
   return getOrAdd(measured, name, () => {
-    const perSecond = measureThroughput({ n, order, fault, seed, seconds: SECONDS })
+    const perSecond = measureThroughput({ n, tolerance, order, fault, seed, seconds: SECONDS })
     console.error(`${name} ${perSecond.toFixed(1)} tx/s`)
     return perSecond
   })
@@ -46,7 +48,7 @@ function medianShareOf(n: number, fault: string): string {
 }
 
 function slowestLoneOf(n: number, fault: string): string {
-  const times = seeds.map((seed) => measureSlowestLoneMs({ n, order: orderFor(fault), fault, seed }))
+  const times = seeds.map((seed) => measureSlowestLoneMs({ n, tolerance, order: orderFor(fault), fault, seed }))
   return `${Math.round(Math.max(...times))} ms`
 }
 

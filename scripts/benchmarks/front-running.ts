@@ -3,13 +3,13 @@
  * on a default and on a fair cluster (reference/attack-effects.md, *Front-running*).
  *
  *   node --import tsx scripts/benchmarks/front-running.ts [-n 7,31] [--races 500] [--seed 1]
+ *     [--attackers 1]
  *   node --import tsx scripts/benchmarks/front-running.ts --processes
  *
  * The first command uses the simulator. The second needs a build, and runs seven processes
  * for five minutes.
  */
 import { parseArgs } from 'node:util'
-import { boundsOf } from '../../src/lib/core/model/manifest.js'
 import { RacingProcesses } from './front-running/process-races.js'
 import { type RaceOptions, type RaceResults, simulateRaces } from './front-running/simulated-races.js'
 
@@ -18,6 +18,7 @@ const { values } = parseArgs({
     n: { type: 'string', short: 'n', default: '7,31' },
     /** The number of simulated races in the main row. Other rows get a fraction of it. */
     races: { type: 'string' },
+    attackers: { type: 'string', default: '1' },
     seed: { type: 'string', default: '1' },
     processes: { type: 'boolean', default: false },
   },
@@ -51,8 +52,7 @@ function printRow(n: number, row: Row, results: Pick<RaceResults, 'races' | 'riv
 }
 
 function raceInSimulator(n: number): void {
-  // As many attackers as the cluster tolerates without a timing assumption: 1 of 7, and 4 of 31.
-  const attackers = Math.max(1, boundsOf(n, { a: 1, b: 2 }).asyncByzantineBound)
+  const attackers = Number(values.attackers)
   const mainRaces = Number(values.races ?? (n <= 7 ? 500 : 300))
   for (const row of ROWS) {
     // Every signer proposes such a transaction, and so many conflicts take minutes to simulate.

@@ -1,8 +1,8 @@
 // runs in CI
 // time limit: 300 s
 /**
- * One slow or Byzantine signer of seven leaves at least half of the simulated throughput, and does
- * not make a lone transaction wait for the recovery timeout.
+ * One slow or Byzantine signer of seven leaves at least half of the simulated throughput at the
+ * tolerance 1/2, and does not make a lone transaction wait for the recovery timeout.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -19,7 +19,7 @@ for (const [order, faults] of FAULTS_BY_ORDER) {
   const throughputWith = (fault: string) => {
     // The races of `front-run` make single seeds differ by a third.
     const seeds = fault === 'front-run' ? [1, 2, 3] : [1]
-    const rates = seeds.map((seed) => measureThroughput({ n: 7, seed, seconds: 6, order, fault }))
+    const rates = seeds.map((seed) => measureThroughput({ n: 7, tolerance: '1/2', seed, seconds: 6, order, fault }))
     return quantile(rates, 0.5)
   }
   const faultFree = throughputWith('none')
@@ -30,10 +30,11 @@ for (const [order, faults] of FAULTS_BY_ORDER) {
     })
 }
 
-for (const fault of ['bad-share', 'lie-subtree', 'boast', 'censor', 'silent'])
-  test(`with ${fault}, no lone transaction waits for the recovery timeout`, () => {
-    const slowestMs = measureSlowestLoneMs({ n: 7, seed: 1, order: 'default', fault })
-    assert.ok(slowestMs < timingFor(7).recoveryTimeoutMs, `${slowestMs} ms of virtual time`)
-  })
+for (const tolerance of ['1/2', '1/3'])
+  for (const fault of ['bad-share', 'lie-subtree', 'boast', 'censor', 'silent'])
+    test(`with ${fault} at the tolerance ${tolerance}, no lone transaction waits for the recovery timeout`, () => {
+      const slowestMs = measureSlowestLoneMs({ n: 7, tolerance, seed: 1, order: 'default', fault })
+      assert.ok(slowestMs < timingFor(7).recoveryTimeoutMs, `${slowestMs} ms of virtual time`)
+    })
 
 test.run()

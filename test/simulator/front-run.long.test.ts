@@ -20,8 +20,10 @@ test('on a default cluster, the signer that receives a transaction always overta
   assert.equal({ rivalFirst, reported }, { rivalFirst: 3, reported: 0 })
 })
 
-test('on a default cluster, an attacker also overtakes some batches of honest signers', () => {
-  assert.ok(race({ order: 'default', receivers: 'honest', races: 56 }).rivalFirst > 0)
+test('on a default cluster, two attackers also overtake some batches of honest signers', () => {
+  assert.ok(
+    simulateRaces({ n: 7, attackers: 2, seed: 1, order: 'default', receivers: 'honest', races: 56 }).rivalFirst > 0,
+  )
 })
 
 test('on a fair cluster, the rival wins at most 5 % of the races, and the attacker is root only in its turn', () => {

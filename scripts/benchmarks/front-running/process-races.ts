@@ -15,7 +15,14 @@ import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { FRONT_RUN } from '../../../src/lib/byzantine/front-run-attack.js'
 import { readToken } from '../../../src/lib/client/connections/cluster-file.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
-import { MAX_HOP_MS, MIN_HOP_MS, type RaceOptions, type RaceResults, type Receivers } from './simulated-races.js'
+import {
+  MAX_HOP_MS,
+  MIN_HOP_MS,
+  type RaceOptions,
+  type RaceResults,
+  type Receivers,
+  TOLERANCE,
+} from './simulated-races.js'
 
 const ATTACKER = 0
 /** A link fault has a fixed delay, so the delays are drawn again after this many races. */
@@ -42,7 +49,7 @@ export class RacingProcesses {
   }
 
   async start(order: RaceOptions['order']): Promise<void> {
-    const attack = ['--order', order, '--byzantine', `${ATTACKER}:${FRONT_RUN}`]
+    const attack = ['--tolerance', TOLERANCE, '--order', order, '--byzantine', `${ATTACKER}:${FRONT_RUN}`]
     await this.#cluster.up(['-n', String(this.n), '--pack', '1', '--machine', 'append', ...attack])
     const { folder } = this.#cluster
     const record = folder.read()

@@ -9,10 +9,11 @@ import { FRONT_RUN } from '../../../src/lib/byzantine/front-run-attack.js'
 import type { Effect } from '../../../src/lib/core/events-and-effects.js'
 import { ownerOfTurn, turnLengthMs } from '../../../src/lib/core/fair/turns.js'
 import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
-import { DEFAULT_SCENARIO, type Scenario } from '../../../src/lib/simulator/scenario.js'
+import type { Scenario } from '../../../src/lib/simulator/scenario.js'
 import { type Run, startRun } from '../../../src/lib/simulator/set-up-simulation.js'
 import { START_UNIX_SECONDS } from '../../../src/lib/simulator/simulated-cluster.js'
 import type { SimulatedSigner } from '../../../src/lib/simulator/simulated-machine-running-a-signer.js'
+import { newClusterScenario } from '../new-cluster-scenario.js'
 
 /** The signers to which the victim sends its transaction. */
 export type Receivers = 'all' | 'honest' | 'byzantine'
@@ -44,6 +45,7 @@ export interface RaceResults {
 
 /** Every hop takes between these durations, also the hop from the victim. */
 export const [MIN_HOP_MS, MAX_HOP_MS] = [5, 15]
+export const TOLERANCE = '1/3'
 const HOUR_MS = 3_600_000
 const TIME_LIMIT_MS = 60_000
 
@@ -68,7 +70,7 @@ class RacingCluster {
     const delay = `${MIN_HOP_MS}-${MAX_HOP_MS}`
     this.#random = new SeededRandom(`races/${seed}`)
     this.#run = startRun(
-      { ...DEFAULT_SCENARIO, n, order, seed, delay, txs: 0, timeBoundMs: 10_000, liars: attackers, lie: FRONT_RUN },
+      { ...newClusterScenario(n, TOLERANCE), order, seed, delay, liars: attackers, lie: FRONT_RUN },
       {
         countBytes: false,
         // Periodic log comparisons would dominate the run, and no message is lost.
