@@ -37,6 +37,14 @@ test('a signer that is down does not hide a refusal, whichever fails first', asy
   }
 })
 
+test('one false refusal does not hide an outage, whichever comes first', async () => {
+  const refuse = () => Promise.reject(new MusigError('BAD_INPUT', 'forged'))
+  for (const liar of [0, 1, 3]) {
+    const read = readMajorityValue([0, 1, 2, 3], (place) => (place === liar ? refuse() : gone()), 60_000)
+    assert.is(await read.catch(({ code }) => code), 'UNREACHABLE')
+  }
+})
+
 test('a read succeeds although the value changes during the read', async () => {
   const begun = performance.now()
   const value = await readMajorityValue(

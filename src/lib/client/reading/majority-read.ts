@@ -19,6 +19,8 @@ const OTHERS_AFTER_MS = 50
  * milliseconds. Each pause divides the next one.
  */
 const [FIRST_PAUSE_MS, MAX_PAUSE_MS] = [2, 32] as const
+/** How long a failed read waits for the other signers if some are down and some refuse it. */
+const MIXED_FAILURES_MS = 1_000
 
 /** The optional settings of `readMajorityValue`. */
 interface MajorityOptions<Endpoint> {
@@ -33,7 +35,7 @@ interface MajorityOptions<Endpoint> {
  * (undefined if there is none), and throws if it cannot do so in time.
  *
  * Throws `UNSUPPORTED` if the read failed because signers are too old, and otherwise the last error
- * of a signer, or `TIMED_OUT`. A signer that is down does not hide why the others have refused.
+ * of a signer, or `TIMED_OUT`.
  */
 export async function readMajorityValue<Endpoint, Value>(
   endpoints: readonly Endpoint[],
@@ -50,7 +52,7 @@ export async function readMajorityValue<Endpoint, Value>(
   let found: { text: string | undefined; signers: Endpoint[] } | undefined
   let failed = 0
   const tooOld: Unsupported[] = []
-  let last: unknown
+  const [outages, refusals]: [unknown[], unknown[]] = [[], []]
 
   const read = async (endpoint: Endpoint) => {
     for (
@@ -67,9 +69,12 @@ export async function readMajorityValue<Endpoint, Value>(
         if (signersByValue.size > 1) for (const latch of [others, disagreement]) latch.open()
       } catch (error) {
         if (error instanceof Unsupported) tooOld.push(error)
-        else if (!found && (isUnreachable(last ?? error) || !isUnreachable(error))) last = error
+        else if (error instanceof MusigError && error.code === 'UNREACHABLE') outages.push(error)
+        else refusals.push(error)
         others.open()
-        if (++failed > toleratedFailures) finished.open()
+        if (++failed <= toleratedFailures) return
+        if (outages.length === 0 || refusals.length === 0) return finished.open()
+        void finished.wait(MIXED_FAILURES_MS).then(() => finished.open())
         return
       }
       // While the others are merely slow, asking again would only add to an overload.
@@ -92,6 +97,8 @@ export async function readMajorityValue<Endpoint, Value>(
     // The text is parsed again, because JSON such as `1e999` matches another value.
     return found.text === undefined ? (undefined as Value) : parseExactly(found.text)
   }
+  // One signer that is down must not hide a refusal, nor one Byzantine refusal an outage.
+  const last = (refusals.length > outages.length ? refusals : outages).at(-1)
   const otherFailure = last instanceof Error ? ` (another signer failed: ${last.message})` : ''
   if (failed <= toleratedFailures)
     throw new MusigError(
@@ -103,10 +110,6 @@ export async function readMajorityValue<Endpoint, Value>(
   const consequence = `${needed} of ${endpoints.length} signers must give the same value${otherFailure}`
   const nodes = tooOld.flatMap((error) => error.nodes).sort()
   throw new Unsupported(unsupported.capability, nodes, endpoints.length > 1 ? consequence : undefined)
-}
-
-function isUnreachable(error: unknown): boolean {
-  return error instanceof MusigError && error.code === 'UNREACHABLE'
 }
 
 /** Opens once. It is much cheaper than an `AbortController`, of which each read would need three. */
