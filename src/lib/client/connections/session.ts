@@ -17,6 +17,8 @@ import type { Endpoint } from './endpoints.js'
 
 /** The most untracked transactions that are remembered. */
 const MAX_UNTRACKED = 32
+/** The most watched values whose senders are remembered. */
+const MAX_WATCHED = 1024
 
 /** What one node has reported: the union of its watermarks, and the text and time of the latest. */
 interface Claim {
@@ -49,11 +51,12 @@ export class Session {
   /** The batches whose execution was proved to the client. Any node may be told about them. */
   #proved: ExecutedWatermark | undefined
   #uncovered: Sighting | undefined
-  #watched: Sighting | undefined
+  /** The latest value of each key of each watch, by the set of its senders. */
+  readonly #watched = new Map<Set<Endpoint> | undefined, Sighting>()
 
   /** Whether the client has seen nothing that a read must include. */
   get isEmpty(): boolean {
-    return this.#claims.size === 0 && !this.#proved
+    return this.#claims.size === 0 && !this.#proved && this.#watched.size === 0
   }
 
   /** Records the watermark in a node's response. Ignores a malformed watermark. */
@@ -78,11 +81,18 @@ export class Session {
     this.#uncovered = { at: performance.now(), caughtUp: new Set() }
   }
 
-  /** Records a value of a watch, with which not even an honest node sends a token. */
-  recordWatched(sender: Endpoint): void {
+  /**
+   * Records a value of a watch, with which not even an honest node sends a token. The watch may add
+   * to `senders` later. `replaced` is the set that it passed with the previous value of that key.
+   */
+  recordWatched(senders: Set<Endpoint>, replaced?: Set<Endpoint>): void {
     this.recordUncovered()
-    const hasEarlierValues = this.#watched?.caughtUp.has(sender) ?? true
-    this.#watched = { at: performance.now(), caughtUp: new Set(hasEarlierValues ? [sender] : []) }
+    this.#watched.delete(replaced)
+    const isFull = this.#watched.size >= MAX_WATCHED
+    if (isFull) this.#watched.clear()
+    // An entry without senders stands for all the forgotten ones.
+    const caughtUp = isFull ? new Set<Endpoint>() : senders
+    this.#watched.set(caughtUp, { at: performance.now(), caughtUp })
   }
 
   /** Records the executed transactions in a response that came without a watermark. */
@@ -103,20 +113,24 @@ export class Session {
     kind: ReadKind = {},
   ): Promise<unknown> {
     let uncovered = this.#uncoveredAt(endpoint, [...this.#claims.values()])
-    const sighting = kind.isMatched ? this.#uncovered : kind.isPlain ? this.#watched : undefined
-    const seen = sighting?.caughtUp.has(endpoint) ? undefined : sighting
-    if (uncovered.length > 0 || seen) {
+    const seen = this.#sightingsFor(kind).filter(({ caughtUp }) => !caughtUp.has(endpoint))
+    if (uncovered.length > 0 || seen.length > 0) {
       const sentAt = performance.now()
       const response = send(this.#tokenParameter(endpoint))
       const currentAt = sentAt - (await response.then(ageOf, ageOfError))
       const isNewer = ({ at }: { at: number }) => at < currentAt
-      if (seen && !isNewer(seen)) return send('&fresh')
-      seen?.caughtUp.add(endpoint)
+      if (!seen.every(isNewer)) return send('&fresh')
+      for (const { caughtUp } of seen) caughtUp.add(endpoint)
       if (uncovered.every(isNewer)) return response
       // The response has brought a newer watermark, which the value itself may not reflect yet.
       uncovered = this.#uncoveredAt(endpoint, uncovered)
     }
     return send(uncovered.length > 0 ? '&fresh' : this.#tokenParameter(endpoint))
+  }
+
+  #sightingsFor({ isMatched, isPlain }: ReadKind): Sighting[] {
+    if (isPlain) return [...this.#watched.values()]
+    return isMatched && this.#uncovered ? [this.#uncovered] : []
   }
 
   #uncoveredAt(endpoint: Endpoint, claims: readonly Claim[]): Claim[] {

@@ -32,7 +32,8 @@ export interface WatchedValue<T = unknown> {
 export class WatchedValues implements WatchSubject {
   readonly parameter = 'key'
   readonly #latest = new Map<string, WatchedValue>()
-  readonly #senders = new Map<string, Endpoint>()
+  /** The nodes that have the latest value of each key. A read at one of them needs no barrier. */
+  readonly #senders = new Map<string, Set<Endpoint>>()
   #isDelivering = false
 
   constructor(
@@ -49,7 +50,13 @@ export class WatchedValues implements WatchSubject {
    * Takes a value if it is newer than the latest one of its key. Throws if its proof is invalid.
    */
   async accept(sender: Endpoint, proved: WatchUpdate): Promise<void> {
-    if (!proved.proof || !this.#isNewer(proved)) return
+    if (!proved.proof) return
+    if (this.#isNewer(proved)) await this.#take(sender, proved)
+    const latest = this.#latest.get(proved.key)
+    if (latest && !isBefore(proved, latest)) this.#senders.get(proved.key)?.add(sender)
+  }
+
+  async #take(sender: Endpoint, proved: ProvedValue): Promise<void> {
     const { key, text } = proved
     await this.verifier?.verify(sender, [valueFact(proved)], proved.proof, VERIFY_MS)
     // Another node may have sent a later value in the meantime.
@@ -57,8 +64,10 @@ export class WatchedValues implements WatchSubject {
     const hasChanged = this.#latest.get(key)?.text !== text
     const value = text === null ? undefined : parseExactly(text)
     this.#latest.set(key, { ...proved, value, verified: this.verifier !== undefined })
-    this.#senders.set(key, sender)
-    if (hasChanged) this.#deliver(key)
+    if (!hasChanged) return
+    const replaced = this.#senders.get(key)
+    this.#senders.set(key, new Set([sender]))
+    this.#deliver(key, replaced)
   }
 
   /** Delivers the latest values of these keys, and from now on every change. */
@@ -76,12 +85,12 @@ export class WatchedValues implements WatchSubject {
     return !latest || (isBefore(latest, value) && !isBefore(value, latest))
   }
 
-  #deliver(key: string): void {
-    const [value, sender] = [this.#latest.get(key), this.#senders.get(key)]
-    if (!value || !sender || !this.#isDelivering) return
+  #deliver(key: string, replaced?: Set<Endpoint>): void {
+    const [value, senders] = [this.#latest.get(key), this.#senders.get(key)]
+    if (!value || !senders || !this.#isDelivering) return
     // Later reads of this client must include the value (READ-10, CLIENT-13).
     this.verifier?.heights.record(key, value)
-    this.session.recordWatched(sender)
+    this.session.recordWatched(senders, replaced)
     // An exception in the user's callback must not count as a failure of the node.
     queueMicrotask(() => this.#isDelivering && this.onValue({ ...value }))
   }
