@@ -75,11 +75,12 @@ export async function readMajorityValue<Endpoint, Value>(
         if (++failed <= toleratedFailures) return
         if (outages.length === 0 || refusals.length === 0) return finished.open()
         void finished.wait(MIXED_FAILURES_MS).then(() => finished.open())
-        return
+        // Only open requests may delay the failure, because closing the client ends nothing else.
+        return disagreement.open()
       }
       // While the others are merely slow, asking again would only add to an overload.
       await disagreement.wait(end - performance.now())
-      if (!disagreement.isOpen) return
+      if (!disagreement.isOpen || failed > toleratedFailures) return
       // All signers are asked again at the same moments, so that a changing value can match.
       await finished.wait(pauseMs - ((performance.now() - start) % pauseMs))
     }
