@@ -13,10 +13,14 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { awaitCallback, CALLBACK_TIMEOUT_MS } from '../await-callback.js'
 import { platform } from '../platform/node.js'
 import { type SigningKey, signWith } from '../signing-key.js'
-import { checkTicket, type TicketRenewal } from './ticket-renewal.js'
+import { checkTicket, type TicketNeed, type TicketRenewal } from './ticket-renewal.js'
 
-/** One signer causes a renewal only this often, or a Byzantine one could flood the login server. */
-const REFUSAL_PAUSE_MS = 10_000
+/**
+ * One signer causes a renewal only this often, or a Byzantine one could flood the login server. The
+ * pause doubles while the signer refuses the new tickets too, as after their token was revoked.
+ */
+const MIN_REFUSAL_PAUSE_MS = 10_000
+const MAX_REFUSAL_PAUSE_MS = 60_000
 
 /** The client key that a user proves to the signers of a cluster. */
 export interface UserIdentity {
@@ -30,7 +34,10 @@ export class UserCredential {
   /** What the key signs: renewed tickets, one ticket, or the credential of a token. */
   readonly #source: TicketRenewal | string
   #signed: { basis: string; signing: Promise<string>; text?: string } | undefined
+  /** The last renewal that this signer has caused. */
   #refusal: { at: number; renewal: Promise<unknown> } | undefined
+  /** How many tickets this signer has had replaced since it last accepted one. */
+  #replaced = 0
 
   /** Throws `BAD_INPUT` if the user has neither tickets nor a suitable token. */
   constructor(
@@ -51,10 +58,10 @@ export class UserCredential {
     return this.#signed?.basis === basis ? this.#signed?.text : undefined
   }
 
-  /** Throws if a callback of the program fails. */
-  async obtain(): Promise<string> {
+  /** Throws the errors of `TicketRenewal.renew`, and `BAD_INPUT` or `TIMED_OUT` if the key does not sign. */
+  async obtain(need: TicketNeed = 'call'): Promise<string> {
     const source = this.#source
-    const basis = typeof source === 'string' ? source : (source.current() ?? (await source.renew()))
+    const basis = typeof source === 'string' ? source : (source.current() ?? (await source.renew(need)))
     if (this.#signed?.basis !== basis) this.#signed = { basis, signing: this.#sign(basis) }
     const signed = this.#signed
     try {
@@ -71,16 +78,22 @@ export class UserCredential {
    * Returns another credential after the signer has refused one, if there is any. The signer's clock
    * may be ahead of this device's, or the login server may have a new token.
    */
-  async replace(refused: string): Promise<string | undefined> {
+  async replace(refused: string, need: TicketNeed = 'call'): Promise<string | undefined> {
     const { tickets } = this.user
     if (!tickets) return undefined
-    if ((await this.obtain()) === refused) {
-      if (!this.#refusal || Math.abs(Date.now() - this.#refusal.at) >= REFUSAL_PAUSE_MS)
-        this.#refusal = { at: Date.now(), renewal: tickets.renew() }
+    if ((await this.obtain(need)) === refused) {
+      const pauseMs = Math.min(MAX_REFUSAL_PAUSE_MS, MIN_REFUSAL_PAUSE_MS * 2 ** Math.max(0, this.#replaced - 1))
+      if (!this.#refusal || Math.abs(Date.now() - this.#refusal.at) >= pauseMs)
+        this.#refusal = { at: Date.now(), renewal: tickets.renew(need).then(() => this.#replaced++) }
       await this.#refusal.renewal
     }
-    const text = await this.obtain()
+    const text = await this.obtain(need)
     return text === refused ? undefined : text
+  }
+
+  /** Records that the signer has accepted a credential. */
+  recordAccepted(): void {
+    this.#replaced = 0
   }
 
   /** Like `TicketRenewal.onRenewal`. */

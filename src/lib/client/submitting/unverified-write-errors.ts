@@ -14,6 +14,7 @@ import {
   clientClosedError,
   errorForCaller,
   isAboutExpiry,
+  isResponse,
   mayHaveLapsed,
   mayHaveTakenEffect,
 } from '../connections/retry-policy.js'
@@ -61,7 +62,7 @@ export function errorWithoutResult(
   const sent = [first, ...attempts]
   const mayBeAdmitted =
     sent.some((one) => one.mayBeAdmitted) || poll.isWaiting || poll.claimants.length > 0 || all.some(mayHaveTakenEffect)
-  const wasReceived = sent.some((one) => one.wasReceived) || errors.some(([, error]) => error instanceof MusigError)
+  const wasReceived = sent.some((one) => one.wasReceived) || errors.some(([, error]) => isResponse(error))
   const rejections = errors.filter(([, error]) => hasCode(error, 'REJECTED'))
   const mayHaveExpired = mayBeAdmitted && first.transaction.expiry !== null
   const rejection = commonest(mayHaveExpired ? mostCautious(rejections) : rejections, ({ message }) => message)
