@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../base/errors.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster/cluster-folder.js'
 import type { ClusterLocation } from '../cluster/open-cluster-client.js'
+import { isRemoteCluster } from '../cluster/remote-cluster.js'
 import { type ClusterStatus, clusterStatus } from '../cluster/status/collect-status.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { requireHead } from '../replica/history/history-head.js'
@@ -35,6 +36,23 @@ export async function fetchHead(
     ({ lastEpoch }) => lastEpoch >= requireHead(head).epoch,
   )
   return head
+}
+
+/** Returns the full head that a majority reports. Throws `NOT_FOUND` or `NO_QUORUM`. */
+export async function fetchFullHead({ home, cluster }: ClusterLocation): Promise<string> {
+  const folder = new ClusterFolder(home, cluster)
+  const status = await retry(
+    () => clusterStatus(folder, { digests: 'none' }),
+    (found) => hasCurrentHead({ ...found, head: found.fullHead ?? null }),
+  )
+  if (status.fullHead) return status.fullHead
+  const at = clusterFlagSuffix(cluster)
+  const renew = isRemoteCluster(status) ? `musig manifest propose --renew${at}` : `musig cluster renew${at}`
+  throw new MusigError(
+    'NO_QUORUM',
+    `no majority of the signers of “${cluster}” reports the same full head. There is none before the first epoch has closed; to close one now, use: ${renew}. To see whether the signers respond: musig cluster status${at}`,
+    { isMaybe: false },
+  )
 }
 
 /** Right after a renewal, signers that are still executing its epoch report the head before it. */
