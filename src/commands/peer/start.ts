@@ -14,6 +14,7 @@ import { checkSinks } from '../../lib/replica/sinks/sink-flag-parser.js'
 
 /** The settings that a peer shares with a signer. */
 const MACHINE_SETTINGS = { machineWorkers: SIGNER_SETTINGS.machineWorkers, machineFiles: SIGNER_SETTINGS.machineFiles }
+const API_SETTINGS = { apiListen: SIGNER_SETTINGS.apiListen, webCertificate: SIGNER_SETTINGS.webCertificate }
 
 export default class PeerStart extends MusigCommand {
   static override summary =
@@ -41,9 +42,18 @@ export default class PeerStart extends MusigCommand {
       required: true,
     }),
     api: Flags.string({
-      description: 'The address of the peer’s API, which must be a loopback address.',
+      description:
+        'The address of the peer’s API: http://127.0.0.1:PORT for programs on this host, or https://HOST:PORT for other hosts, where every request but /healthz needs a token.',
       required: true,
-      helpValue: 'http://127.0.0.1:PORT',
+      helpValue: 'URL',
+    }),
+    'token-file': fileFlag({ description: 'With an https:// API: the file (mode 0600) with the peer’s own token.' }),
+    access: fileFlag({
+      description: 'With an https:// API: the file with further tokens; see “musig access add --help”.',
+    }),
+    ...flagsOf(API_SETTINGS),
+    key: fileFlag({
+      description: 'The peer’s key, as “musig deploy --peer” writes it (default: peer-key.json in the store).',
     }),
     confirm: Flags.integer({
       description:
@@ -102,6 +112,10 @@ export default class PeerStart extends MusigCommand {
       machineWorkers: machineWorkers ?? null,
       name: null,
       sinks,
+      key: flags.key,
+      tokenFile: flags['token-file'],
+      access: flags.access,
+      ...settingsFromFlags(API_SETTINGS, flags),
     }
     process.exit(
       await runPeer({ ...peer, machineFiles, archive, genesis }, { logLevel: flags['log-level'], bls: flags.bls }),

@@ -44,10 +44,22 @@ export async function loadOrCreatePeerKey(folder: string, ed25519: Ed25519): Pro
         'BAD_INPUT',
         `the key file ${path} is missing, but the records in ${folder} belong to that key; ${PEER_KEY_ADVICE}`,
       )
-    const linkSecretKey = Uint8Array.from(randomBytes(SECRET_BYTES))
-    const fresh = { schema: 1, kind: 'peer' as const, linkKey: ed25519.publicKey(linkSecretKey), linkSecretKey }
-    await writePrivateFile(path, `${JSON.stringify(toJson(fileCodec, fresh), null, 2)}\n`)
+    await createPeerKey(path, ed25519)
   }
+  return readPeerKey(path, ed25519)
+}
+
+/** Writes a new key to a file. Throws `ALREADY_EXISTS` or `BAD_INPUT`. */
+export async function createPeerKey(path: string, ed25519: Ed25519): Promise<PeerKey> {
+  const linkSecretKey = Uint8Array.from(randomBytes(SECRET_BYTES))
+  const key = { linkKey: ed25519.publicKey(linkSecretKey), linkSecretKey }
+  const json = toJson(fileCodec, { schema: 1, kind: 'peer', ...key })
+  await writePrivateFile(path, `${JSON.stringify(json, null, 2)}\n`)
+  return key
+}
+
+/** Throws `NOT_FOUND`, or `BAD_INPUT` if the file is damaged or other users can access it. */
+export async function readPeerKey(path: string, ed25519: Ed25519): Promise<PeerKey> {
   return readKey(await readPrivateBytes(path), path, ed25519)
 }
 

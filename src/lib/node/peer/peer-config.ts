@@ -13,10 +13,12 @@ import { genesisFileOf } from '../../execution/genesis-state.js'
 import { installStartupFiles } from '../../execution/machine-files.js'
 import { machineWorkersCodec } from '../../machines/worker-counts.js'
 import { readSinks, type SinkSpec, sinksCodec } from '../../replica/sinks/sink-flag-parser.js'
-import { loopbackUrl } from '../../system/address-validation.js'
-import { loadOrCreatePeerKey, type PeerKey } from '../keys/peer-key.js'
+import { apiUrl } from '../../system/address-validation.js'
+import { makePrivateFolder } from '../../system/private-files.js'
+import { loadOrCreatePeerKey, type PeerKey, readPeerKey } from '../keys/peer-key.js'
 import { type AddressBook, followAddressBook, readAddresses, readJsonFile } from '../process/config-files.js'
 import { ManifestCache } from '../process/manifest-cache.js'
+import { loadRemoteApi, type RemoteApi, type RemoteApiConfig } from './remote-api.js'
 
 const PATH_CHARACTERS = 4096
 const path = text(PATH_CHARACTERS, 1)
@@ -27,7 +29,7 @@ const configCodec = object({
   addresses: path,
   /** The folder for the peer's records and key. It is created if it does not exist. */
   store: path,
-  /** The loopback address on which the peer's API listens. */
+  /** The address of the peer's API: `http://` on loopback, or `https://` for other hosts. */
   api: text(200, 1),
   /** The state machine's file, if the manifest identifies the state machine by its digest. */
   machineFile: nullable(path),
@@ -65,7 +67,9 @@ export type PeerConfig = Omit<
   machineFiles?: string[]
   archive?: boolean
   genesis?: string | null
-}
+  /** The file with the peer's key, if that is not in the store. */
+  key?: string | undefined
+} & RemoteApiConfig
 
 /** The number of hex digits of the key that a peer's default name contains. */
 const NAME_DIGITS = 8
@@ -78,6 +82,8 @@ export interface LoadedPeer {
   /** Rereads the addresses file, to which signers may have been added. */
   addresses: () => Promise<AddressBook>
   url: URL
+  /** Undefined if the API serves only this host. */
+  remoteApi: RemoteApi | undefined
   store: string
   /** The file of the genesis manifest's state machine, unless that is built in. */
   machineFile: string | undefined
@@ -146,9 +152,13 @@ export async function loadPeer(
     )
   const first = config.follow?.[0] ?? Math.floor(Math.random() * n)
   await readAddresses(config.addresses, manifest)
-  const url = loopbackUrl(config.api, 'the API address')
+  const url = apiUrl(config.api, 'the API address')
+  const remoteApi = await loadRemoteApi(url, config, warn)
   const sinks = await readSinks(config.sinks)
-  const key = await loadOrCreatePeerKey(config.store, crypto.ed25519)
+  await makePrivateFolder(config.store)
+  const key = await (config.key === undefined
+    ? loadOrCreatePeerKey(config.store, crypto.ed25519)
+    : readPeerKey(config.key, crypto.ed25519))
   const name = config.name ?? `peer-${toHex(key.linkKey).slice(0, NAME_DIGITS)}`
   const machineFiles = [config.machineFile ?? [], config.machineFiles ?? []].flat()
   const machineFile = await installStartupFiles(config.store, manifest.machine, machineFiles)
@@ -158,6 +168,7 @@ export async function loadPeer(
     key,
     addresses: followAddressBook(config.addresses, manifest, warn),
     url,
+    remoteApi,
     store: config.store,
     machineFile,
     genesisFile: genesisFileOf(manifest, config.manifest, config.genesis ?? undefined),

@@ -10,7 +10,9 @@ import { byzantineBoundOf } from '../../core/model/witnesses.js'
 import { type Following, following } from '../../replica/following.js'
 import type { ReplicaOptions } from '../../replica/options.js'
 import { Replica, type ReplicaObserver } from '../../replica/replica.js'
+import { hostOf } from '../../system/address-validation.js'
 import { systemClock } from '../../system/clock.js'
+import { remoteAuthenticator } from '../api/authentication.js'
 import { unknownOutcomeAdvice } from '../api/await-transaction-execution.js'
 import { createApiServer } from '../api/http-server.js'
 import {
@@ -90,7 +92,9 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
         replica.pruningReports.suggestRetention || (hasUnknownSigners && this.#hasTooFewLinks),
     })
     this.services.push(limits, discovery)
-    this.servers = [createApiServer(config.url)]
+    this.servers = [
+      createApiServer(config.url, config.key.linkSecretKey, config.remoteApi?.certificateByHost, [hostOf(config.url)]),
+    ]
     this.#numbering = network.own.manifest
     this.#status = this.#newStatusSource(limits)
     this.#registerMetrics()
@@ -101,8 +105,8 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
   }
 
   protected async listen(): Promise<object> {
-    const { url, key, confirm } = this.options.config
-    await listen(this.servers[0], url)
+    const { url, key, confirm, remoteApi } = this.options.config
+    await listen(this.servers[0], url, { address: remoteApi?.listen, flag: '--api-listen' })
     return { key: toHex(key.linkKey), follow: this.#links.follow, confirm }
   }
 
@@ -161,11 +165,14 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
 
   #openApi(): Api {
     const state = this.#status
+    const { remoteApi, key } = this.options.config
     return new Api({
       server: this.servers[0],
       sharedWithLinks: false,
       state,
-      authenticator: { check: (request) => void checkOrigin(request) },
+      authenticator: remoteApi
+        ? remoteAuthenticator(remoteApi.token, key.linkKey, remoteApi.tokens)
+        : { check: (request) => void checkOrigin(request) },
       status: () => peerStatusResponse(state),
       health: () => {
         const status = peerHealthOf(state)
