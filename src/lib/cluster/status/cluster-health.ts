@@ -8,6 +8,7 @@ import { type DisruptionSource, disruptionLines } from '../../inspect/faults/des
 import { stateName } from '../../inspect/faults/state-names.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
+import { accessWarnings } from './access-differences.js'
 import { limitLines } from './capacity-limit-reports.js'
 import { clockWarnings } from './clock-skew.js'
 import type { ClusterStatus, SignerStatus } from './collect-status.js'
@@ -93,7 +94,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     const [uptimeMs, storeBytes] = [own?.uptimeMs, own?.storeBytes].map((n) => (Number.isFinite(n) ? n : undefined))
     return { ...signer, condition, tone, links: links.get(signer.index), uptimeMs, storeBytes }
   })
-  const causes = causesOf(signers, status.peers)
+  const causes = causesOf(signers, status.peers, isRemoteCluster(status))
   const voters = current
     .filter(({ state }) => ['ready', 'diverged', 'halted'].includes(state))
     .map(({ index }) => index)
@@ -112,7 +113,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     verdict: failure ?? (isDegraded ? 'Degraded' : 'Healthy'),
     tone: isGrave ? 'bad' : isDegraded ? 'warn' : 'good',
     causes,
-    warnings: [...warnings, ...engineWarnings(status)],
+    warnings: [...warnings, ...engineWarnings(status), ...accessWarnings(status.signers)],
     signers,
     groups,
     voters,
@@ -138,11 +139,21 @@ function failureOf(status: ClusterStatus, signers: readonly SignerHealth[]): Clu
   return signers.every(({ state }) => state === 'down') ? 'Down' : status.halted ? 'Halted' : 'No quorum'
 }
 
-function causesOf(signers: readonly SignerHealth[], peers: ClusterStatus['peers']): string {
-  const sentences = (role: string, nodes: readonly { index: number; condition: string }[]) =>
+/**
+ * Returns the names of these nodes in brackets, if one of them ends in another number than its own.
+ * An operator who reads only “signer 1” would look for the pod bank-1, and replace a healthy signer.
+ */
+function namesIfMisleading(nodes: readonly { index: number; name?: string }[]): string {
+  const isMisleading = nodes.some(({ index, name = '' }) => Number(/-(\d+)$/.exec(name)?.[1] ?? index) !== index)
+  return isMisleading ? ` (${nodes.map(({ name }) => name).join(', ')})` : ''
+}
+
+function causesOf(signers: readonly SignerHealth[], peers: ClusterStatus['peers'], isRemote: boolean): string {
+  const sentences = (role: string, nodes: readonly { index: number; name?: string; condition: string }[]) =>
     [...new Set(nodes.map(({ condition }) => condition))].map((condition) => {
-      const alike = nodes.filter((node) => node.condition === condition).map(({ index }) => index)
-      return `${role}${alike.length > 1 ? 's' : ''} ${signerRanges(alike)} ${alike.length > 1 ? 'are' : 'is'} ${condition}`
+      const alike = nodes.filter((node) => node.condition === condition)
+      const who = signerRanges(alike.map(({ index }) => index)) + (isRemote ? namesIfMisleading(alike) : '')
+      return `${role}${alike.length > 1 ? 's' : ''} ${who} ${alike.length > 1 ? 'are' : 'is'} ${condition}`
     })
   const unwell = signers.filter(({ tone, condition }) => tone !== 'good' && condition !== WAITING)
   const stopped = peers

@@ -34,6 +34,7 @@ import { STATUS_TIMEOUT_MS } from '../local/launch-signers.js'
 import { isPaused, processesOf } from '../local/process-control.js'
 import { type OrderMode, orderModeOf } from '../order-mode.js'
 import { isRemoteCluster } from '../remote-cluster.js'
+import { readAccessDigest } from './access-differences.js'
 import { findLimitWarnings, type NodeLimitWarning, readLimits } from './capacity-limit-reports.js'
 import { medianSkewMs, type SignerClock } from './clock-skew.js'
 import { NO_DIGESTS, type NodeDigests, withDigests } from './collect-digests.js'
@@ -87,6 +88,8 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
   /** The head of the signer's last closed epoch; null if it reports none. */
   head: string | null
   fullHead?: string | null
+  /** The digest of the signer's access file; null if it reports none. */
+  accessDigest?: string | null
   /** The state of the signer's sinks; empty if it does not respond. */
   sinks: SinkStatus[]
   /** The failures, slow transactions and fatal transactions of the signer's state machine. */
@@ -245,6 +248,7 @@ async function collectStatus(
         executed: status?.executed ?? null,
         head: parseHead(status?.head) ? String(status?.head) : null,
         fullHead: parseHead(status?.fullHead)?.pastDigest ? String(status?.fullHead) : null,
+        accessDigest: readAccessDigest(status?.accessDigest),
         sinks: status?.sinks ?? [],
         ...NO_DIGESTS,
         machine: status?.machine ?? null,

@@ -19,7 +19,7 @@ const NO_CONTENT = 204
 const repeats = new Semaphore(4)
 
 const NOT_DIALLED =
-  'reachable, but it has not connected back; check its address file, the firewall in between, and the --listen address that it must reach'
+  'reachable, but it has not connected back; its own status and log say why, such as a failed lookup of this signer’s host name, a wrong address or a blocked port'
 
 export interface DialBackOptions {
   context: HandshakeContext
