@@ -1,5 +1,6 @@
 // runs in CI
 /** Live lists against real signers, some of which withhold changes (WATCH-8 to WATCH-10). */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
@@ -9,6 +10,7 @@ import { WatchedQuery } from '../../src/lib/client/watching/watched-query.js'
 import { HEARTBEAT } from '../../src/lib/contract/watch.js'
 import type { MachineRuntime } from '../../src/lib/execution/machine-runtime.js'
 import { findInputs } from '../../src/lib/node/api/hint-feed.js'
+import { type CallerSignal, OWN_WORK } from '../../src/lib/system/caller.js'
 import { publicKeyOf, timeoutMs } from '../node/api/users/user-cluster.js'
 import { withDocument } from '../node/lying-proxy.js'
 import { until } from '../until.js'
@@ -96,9 +98,9 @@ test('hints during a read cause one further read, and a failed read is repeated'
 
 test('too many keys, a malformed path and signers that ignore paths give errors', async () => {
   const runtime = {
-    keysOf: async (_path: string): Promise<readonly string[]> => Array(200).fill('k'),
+    keysOf: async (_path: string, _signal: CallerSignal): Promise<readonly string[]> => Array(200).fill('k'),
   } as MachineRuntime
-  assert.match(await errorOf(findInputs(runtime, ['a', 'b'], new AbortController().signal)), /more than 256 keys/)
+  assert.match(await errorOf(findInputs(runtime, ['a', 'b'], OWN_WORK)), /more than 256 keys/)
   assert.match(await errorOf(shop.connect().watchQuery('', () => {})), /^BAD_INPUT: .*1 to 512 characters/)
   for (const { lies } of shop.proxies) lies.subscribe = (url) => new URL(url.pathname, url)
   assert.match(await errorOf(shop.connect().watchQuery('ann:*', () => {}, { timeoutMs })), /^UNSUPPORTED: .*upgrade/)

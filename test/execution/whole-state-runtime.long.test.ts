@@ -3,6 +3,7 @@
  * The runtime of whole-state machines: lock step with commits, checks and queries that end the
  * state machine, fatal transactions, and their repair.
  */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,6 +15,7 @@ import { type MachineCode, machineFileName, readMachineCode } from '../../src/li
 import type { BatchTasks, Task } from '../../src/lib/execution/machine-runtime.js'
 import type * as Runtime from '../../src/lib/execution/whole-state/whole-state-runtime.js'
 import { positionOf, transactionOf } from '../../src/lib/machines/compliance-test-harness.js'
+import { controllerFor, LOCAL_CALLER } from '../../src/lib/system/caller.js'
 import { until } from '../until.js'
 
 /** Use the built module, because each thread would transpile the sources again. */
@@ -130,7 +132,7 @@ test('slow queries let a batch go first, and those whose client is gone never ru
   const slow = `query() { Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30); return ++this.queries }
     queries = 0`
   const { runtime, start, results } = await nodeOf(await codeOf('', slow))
-  const client = new AbortController()
+  const client = controllerFor(LOCAL_CALLER)
   const answers = Array.from({ length: 100 }, () => runtime.query('a', 0, client.signal).catch(() => undefined))
   start(['a:1'])
   await until('the receipt', () => 'a:1' in results())

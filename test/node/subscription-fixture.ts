@@ -2,6 +2,7 @@
  * Nodes for tests of subscriptions: a real journal, executor and subscription server without the
  * protocol, so that a test decides which node executes which batch.
  */
+
 import { once } from 'node:events'
 import { Agent, createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -27,6 +28,7 @@ import { errorResponse, REACHED_HEADER } from '../../src/lib/node/api/request-va
 import { sendJson } from '../../src/lib/node/api/send-json.js'
 import { SubscriptionServer, type SubscriptionServerOptions } from '../../src/lib/node/api/subscription-server.js'
 import { Revocations } from '../../src/lib/node/api/token-revocation.js'
+import { LOCAL_CALLER } from '../../src/lib/system/caller.js'
 import { executeNow } from '../execution/execute-now.js'
 import { testManifest } from '../manifest.js'
 
@@ -137,6 +139,7 @@ export async function honestNode(
   const rounds = { get: () => undefined }
   const state = { manifest, journal, executor, rounds, timeline: new BatchTimeline(), sinks: () => [] }
   const subscribers = new SubscriptionServer({
+    callerOf: () => LOCAL_CALLER,
     state,
     awaitCaughtUp: async () => true,
     certifier: { certify: async () => 'this node has no signers' },

@@ -1,11 +1,13 @@
 // runs in CI
 /** Reads share their messages, so a key that no message can carry must never enter one. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { keyOfPath } from '../../src/lib/client/reading/key-of-path.js'
 import { ReadConsistency } from '../../src/lib/node/api/read-consistency.js'
 import type { RequestContext } from '../../src/lib/node/api/route-handlers.js'
 import { readValues } from '../../src/lib/node/api/serve-values.js'
+import { controllerFor, LOCAL_CALLER } from '../../src/lib/system/caller.js'
 import { scenario } from './simulation/scenario.js'
 
 const KEY = '\ufeffkey'
@@ -15,7 +17,11 @@ test('a fresh read of a key with a byte order mark does not fail the reads besid
     await s.commit(0)
     const replica = s.replica(0)
     const reads = new ReadConsistency(replica.executor, (keys, limitMs) => replica.readBarrier(keys, limitMs))
-    await Promise.all([['other'], [KEY], KEY, ['hot']].map((target) => reads.awaitLinearizable(target, 5000)))
+    await Promise.all(
+      [['other'], [KEY], KEY, ['hot']].map((target) =>
+        reads.awaitLinearizable(target, 5000, controllerFor(LOCAL_CALLER)),
+      ),
+    )
   }))
 
 test('no proof of such a key is requested', async () => {

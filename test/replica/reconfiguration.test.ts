@@ -1,5 +1,6 @@
 // runs in CI
 /** Signers that are away, evicted or restarted around a reconfiguration (protocol/epochs.md). */
+
 import assert from 'node:assert/strict'
 import { test } from 'uvu'
 import { present } from '../../src/lib/base/errors.js'
@@ -7,6 +8,7 @@ import { isFence } from '../../src/lib/core/model/dependency-keys.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import type { ReconfigurationStep } from '../../src/lib/core/model/reconfiguration.js'
 import { refusalsOf } from '../../src/lib/node/api/admit-transactions.js'
+import { OWN_WORK } from '../../src/lib/system/caller.js'
 import type { Write } from './simulation/client.js'
 import { approvedByAll } from './simulation/operator.js'
 import { type Scenario, scenario } from './simulation/scenario.js'
@@ -132,7 +134,12 @@ for (const kind of ['untimely', 'abandoned'])
         assert.equal(restarted.role.isVerifyingLog, deltaMs > 0)
         restarted.executor.runtime.check = async (all) => all.map(() => 'an upgrade has forbidden it')
         const other = s.client.newWrite(['other'])
-        const refusals = await refusalsOf(restarted, [write.transaction, other.transaction], [write.txId, other.txId])
+        const refusals = await refusalsOf(
+          restarted,
+          [write.transaction, other.transaction],
+          [write.txId, other.txId],
+          OWN_WORK,
+        )
         const [reply] = await restarted.role.submit([write.transaction])
         s.reconnect()
         await s.expectExecuted(write)

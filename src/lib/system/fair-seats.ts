@@ -1,5 +1,6 @@
 /** Lets callers take turns at work that would otherwise be done in the order of arrival. */
-import { type Caller, claimantOf, RecentUse } from './fair-shares.js'
+import type { Caller, CallerSignal } from './caller.js'
+import { RecentUse } from './fair-shares.js'
 import { Tally } from './tally.js'
 
 /** Free seats go to the caller who has recently occupied them least. */
@@ -17,7 +18,7 @@ export class FairSeats {
   ) {}
 
   /** Runs a task for the signal's caller. Rejects with the signal's reason if that ends the wait. */
-  async run<T>(signal: AbortSignal, task: () => Promise<T>, count = 1): Promise<T> {
+  async run<T>(signal: CallerSignal, task: () => Promise<T>, count = 1): Promise<T> {
     const leave = await this.take(signal, count)
     try {
       return await task()
@@ -27,14 +28,14 @@ export class FairSeats {
   }
 
   /** Like `run`, but returns the function that frees the seats. Calling it again does nothing. */
-  async take(signal: AbortSignal, count = 1): Promise<() => void> {
+  async take(signal: CallerSignal, count = 1): Promise<() => void> {
     signal.throwIfAborted()
-    const { caller } = claimantOf(signal)
+    const { caller } = signal
     if (this.free > 0) return this.#occupy(caller, count)
     return new Promise((resolve, reject) => {
       const stopWaiting = () => {
         signal.removeEventListener('abort', abort)
-        this.#waiting.add(caller, -1).items.delete(start)
+        this.#waiting.add(caller.names, -1).items.delete(start)
       }
       const abort = () => {
         stopWaiting()
@@ -44,7 +45,7 @@ export class FairSeats {
         stopWaiting()
         resolve(this.#occupy(caller, count))
       }
-      this.#waiting.add(caller, 1).items.add(start)
+      this.#waiting.add(caller.names, 1).items.add(start)
       signal.addEventListener('abort', abort)
     })
   }

@@ -1,5 +1,6 @@
 /** The tree of sums by which a node compares its callers (`fair-shares.ts`). */
 import { getOrAdd } from '../base/collections.js'
+import { invariant } from '../base/errors.js'
 
 /** What the callers below one name have together. A name that has nothing is forgotten. */
 export class Tally<Item = never> {
@@ -13,8 +14,9 @@ export class Tally<Item = never> {
     return this.#items
   }
 
-  /** `amount` is a whole number. Returns the tally of the last name. */
+  /** Returns the tally of the last name. */
   add(names: readonly string[], amount: number, level = 0): Tally<Item> {
+    invariant(Number.isInteger(amount) && this.amount + amount >= 0, 'a tally is not a count')
     this.amount += amount
     const name = names[level]
     if (name === undefined) return this

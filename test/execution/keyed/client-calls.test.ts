@@ -1,5 +1,6 @@
 // runs in CI
 /** Queries and checks never keep transactions from the workers, and a slow host halts nothing. */
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
@@ -7,7 +8,7 @@ import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
 import { MAX_WAITING } from '../../../src/lib/execution/waiting-calls.js'
-import { controllerFor } from '../../../src/lib/system/fair-shares.js'
+import { controllerFor, LOCAL_CALLER, serviceCaller, userCaller } from '../../../src/lib/system/caller.js'
 import { until } from '../../until.js'
 import { Bench, codeOf, newFolder, startPooled, TestBatch } from './runtime-bench.js'
 
@@ -38,7 +39,7 @@ test('queries leave a worker to checks and transactions, are limited, and end wi
   try {
     const first = runtime.query('a')
     await until('the first query', () => calls() === 1)
-    const clients = Array.from({ length: MAX_WAITING.reads }, () => new AbortController())
+    const clients = Array.from({ length: MAX_WAITING.reads }, () => controllerFor(LOCAL_CALLER))
     const outcomes = clients.map(({ signal }) => codeIn(runtime.query('a', 0, signal)))
     assert.is(await outcomes.at(-1), 'BUSY')
     assert.equal(await runtime.check(transactionsOn('a', 1)), [undefined])
@@ -62,7 +63,7 @@ test('a dry run overtakes a full line of slow queries, and the slow dry runs of 
   try {
     const dryRuns = (tokenName: string, length: number) =>
       new TestBatch(0, Array(length).fill({ deps: [tokenName] })).tasks.map((task) =>
-        runtime.dryRun(task, [], controllerFor([tokenName]).signal),
+        runtime.dryRun(task, [], controllerFor(serviceCaller(tokenName)).signal),
       )
     let finished = 0
     const count = (calls: Promise<unknown>[]) => calls.map((call) => call.then(() => finished++, String))
@@ -81,7 +82,7 @@ test('dry runs that end their workers are charged to their caller', async () => 
   try {
     const dryRuns = (name: string, length: number) =>
       new TestBatch(0, Array(length).fill({ deps: [name] })).tasks.map((task) =>
-        runtime.dryRun(task, [], controllerFor([name]).signal),
+        runtime.dryRun(task, [], controllerFor(serviceCaller(name)).signal),
       )
     let failed = 0
     await Promise.race(dryRuns('fatal', 20).map((call) => call.catch(() => failed++)))
@@ -95,11 +96,14 @@ test('dry runs that end their workers are charged to their caller', async () => 
 test('ranges that wait for a busy key leave their seats to other users', async () => {
   const code = await codeOf(`export const apply = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)`)
   const runtime = await startPooled(code, { workers: 1, limits: { callMs: 600_000 } })
-  const greedy = controllerFor(['token', 'greedy'])
+  const greedy = controllerFor(userCaller('token', 'customers', 'greedy', 'key'))
   try {
     new Bench(runtime).start([{ deps: ['busy:1'] }])
     for (let i = 0; i < 4; i++) void codeIn(runtime.query('busy:*', 0, greedy.signal))
-    assert.equal(await runtime.query('other:*', 0, controllerFor(['token', 'ann']).signal), { entries: [], next: null })
+    assert.equal(
+      await runtime.query('other:*', 0, controllerFor(userCaller('token', 'customers', 'ann', 'key')).signal),
+      { entries: [], next: null },
+    )
   } finally {
     greedy.abort()
     await runtime.close()
@@ -111,7 +115,7 @@ test('waiting checks are limited except for small submissions, and end with thei
   try {
     const first = runtime.check(transactionsOn('slow', 1))
     await until('the first check', () => calls() === 1)
-    const client = new AbortController()
+    const client = controllerFor(LOCAL_CALLER)
     const abandoned = codeIn(runtime.check(transactionsOn('slow', MAX_WAITING.checks - 1), client.signal))
     assert.is(await codeIn(runtime.check(transactionsOn('a', 17))), 'BUSY')
     const small = runtime.check(transactionsOn('a', 16))

@@ -1,8 +1,10 @@
 /** Tests how waiting calls are divided into the groups that workers receive. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { CallGroupBuilder } from '../../../src/lib/execution/keyed/call-group.js'
 import { Job, JobQueue, Line, ReadLine } from '../../../src/lib/execution/keyed/job-queue.js'
+import { userCaller } from '../../../src/lib/system/caller.js'
 
 /** The line of the jobs that name none. */
 let commonLine = new Line()
@@ -81,9 +83,11 @@ test('an abandoned job is dropped, and a paused line waits without stopping the 
 
 test('the reads of many callers share a group, except those of a caller that has had far more time', () => {
   const names = ['greedy', 'ann', 'bob', 'new']
-  const queue = queueOf(names.map((name) => new NamedJob(name, [], new ReadLine(['page', name]))))
+  const queue = queueOf(
+    names.map((name) => new NamedJob(name, [], new ReadLine(userCaller('page', 'customers', name, 'key')))),
+  )
   for (const [name, microseconds] of Object.entries({ greedy: 500_000, ann: 3000, bob: 2000 }))
-    queue.readTime.add(['page', name], microseconds, 0)
+    queue.readTime.add(userCaller('page', 'customers', name, 'key'), microseconds, 0)
   const takeReads = () => queue.takeReads()?.jobs.map((job) => (job as NamedJob).name)
   assert.equal([takeReads(), takeReads(), takeReads()], [['new', 'ann', 'bob'], ['greedy'], undefined])
 })

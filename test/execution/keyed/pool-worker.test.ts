@@ -1,4 +1,5 @@
 /** Tests when a worker's group is divided, with simulated threads in virtual time. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -7,6 +8,7 @@ import { GroupProgress } from '../../../src/lib/execution/keyed/group-progress.j
 import { Job, JobQueue, Line, ReadLine } from '../../../src/lib/execution/keyed/job-queue.js'
 import { PoolWorker } from '../../../src/lib/execution/keyed/pool-worker.js'
 import { usefulWorkers } from '../../../src/lib/execution/keyed/worker-pool.js'
+import { serviceCaller } from '../../../src/lib/system/caller.js'
 import { type Clock, sleep } from '../../../src/lib/system/clock.js'
 import { VirtualTime } from '../../replica/simulation/virtual-time.js'
 
@@ -126,7 +128,7 @@ test('a long chain gives way to a job that arrives later', async () => {
 
 test('in a shared group, one caller’s many reads give way to another’s, and count as its own', async () => {
   const pool = new SimulatedPool(1)
-  const [greedy, modest] = [new ReadLine(['greedy']), new ReadLine(['modest'])]
+  const [greedy, modest] = [new ReadLine(serviceCaller('greedy')), new ReadLine(serviceCaller('modest'))]
   const last = new TimedJob(modest, pool.clock, 1)
   for (const ms of times(300, 1)) pool.queue.offer(new TimedJob(greedy, pool.clock, ms))
   pool.queue.offer(last)

@@ -1,4 +1,5 @@
 /** A node without consensus: an execution queue with a versioned runtime, a journal and restarts. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
@@ -9,6 +10,7 @@ import { PendingTransactions } from '../../../src/lib/execution/pending-transact
 import type { RunningVersion } from '../../../src/lib/execution/versions/running-version.js'
 import { VersionedRuntime } from '../../../src/lib/execution/versions/versioned-runtime.js'
 import type { Receipt } from '../../../src/lib/machines/state-machine.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { type Entry, executedBatchOf, KEYS, type Version } from './history.js'
 
 /** What survives the restarts of a node, besides its journal. */
@@ -130,7 +132,7 @@ export class TestNode {
       const crash = this.queue.until(() => this.hasCrashed)
       await Promise.race([this.#version.repairable?.idle(), crash])
       // A query waits for the pending steps, or fails if they are halted.
-      await Promise.race([this.runtime.query(KEYS[0] ?? '').catch(() => {}), crash])
+      await Promise.race([this.runtime.query(KEYS[0] ?? '', undefined, OWN_WORK).catch(() => {}), crash])
       await nextTurn()
       if (this.#error) throw this.#error
       quiet = !this.hasCrashed && (this.queue.lag === 0 || this.queue.isHalted) ? quiet + 1 : 0
@@ -146,7 +148,8 @@ export class TestNode {
     await this.settle()
     assert.is(this.queue.lag, 0, `the node is halted: ${JSON.stringify(this.queue.halt)}`)
     for (const [txId, receipt] of expected.receipts) assert.equal(this.receipts.get(txId), receipt)
-    for (const key of KEYS) assert.is(valueIn(await this.runtime.query(key)), expected.values.get(key), `key ${key}`)
+    for (const key of KEYS)
+      assert.is(valueIn(await this.runtime.query(key, undefined, OWN_WORK)), expected.values.get(key), `key ${key}`)
     return toHex(this.runtime.digest())
   }
 

@@ -1,9 +1,11 @@
 // runs in CI
 /** Tests the rules of protocol/upgrades.md, *Execution*, with a model of a keyed runtime. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { batch, type Entry, expectedResults, renew, repair, tx, upgrade, type Version } from './history.js'
 import { ModelDisk } from './model-disk.js'
@@ -73,7 +75,10 @@ test('an upgrade behind a held transaction is void, and everything after it wait
   const [fatal, after] = [tx('a', 1), tx('b')]
   const { disk, node, add, versionsOf, assertComplete } = await nodeWith(batch(fatal), upgrade(v(1)), batch(after))
   assert.equal([node.fatal, versionsOf(after)], [[fatal.id], [undefined]])
-  assert.match(await node.runtime.query('b').then(String, String), 'an upgrade waits for the repair')
+  assert.match(
+    await node.runtime.query('b', undefined, OWN_WORK).then(String, String),
+    'an upgrade waits for the repair',
+  )
   await add(repair(v(2), fatal))
   assert.equal([versionsOf(fatal, after), disk.migrations], [[2, 2], 0])
   await assertComplete()

@@ -1,8 +1,10 @@
 /** A linearizable read whose barrier reveals an upgrade, after which its path reads other keys. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Executor } from '../../../src/lib/execution/executor.js'
 import { ReadConsistency } from '../../../src/lib/node/api/read-consistency.js'
+import { controllerFor, LOCAL_CALLER } from '../../../src/lib/system/caller.js'
 
 async function barriersOfRead(duringBarrier: { name?: string; pendingSteps?: number }) {
   const runtime = { name: 'old', pendingSteps: 0, keysOf: async () => ['a'] }
@@ -13,7 +15,7 @@ async function barriersOfRead(duringBarrier: { name?: string; pendingSteps?: num
     Object.assign(runtime, duringBarrier)
     return true
   })
-  await reads.awaitLinearizable('path', 1000)
+  await reads.awaitLinearizable('path', 1000, controllerFor(LOCAL_CALLER))
   return barriers
 }
 

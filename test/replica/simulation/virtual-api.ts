@@ -1,4 +1,5 @@
 /** Serves a subscriber from the simulated replicas, with the API's code and without sockets. */
+
 import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import type { Endpoint } from '../../../src/lib/client/connections/endpoints.js'
@@ -15,6 +16,7 @@ import type { SubscriberChannel } from '../../../src/lib/node/api/subscriber-cha
 import { ResultLines, SubscriberConnection } from '../../../src/lib/node/api/subscriber-connection.js'
 import { findResumePoint } from '../../../src/lib/node/api/subscription-resume-point.js'
 import type { Replica } from '../../../src/lib/replica/replica.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { asJson, isServing, resultAt, stateOf } from './client.js'
 import type { Cluster } from './cluster.js'
 import type { Host } from './host.js'
@@ -85,7 +87,9 @@ export class VirtualApi {
       const [after, history] = [query.get('after'), query.get('history')]
       const cursor = after ? readCursor(history ? `${after}~${history}` : after) : undefined
       const reads = new ReadConsistency(replica.executor, (keys, limitMs) => replica.readBarrier(keys, limitMs))
-      const point = await findResumePoint(state, cursor, (keys, limitMs) => reads.awaitCommitted(keys, limitMs))
+      const point = await findResumePoint(state, cursor, (keys, limitMs) =>
+        reads.awaitCommitted(keys, limitMs, OWN_WORK),
+      )
       const channel: SubscriberChannel = {
         get isOpen() {
           return isOpen && !isCutOff() && isServing(host, replica)

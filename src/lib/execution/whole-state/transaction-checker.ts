@@ -3,8 +3,10 @@
  * a check does not wait for `apply`. A check that ends the instance rejects its transaction, and
  * the next check starts a new instance.
  */
+
 import { MusigError } from '../../base/errors.js'
 import type { Transaction } from '../../core/model/transaction.js'
+import type { CallerSignal } from '../../system/caller.js'
 import type { MachineCode } from '../machine-code.js'
 import { MachineEnded, MachineThread, type MachineThreadOptions } from '../threads/machine-thread.js'
 import { packTransactions } from '../threads/packed-transactions.js'
@@ -39,7 +41,7 @@ export class TransactionChecker {
   }
 
   /** Returns for each transaction the reason why it is invalid, or undefined. */
-  async check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]> {
+  async check(transactions: readonly Transaction[], signal?: CallerSignal): Promise<(string | undefined)[]> {
     for (let attempts = 0, rest = this.#unchecked(transactions); rest.length > 0; rest = this.#unchecked(rest)) {
       const asked = rest
       const done = this.#turn.then(async () => {

@@ -6,9 +6,9 @@ import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { Reply } from '../../replica/driver.js'
+import type { PacedClient, Pacing } from './admission/pacing.js'
 import type { NodeState } from './response-builders.js'
 import type { JsonResponse } from './route-handlers.js'
-import type { PacedClient, Pacing } from './shares/pacing.js'
 
 /** How long copies wait for their token's share. A client gives up on the request after 5 s. */
 const MAX_WAIT_MS = 2500

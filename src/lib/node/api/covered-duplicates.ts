@@ -2,7 +2,9 @@
  * Finds the transactions without keys that a subscriber received in a batch which its cursor covers,
  * and that this node executed in another batch (protocol/reads.md, READ-26).
  */
+
 import type { Id } from '../../base/bytes.js'
+import { OWN_WORK } from '../../system/caller.js'
 import { awaitTurn } from '../../system/shared-turns.js'
 import { repeatedIn } from './prove-batches-for-subscribers.js'
 import type { NodeState } from './response-builders.js'
@@ -23,7 +25,7 @@ export async function findCoveredDuplicates(
     for (let position = lacking + 1; position < (backlog[i + 1] ?? next) && isOpen(); position++) {
       const known = state.journal.get(state.journal.logs.idAt(position) ?? '')
       for (const { txId } of known ? repeatedIn(state, known) : []) txIds.add(txId)
-      if (++count % BATCHES_PER_TURN === 0) await awaitTurn()
+      if (++count % BATCHES_PER_TURN === 0) await awaitTurn(OWN_WORK)
     }
   return txIds
 }

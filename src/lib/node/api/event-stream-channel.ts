@@ -1,5 +1,7 @@
 /** Carries a subscription as Server-Sent Events (api.md, *Server-Sent Events*). */
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { RequestHead } from './request-validation.js'
 import type { EndReason, SubscriberChannel, SubscriberMessage } from './subscriber-channel.js'
 
 const EVENT_STREAM_TYPE = 'text/event-stream'
@@ -7,7 +9,7 @@ const EVENT_STREAM_TYPE = 'text/event-stream'
 const RETRY_MS = 1_000
 
 /** Whether a request asks for Server-Sent Events by its path. */
-export function isEventsRequest({ url = '' }: IncomingMessage): boolean {
+export function isEventsRequest({ url = '' }: RequestHead): boolean {
   return /^(https?:\/\/[\w.:[\]-]+)?\/api\/(events|watch)(\?|$)/.test(url)
 }
 

@@ -7,9 +7,9 @@ import { createServer as createSecureServer } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { tlsOptionsFor } from '../../crypto/link-agent.js'
 import { closeLateHandshakes } from '../links/link-tls.js'
+import { limitConnections } from './admission/connection-limit.js'
+import { LimitedRequest, limitFloods } from './admission/flood-limits.js'
 import { preferWebCertificate, type SniCallback } from './browser-tls-certificate.js'
-import { limitConnections } from './connection-limit.js'
-import { LimitedRequest, limitFloods } from './flood-limits.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 
 /**

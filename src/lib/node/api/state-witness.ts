@@ -7,6 +7,7 @@ import { type Cursor, readCursor } from '../../contract/cursor.js'
 import type { StateDigestResponse } from '../../contract/state.js'
 import { RecentStates } from '../../execution/recent-states.js'
 import { compatibleName } from '../../machines/state-machine-versions.js'
+import { OWN_WORK } from '../../system/caller.js'
 import { runInSlices } from '../../system/run-in-slices.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
@@ -34,7 +35,7 @@ export class StateWitness {
     this.#recent.record()
     const requested = cursor === null ? undefined : await this.#at(readCursor(cursor), isAbandoned)
     if (requested) return requested
-    const isCurrent = await this.awaitCommitted(null, API_LIMITS.exportCatchUpMs)
+    const isCurrent = await this.awaitCommitted(null, API_LIMITS.exportCatchUpMs, OWN_WORK)
     const machine = this.#machine
     const { executed: batches, machineDigest } = await this.digests.read(true)
     // After an upgrade, the digest may be that of either state machine.

@@ -3,6 +3,7 @@
  * reads them. Batches are read from the journal when their turn comes, so a slow subscriber needs
  * no queue. A subscriber that stops responding is dropped.
  */
+
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { Id } from '../../base/bytes.js'
 import { dropOldest } from '../../base/collections.js'
@@ -11,6 +12,7 @@ import type { KeyFilter } from '../../contract/key-filter.js'
 import type { EndOfBatch } from '../../contract/proofs.js'
 import { formatWatermark } from '../../contract/session-token.js'
 import type { Batch } from '../../core/model/transaction.js'
+import { OWN_WORK } from '../../system/caller.js'
 import { awaitTurn } from '../../system/shared-turns.js'
 import { findCoveredDuplicates } from './covered-duplicates.js'
 import { type BatchProofs, isAppliedAt } from './prove-batches-for-subscribers.js'
@@ -153,7 +155,7 @@ export class SubscriberConnection {
         else await this.#sendAndDrain(message)
         if (!channel.isOpen) return
       }
-      if (count % BATCHES_PER_TURN === 0) await awaitTurn()
+      if (count % BATCHES_PER_TURN === 0) await awaitTurn(OWN_WORK)
     }
     this.#isSending = false
   }

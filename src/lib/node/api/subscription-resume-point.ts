@@ -2,11 +2,13 @@
  * Finds the point at which a subscription starts on this node: checks that the subscriber's cursor
  * belongs to this node's history, and lists the executed batches that the subscriber lacks.
  */
+
 import { present } from '../../base/errors.js'
 import { type Cursor, cursorText, historyBits, historyText } from '../../contract/cursor.js'
 import { formatWatermark, isAhead, parseWatermark } from '../../contract/session-token.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
+import { OWN_WORK } from '../../system/caller.js'
 import { findHiddenPositions } from './hidden-batches.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, HttpError } from './request-validation.js'
@@ -52,7 +54,7 @@ export async function findResumePoint(
   if (point) return point
   // The subscriber has batches that this node lacks. Only a node that is caught up can tell whether
   // the cluster lacks them too.
-  if (!(await awaitCaughtUp(null, API_LIMITS.resumeMs)))
+  if (!(await awaitCaughtUp(null, API_LIMITS.resumeMs, OWN_WORK)))
     throw unavailable('this node has not reached the cursor, and could not catch up with the signers in time')
   const caughtUp = locate(state, cursor, true)
   if (!caughtUp) throw new CursorGone('diverged')

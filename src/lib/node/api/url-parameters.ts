@@ -1,12 +1,12 @@
 /** Parses the path and query parameters of an API request. */
-import type { IncomingMessage } from 'node:http'
+
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { fullTarget, MISSING_QUERY_STATUS, QUERY_HEADER } from '../../contract/query-header.js'
-import { HttpError } from './request-validation.js'
+import { HttpError, type RequestHead } from './request-validation.js'
 
 /** Parses the target of a request. Throws `BAD_INPUT` if it is not a valid URL path. */
-export function urlOf({ url = '/', headers }: IncomingMessage): URL {
+export function urlOf({ url = '/', headers }: RequestHead): URL {
   const target = fullTarget(url, headers[QUERY_HEADER])
   if (target === undefined)
     throw new HttpError(

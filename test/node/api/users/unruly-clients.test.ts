@@ -7,7 +7,7 @@ import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { RequestPools } from '../../../../src/lib/node/api/request-pools.js'
+import { Admission } from '../../../../src/lib/node/api/admission/admission.js'
 import { HttpError } from '../../../../src/lib/node/api/request-validation.js'
 import { Revocations } from '../../../../src/lib/node/api/token-revocation.js'
 import { ValueFeed } from '../../../../src/lib/node/api/value-feed.js'
@@ -112,21 +112,21 @@ test('a watch behind unread responses does not outlive its connection', async ()
 })
 
 test('a stream that begins while the refusal of its revoked token waits does not crash the node', async () => {
-  const [{ watch }, { awaitTurnOfRefusal }] = [Revocations.prototype, RequestPools.prototype]
+  const [{ watch }, { delayRefusal }] = [Revocations.prototype, Admission.prototype]
   const socket = open()
   let checks = 0
   Revocations.prototype.watch = (_request, revoked) => {
     if (++checks === 2) revoked(new HttpError(401, 'revoked'))
     return () => {}
   }
-  RequestPools.prototype.awaitTurnOfRefusal = () => once(socket, 'data').then(Boolean)
+  Admission.prototype.delayRefusal = () => once(socket, 'data').then(() => {})
   try {
     socket.write(headOf('GET /api/watch?key=a', [`Origin: ${new URL(String(cluster.addresses[0])).origin}`], TOKEN))
     await awaitDisconnect(socket)
     assert.is(checks, 3)
   } finally {
     Revocations.prototype.watch = watch
-    RequestPools.prototype.awaitTurnOfRefusal = awaitTurnOfRefusal
+    Admission.prototype.delayRefusal = delayRefusal
   }
 })
 

@@ -1,11 +1,11 @@
 /** Lets a caller that may read everything see what a given user would get (reference/users.md). */
 import { MusigError } from '../../../base/errors.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
-import { LOCAL_CALLER } from '../../../system/fair-shares.js'
+import { LOCAL_CALLER } from '../../../system/caller.js'
+import type { User } from '../admission/user.js'
 import { HttpError } from '../request-validation.js'
 import type { Handler } from '../route-handlers.js'
 import type { UserGuard } from './route-guards.js'
-import type { User } from './user.js'
 import { UserGrants } from './user-grants.js'
 
 /** With the parameter `user`, the request passes the same guard and handler as that user's own. */
@@ -24,7 +24,7 @@ export function withUserParameter(guard: UserGuard, handler: Handler): Handler {
       publicKey,
       grants: new UserGrants(context.node.state, publicKey, new Map()),
       caller: LOCAL_CALLER,
-      payer: LOCAL_CALLER,
+      payer: { token: '' },
       quota: { bytes: 0, workMs: 0 },
       charge: () => undefined,
       recentSenders: new Map(),

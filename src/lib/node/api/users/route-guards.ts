@@ -2,12 +2,12 @@
 import { type Id, toHex } from '../../../base/bytes.js'
 import { MusigError } from '../../../base/errors.js'
 import { ID_DIGITS, idPrefix } from '../../../base/normalize-user-input.js'
+import type { User } from '../admission/user.js'
 import { MIN_QUERY_MS } from '../read-consistency.js'
 import { API_LIMITS, HttpError } from '../request-validation.js'
 import { findTransaction, type NodeState } from '../response-builders.js'
 import type { Handler, RequestContext } from '../route-handlers.js'
 import { unescaped, wholeNumber } from '../url-parameters.js'
-import type { User } from './user.js'
 import { unknownGrantsError } from './user-grants.js'
 
 /** Runs the handler of a route for a user, or throws. */

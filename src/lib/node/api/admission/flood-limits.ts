@@ -29,8 +29,8 @@ export class LimitedRequest extends IncomingMessage {
 
   override push(piece: Buffer | null): boolean {
     if (piece) this.#piecesLeft += piece.length / PIECES.bytes - 1
-    // Only a service has a single name. Some JSON encoders send each value as a chunk.
-    if (this.#piecesLeft >= 0 || connectionOf(this)?.caller.length === 1) return super.push(piece)
+    // Services are exempt, because some JSON encoders send each value as a chunk.
+    if (this.#piecesLeft >= 0 || connectionOf(this)?.caller.type === 'service') return super.push(piece)
     // A later piece must not complete a body that has a gap.
     this.#piecesLeft = Number.NEGATIVE_INFINITY
     this.socket.destroy()

@@ -1,6 +1,5 @@
-/** Gives each caller a `WorkAllowance`, and divides a token's budget among its holders. */
+/** Gives each payer a `WorkAllowance`, and divides a token's budget among its holders. */
 import { dropOldest, getOrAdd } from '../../../base/collections.js'
-import type { Caller } from '../../../system/fair-shares.js'
 import { FadingSum, WorkAllowance } from './work-allowance.js'
 
 /**
@@ -16,6 +15,13 @@ const REST_FACTOR = 3
 const RECENT_HALF_LIFE_MS = 5000
 /** The number of idle holders of a token whose costs are remembered. */
 const MAX_IDLE_HOLDERS = 4096
+
+/** Whose share of the state machine some work uses. */
+export interface Payer {
+  token: string
+  /** A user's account, or all guests. Never a key that anyone can make, which would add a share. */
+  holder?: string
+}
 
 interface Token {
   recentMs: FadingSum
@@ -33,13 +39,12 @@ export class WorkShares {
   }
 
   /** Add work to the result at once, because an idle allowance may be forgotten. */
-  allowanceOf([name, ...names]: Caller, quotaMs = 0): WorkAllowance {
+  allowanceOf({ token: name, holder = '' }: Payer, quotaMs = 0): WorkAllowance {
     const token = getOrAdd(this.#tokens, name, () => ({
       recentMs: new FadingSum(RECENT_HALF_LIFE_MS),
       active: new Map(),
       idle: new Map(),
     }))
-    const holder = JSON.stringify(names)
     const known = token.idle.get(holder)
     token.idle.delete(holder)
     this.#active.add(token)
@@ -49,10 +54,10 @@ export class WorkShares {
     return allowance
   }
 
-  /** Counts a transaction that the node has executed. It has no caller if it came another way. */
-  countWork(durationMs: number, caller: Caller | undefined): void {
+  /** Counts a transaction that the node has executed. It has no payer if it came another way. */
+  countWork(durationMs: number, payer: Payer | undefined): void {
     this.#recentMs.add(durationMs)
-    const token = caller && this.#tokens.get(caller[0])
+    const token = payer && this.#tokens.get(payer.token)
     if (!token) return
     token.recentMs.add(durationMs)
     if (durationMs <= BUDGET_MS.min) return
@@ -60,7 +65,7 @@ export class WorkShares {
     // A token that brings in all the work through this signer needs no rest.
     const contention = (BUDGET_MS.max - budgetMs) / (BUDGET_MS.max - BUDGET_MS.min)
     const restMs = Math.round(REST_FACTOR * contention * (durationMs - budgetMs))
-    if (restMs > 0) token.active.get(JSON.stringify(caller.slice(1)))?.rest(restMs)
+    if (restMs > 0) token.active.get(payer.holder ?? '')?.rest(restMs)
   }
 
   startWaiting(): void {

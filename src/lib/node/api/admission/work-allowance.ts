@@ -2,7 +2,9 @@
  * Bounds the calls of the state machine that one caller has in flight, by what its calls have
  * recently cost (reference/limits.md, *Shares of tokens*). Further calls wait in a line of their own.
  */
-import { type Caller, RecentUse } from '../../../system/fair-shares.js'
+import { invariant } from '../../../base/errors.js'
+import type { Caller } from '../../../system/caller.js'
+import { RecentUse } from '../../../system/fair-shares.js'
 
 /** A caller that has been quiet has at most this many calls in flight. */
 const FIRST_WINDOW = 4
@@ -83,6 +85,7 @@ export class WorkAllowance {
 
   /** Ends a call, which has no duration if it did not run. Call `startWaiting` soon afterwards. */
   finish(durationMs?: number): void {
+    invariant(this.#inFlight > 0, 'a call ends that has not started')
     this.#inFlight--
     if (durationMs !== undefined) {
       if (this.quotaMs > 0) this.#pay(durationMs)
@@ -109,7 +112,7 @@ export class WorkAllowance {
       const work = this.#started.next(this.#waiting)
       if (!work) return
       const count = Math.min(work.left, room)
-      if (work.caller.length > 1) this.#started.add(work.caller, count, performance.now())
+      if (work.caller.type === 'user') this.#started.add(work.caller, count, performance.now())
       this.#inFlight += count
       work.left -= count
       if (work.left === 0) this.remove(work)

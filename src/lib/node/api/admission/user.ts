@@ -1,16 +1,16 @@
 /** The callers with the role `user`, and their shares of their token's limits (reference/users.md). */
-import type { IncomingMessage } from 'node:http'
+
 import type { Id } from '../../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../../base/collections.js'
-import type { Caller } from '../../../system/fair-shares.js'
-import { networkOf } from '../caller.js'
+import { type Caller, networkOf, userCaller } from '../../../system/caller.js'
 import type { NodeStatusSource } from '../node-status.js'
-import type { HttpError } from '../request-validation.js'
+import type { HttpError, RequestHead } from '../request-validation.js'
 import type { KnownToken } from '../token-file.js'
-import { type Charge, type RateLimit, TokenRateLimiter } from '../token-rate-limiter.js'
+import type { ProvedUser } from '../users/user-credential-check.js'
+import { UserGrants } from '../users/user-grants.js'
 import { type Quota, quotasOf } from './quotas.js'
-import type { ProvedUser } from './user-credential-check.js'
-import { UserGrants } from './user-grants.js'
+import { type Charge, type RateLimit, TokenRateLimiter } from './token-rate-limiter.js'
+import type { Payer } from './work-shares.js'
 
 export const USER_LIMITS = {
   /** A user's rate limit is that of its token, divided by this number. */
@@ -34,14 +34,8 @@ export interface User {
   publicKey: string
   grants: UserGrants
   caller: Caller
-  /** Whose quotas apply. Unlike `caller`, it has no name that costs nothing. */
-  payer: Caller
+  payer: Payer
   quota: Quota
-  /** The account in its ticket. */
-  account?: string | undefined
-  isGuest?: boolean
-  /** The first names of `caller`, which stand for one person. Absent if its token has no rate limit. */
-  visitor?: readonly string[]
   /** Counts a request, a run, or a transaction with its size. Returns the error at a limit. */
   charge(count?: number, storedBytes?: number): HttpError | undefined
   /** The senders of users' latest transactions. A node has no other record until one is in a batch. */
@@ -62,7 +56,7 @@ interface TokenLimits {
 }
 
 export class Users {
-  readonly #byRequest = new WeakMap<IncomingMessage, User>()
+  readonly #byRequest = new WeakMap<RequestHead, User>()
   readonly #rateLimiter: TokenRateLimiter
   readonly #limits = new WeakMap<KnownToken, TokenLimits>()
   readonly #parsedGrants = new Map<string, readonly string[]>()
@@ -76,12 +70,12 @@ export class Users {
   }
 
   /** Returns the user of an authenticated request, or undefined if its caller has another role. */
-  of(request: IncomingMessage): User | undefined {
+  of(request: RequestHead): User | undefined {
     return this.#byRequest.get(request)
   }
 
   /** Names the user of a new request, and finds its limits. */
-  identify(request: IncomingMessage, { publicKey, token, account }: ProvedUser): User {
+  identify(request: RequestHead, { publicKey, token, account }: ProvedUser): User {
     const quotas = quotasOf(token)
     const { total, guests, accounts, addresses } = getOrAdd(this.#limits, token, () => ({
       total: { perSecond: token.perSecond ?? 0, isShared: true },
@@ -95,8 +89,8 @@ export class Users {
     const { rate, disk } = isGuest
       ? guests
       : remember(accounts, holder, () => limitsOf(token, quotas.account, 'this user', false))
-    const source = account ?? networkOf(request.socket.remoteAddress)
-    const caller: Caller = [token.name, isGuest ? GUESTS : 'customers', source, publicKey]
+    const visitor = account ?? networkOf(request.socket.remoteAddress)
+    const caller = userCaller(token.name, isGuest ? 'guests' : 'customers', visitor, publicKey)
     const charge = (count = 1, bytes = 0) => {
       const charges: Charge[] = [
         [rate, count],
@@ -106,7 +100,7 @@ export class Users {
       // With open sign-up, each new key would otherwise bring its own quota for large transactions.
       if (!isGuest && account === undefined && bytes > USER_LIMITS.ordinaryBytes) {
         const create = () => diskLimit(quotas.account, 'the group of users without a ticket at this address', true)
-        charges.push([remember(addresses, source, create), bytes - USER_LIMITS.ordinaryBytes])
+        charges.push([remember(addresses, visitor, create), bytes - USER_LIMITS.ordinaryBytes])
       }
       return this.#rateLimiter.chargeAll(caller, charges)
     }
@@ -114,10 +108,7 @@ export class Users {
       publicKey,
       grants,
       caller,
-      payer: [token.name, holder],
-      account,
-      isGuest,
-      ...(token.perSecond && { visitor: isGuest || account !== undefined ? caller.slice(0, -1) : caller }),
+      payer: { token: token.name, holder },
       quota: isGuest ? quotas.guests : quotas.account,
       charge,
       recentSenders: this.#recentSenders,

@@ -6,13 +6,14 @@
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { API_LIMITS } from '../../contract/api-constants.js'
-import { type Caller, FairPool, type Hold } from '../../system/fair-shares.js'
-import { type Shares, sharesOf } from '../../system/process-limits.js'
-import { Tally } from '../../system/tally.js'
-import { isLinkTarget } from '../links/accept-incoming-connections.js'
-import { remoteEndpointOf } from '../links/link-tls.js'
-import { strangerAt } from './caller.js'
+import { invariant } from '../../../base/errors.js'
+import { API_LIMITS } from '../../../contract/api-constants.js'
+import { type Caller, strangerAt } from '../../../system/caller.js'
+import { FairPool } from '../../../system/fair-shares.js'
+import { type Shares, sharesOf } from '../../../system/process-limits.js'
+import { Tally } from '../../../system/tally.js'
+import { isLinkTarget } from '../../links/accept-incoming-connections.js'
+import { remoteEndpointOf } from '../../links/link-tls.js'
 
 /** The connections of one server, or of all servers of a process, which share its descriptors. */
 class ConnectionPool {
@@ -36,14 +37,14 @@ class Connection {
   /** The response to the latest request, until it has been sent. */
   response: ServerResponse | undefined
   #caller: Caller
-  /** Empty while a new connection can displace this one. */
-  #holds: Hold[] = []
+  /** Gives up the place of each kept request. While it is empty, the connection can be displaced. */
+  readonly #kept = new Set<() => void>()
 
   constructor(
     private readonly socket: Socket,
     private pools: readonly ConnectionPool[],
   ) {
-    this.#caller = strangerAt(socket)
+    this.#caller = strangerAt(socket.remoteAddress)
     for (const pool of pools) pool.size++
     this.#count(1)
   }
@@ -54,31 +55,26 @@ class Connection {
   }
 
   set caller(caller: Caller) {
-    if (caller.every((name, level) => name === this.#caller[level])) return
+    if (caller.names.every((name, level) => name === this.#caller.names[level])) return
     this.#count(-1)
     this.#caller = caller
     this.#count(1)
   }
 
-  /** Until its response is sent, it gives way only to a caller who holds less. Throws `BUSY`. */
-  keep(method = ''): void {
-    this.release()
-    // A caller's reads must not lock out its own writes.
-    const caller: Caller = [...this.#caller, method]
+  /**
+   * Counts an open request, which gives way only to a caller who holds less. Throws `BUSY`. Returns
+   * the function that ends the count, and does nothing when it is called again.
+   */
+  keep(caller: Caller): () => void {
     for (const { kept } of this.pools) kept.makeRoom(caller, 1)
+    const holds = this.pools.map(({ kept }) => kept.open({ caller, evict: () => this.close() }).add(1))
+    const leave = () => {
+      for (const hold of holds) hold.end()
+      if (this.#kept.delete(leave)) this.#count(1)
+    }
     this.#count(-1)
-    this.#holds = this.pools.map(({ kept }) => kept.open({ caller, evict: () => this.close() }).add(1))
-  }
-
-  /** The number of kept requests at its server from the callers with these first names. */
-  countKept(names: readonly string[]): number {
-    return this.pools[0]?.kept.heldBy(names) ?? 0
-  }
-
-  release(): void {
-    if (this.#holds.length === 0) return
-    for (const hold of this.#holds.splice(0)) hold.end()
-    this.#count(1)
+    this.#kept.add(leave)
+    return leave
   }
 
   close(): void {
@@ -87,16 +83,19 @@ class Connection {
   }
 
   forget(): void {
-    this.release()
+    for (const leave of this.#kept) leave()
     this.#count(-1)
-    for (const pool of this.pools) pool.size--
+    for (const pool of this.pools) {
+      pool.size--
+      invariant(pool.displaceable.amount <= pool.size, 'a closed connection is still counted')
+    }
     this.pools = []
   }
 
   #count(change: 1 | -1): void {
-    if (this.#holds.length > 0) return
+    if (this.#kept.size > 0) return
     for (const { displaceable } of this.pools) {
-      const { items } = displaceable.add(this.#caller, change)
+      const { items } = displaceable.add(this.#caller.names, change)
       if (change > 0) items.add(this)
       else items.delete(this)
     }
@@ -107,9 +106,7 @@ let ofProcess: ConnectionPool | undefined
 const bySocket = new WeakMap<Socket, Connection>()
 
 /** Returns undefined if the request's server has no limit. */
-export function connectionOf({
-  socket,
-}: IncomingMessage): Pick<Connection, 'caller' | 'keep' | 'countKept' | 'release'> | undefined {
+export function connectionOf({ socket }: { socket: Socket }): Pick<Connection, 'caller' | 'keep'> | undefined {
   return bySocket.get(socket)
 }
 
@@ -126,7 +123,6 @@ export function limitConnections(
     const connection = bySocket.get(socket) ?? byEndpoint.get(remoteEndpointOf(socket))
     if (!connection) return undefined
     bySocket.set(socket, connection)
-    connection.release()
     connection.usedAt = performance.now()
     connection.response = response
     return connection
@@ -145,9 +141,7 @@ export function limitConnections(
   server.on('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
     const connection = begin(socket, response)
     response.once('finish', () => {
-      if (connection?.response !== response) return
-      connection.response = undefined
-      connection.release()
+      if (connection?.response === response) connection.response = undefined
     })
   })
   server.on('upgrade', ({ socket, url = '' }: IncomingMessage) => {

@@ -5,9 +5,10 @@ import { createServer, type IncomingMessage } from 'node:http'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { present } from '../../../src/lib/base/errors.js'
-import { connectionOf, limitConnections } from '../../../src/lib/node/api/connection-limit.js'
-import { MIN_DESCRIPTORS, sharesOf } from '../../../src/lib/system/process-limits.js'
+import { present } from '../../../../src/lib/base/errors.js'
+import { connectionOf, limitConnections } from '../../../../src/lib/node/api/admission/connection-limit.js'
+import { serviceCaller, userCaller } from '../../../../src/lib/system/caller.js'
+import { MIN_DESCRIPTORS, sharesOf } from '../../../../src/lib/system/process-limits.js'
 
 const MIB = 2 ** 20
 const UPGRADE = 'Connection: Upgrade\r\nUpgrade: websocket'
@@ -21,9 +22,10 @@ async function smallServer() {
       present(connectionOf(request), 'a connection'),
       String(request.url).split('/'),
     ]
-    if (name) connection.caller = name === 'visitor' ? ['page', 'guests', 'address', 'key'] : [name]
+    if (name)
+      connection.caller = name === 'visitor' ? userCaller('page', 'guests', 'address', 'key') : serviceCaller(name)
     try {
-      if (isKept) connection.keep()
+      if (isKept) connection.keep(connection.caller)
     } catch (error) {
       assert.match(String(error), 'limit of 3 open requests')
     }

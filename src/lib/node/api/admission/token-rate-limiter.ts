@@ -1,9 +1,10 @@
 /** Enforces the rate limit of each token. A count restarts when the access file is reloaded. */
 
-import { getOrAdd } from '../../base/collections.js'
-import { type Caller, RecentUse } from '../../system/fair-shares.js'
-import { HttpError } from './request-validation.js'
-import type { KnownToken } from './token-file.js'
+import { getOrAdd } from '../../../base/collections.js'
+import type { Caller } from '../../../system/caller.js'
+import { RecentUse } from '../../../system/fair-shares.js'
+import { HttpError } from '../request-validation.js'
+import type { KnownToken } from '../token-file.js'
 
 /** A token may use its allowance for this many milliseconds in a single burst. */
 const BURST_MS = 1000
