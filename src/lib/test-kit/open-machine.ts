@@ -45,7 +45,7 @@ export async function openVersion(file: string, initialValues: InitialValues = {
       'BAD_INPUT',
       `${file} keeps its own state, but the test kit and initial values need a keyed state machine; test it with openMachine(file)`,
     )
-  const entries = await initialEntries(initialValues, name)
+  const entries = await initialEntries(initialValues, name, file)
   const code = await readMachineCode(name, file)
   const machine = await (code.sandbox
     ? openInSharedSandbox(code)

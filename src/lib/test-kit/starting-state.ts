@@ -4,7 +4,9 @@ import { toHex, utf8 } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { digestOf } from '../base/hash.js'
 import { readInitialValues } from '../cli/read-initial-values.js'
+import { withAppEntries } from '../cluster/apps/initial-rows.js'
 import { entriesOf } from '../cluster/state-export/initial-values.js'
+import { openInSharedSandbox } from '../execution/keyed/shared-sandbox.js'
 import type { StoredEntry } from '../machines/keyed-state-machine.js'
 
 /** The path of a file for `--initial-values`, or each key with its value. */
@@ -19,8 +21,11 @@ export function publicKeyOf(user: string): string {
 }
 
 /** Validates the values as `cluster up` does. Throws `BAD_INPUT` or `NOT_FOUND`. */
-export async function initialEntries(values: InitialValues, machine: string): Promise<StoredEntry[]> {
-  if (typeof values !== 'string')
-    return Object.keys(values).length === 0 ? [] : entriesOf({ file: 'initialValues', json: values }, machine)
-  return entriesOf(await readInitialValues(values, async (name) => publicKeyOf(basename(name, '.pub.json'))), machine)
+export async function initialEntries(values: InitialValues, machine: string, file: string): Promise<StoredEntry[]> {
+  if (typeof values !== 'string' && Object.keys(values).length === 0) return []
+  const given =
+    typeof values === 'string'
+      ? await readInitialValues(values, async (name) => publicKeyOf(basename(name, '.pub.json')))
+      : { file: 'initialValues', json: values }
+  return entriesOf(await withAppEntries(given, machine, file, openInSharedSandbox), machine)
 }

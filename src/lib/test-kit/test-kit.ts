@@ -5,6 +5,7 @@ import type { Json } from '../base/canonical-json.js'
 import { MusigError } from '../base/errors.js'
 import { parseExactly } from '../base/json-depth.js'
 import { jsonPayload } from '../client/submitting/submit-new.js'
+import { checkingLayout } from '../cluster/apps/check-layout.js'
 import { checkDataVersion } from '../cluster/reconfiguration/check-data-version.js'
 import { entriesOf } from '../cluster/state-export/initial-values.js'
 import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
@@ -12,6 +13,7 @@ import { EPOCH_KEY, normalizeKeys } from '../core/model/dependency-keys.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { defaultExpiry } from '../core/model/retention.js'
 import { type Transaction, transactionId } from '../core/model/transaction.js'
+import { openInSharedSandbox } from '../execution/keyed/shared-sandbox.js'
 import type { DryRunResult, Task } from '../execution/machine-runtime.js'
 import { runsMigration } from '../execution/versions/data-version.js'
 import { migratedEntries, oldStateIn } from '../execution/versions/migrate-entries.js'
@@ -114,6 +116,11 @@ export class TestKit {
     const transaction = deps === 'auto' ? this.#withFoundKeys(unkeyed) : signed(unkeyed, clientKeys(deps))
     const reason = this.#version.machine.check(transaction)
     return reason === undefined ? this.#execute(transaction).receipt : { ok: false, reason }
+  }
+
+  /** Returns the keys that a key search shows to the sender, in the order of their use. */
+  findKeys(payload: unknown, { as }: Pick<TestSubmitOptions, 'as'> = {}): string[] {
+    return this.#findKeys(this.#newTransaction(payload, as), this.#timeMs)
   }
 
   /**
@@ -337,7 +344,7 @@ async function upgradedEntries(old: OpenVersion, next: OpenVersion, migrates: bo
   const groups: (readonly StoredEntry[])[] = []
   for await (const group of migrates
     ? migratedEntries(next.code, oldStateIn({ entries }, old.name), scratchInMemory)
-    : kept)
+    : checkingLayout(next.code, kept, openInSharedSandbox))
     groups.push(group)
   return groups.flat()
 }

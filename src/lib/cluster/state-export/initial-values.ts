@@ -23,6 +23,7 @@ import { toStoredText, validateStoredEntry } from '../../machines/stored-values.
 import { requireTimerIn } from '../../machines/timers.js'
 import { Keyring, readPublicKey } from '../../node/keys/keyring.js'
 import { readJsonFile } from '../../node/process/config-files.js'
+import { withAppEntries } from '../apps/initial-rows.js'
 import { DEFAULTS } from '../local/start-cluster.js'
 import { timeBoundFields } from '../time-bound.js'
 import { NO_SOURCE_CLUSTER } from './import-state.js'
@@ -73,7 +74,7 @@ export async function withInitialValues<T>(
       'BAD_INPUT',
       `initial values need a keyed state machine, but ${machineFile ?? machine} keeps its own state; choose another --machine`,
     )
-  const entries = entriesOf(values, machine)
+  const entries = entriesOf(await withAppEntries(values, machine, machineFile), machine)
   const header = { machine, digest: toHex(digestOfEntries(entries)), ...ORIGIN }
   const folder = await mkdtemp(join(tmpdir(), 'musig-initial-values-'))
   const file = join(folder, GENESIS_FILE)

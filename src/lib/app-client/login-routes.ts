@@ -1,0 +1,19 @@
+/** What a page and its login server say to each other. Both routes are below one path. */
+import type { Account } from '../app/keys.js'
+
+export const DEFAULT_LOGIN_PATH = '/musig'
+
+/**
+ * Carries the key for which `POST …/ticket` asks. A page of another origin cannot send this header
+ * without CORS permission. It could otherwise enrol its own key with the visitor's cookie.
+ */
+export const PUBLIC_KEY_HEADER = 'musig-public-key'
+
+export const LOGIN_STATUS = { signedOut: 401, keyRefused: 410 }
+
+/** The answer to `GET …/settings`. */
+export interface LoginSettings {
+  manifest: object
+  addresses: string[]
+  account: Account
+}
