@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Json } from '../../src/lib/base/canonical-json.js'
 import { outcomeOf } from '../../src/lib/app/failures.js'
+import type { Json } from '../../src/lib/base/canonical-json.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { TestKit } from '../../src/lib/test-kit/test-kit.js'
 import { freshSeed } from '../fresh-seed.js'
@@ -33,7 +33,10 @@ function assertIndexesMatchRows(kit: TestKit, hasTags: boolean, message: string)
       return [
         [`in:${scope}:note:${id}`, row],
         [`in:${scope}:note.byRank:${`${rank}`.padStart(16, '0')}:${id}`, { id, rank, scope }],
-        ...(hasTags ? tags : []).map((tag): [string, object] => [`in:${scope}:note.byTag:${tag}:${id}`, { id, scope, tags }]),
+        ...(hasTags ? tags : []).map((tag): [string, object] => [
+          `in:${scope}:note.byTag:${tag}:${id}`,
+          { id, scope, tags },
+        ]),
         ...(slug ? [[`in:private:note.bySlug:${slug}`, { id, slug }] as [string, object]] : []),
       ]
     })
