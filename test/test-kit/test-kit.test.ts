@@ -171,4 +171,16 @@ test('what a client has stored under an application without grants never becomes
   }
 })
 
+test('a query that cannot afford its values names them, and says what to change', async () => {
+  const source = `import 'musig:sandbox?steps=20000000'
+export const apply = () => ({ ok: true, result: null })
+export const keysOf = (path) => ({ prefix: 'item:', limit: Number(path) })
+export const query = (path, values) => values.size`
+  const item = (i: number) => [`item:${i}`, { shop: 'north', title: `Ladder ${i}`, deposit: 1000, fee: 150, taken: [] }]
+  const initialValues = Object.fromEntries(Array.from({ length: 1500 }, (_, i) => item(i)))
+  const kit = await TestKit.open(file('items.mjs', source), { initialValues })
+  assert.is(kit.query('1000'), 1000)
+  assert.throws(() => kit.query('1500'), /20000000 steps with the 1500 values .*“limit”.*musig:sandbox\?steps=…'$/)
+})
+
 test.run()
