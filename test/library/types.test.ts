@@ -5,7 +5,7 @@
  */
 // time limit: 300 s
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { appendFileSync, cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
@@ -155,6 +155,28 @@ test('both entries load with the packages that are named as dependencies, and gi
     console.log(Object.keys(all).sort().join())`
   const { stdout, stderr } = await project.node(['--input-type=module', '--eval', script])
   assert.is(stdout.trim(), Object.keys(library).sort().join(), stderr)
+})
+
+test('the Node files of a new project have Node’s globals, and not those of the sandbox', async () => {
+  const folder = join(project.folder, 'counters')
+  cpSync(join(project.installed, 'templates/machine/ts'), folder, { recursive: true })
+  appendFileSync(
+    join(folder, 'src/client.ts'),
+    `export const post = () => fetch('http://localhost', { method: 'POST', body: new URLSearchParams({ a: 'b' }) })
+    // @ts-expect-error: only the sandbox has this function
+    sha256('x')`,
+  )
+  const { stdout, stderr } = await project.node([TSC, '-p', join(folder, 'tsconfig.test.json'), '--noEmit'])
+  assert.is(stdout + stderr, '')
+})
+
+test('the test kit loads neither the command-line framework nor the database', async () => {
+  const script = `
+    import 'musig-paxos/machine-compliance'
+    import { createRequire } from 'node:module'
+    console.log(Object.keys(createRequire(import.meta.url).cache).filter((file) => /oclif|classic-level/.test(file)))`
+  const { stdout, stderr } = await project.node(['--input-type=module', '--eval', script])
+  assert.is(stdout, '[]\n', stderr)
 })
 
 test('no other module of the package can be imported', async () => {

@@ -12,15 +12,9 @@ import { readDurationSeconds } from '../base/time.js'
 import { MACHINE_NAMES } from '../machines/built-in-machines.js'
 import { isBuiltInVersion } from '../machines/state-machine-versions.js'
 import { parseNodes } from './parse-node-names.js'
+import { throwAt } from './parse-yaml.js'
 import { pathOf } from './path-flags.js'
-import {
-  type Field,
-  fieldsToArguments,
-  isEmpty,
-  parseFields,
-  throwAt,
-  withErrorLocation,
-} from './read-flags-from-yaml.js'
+import { type Field, fieldsToArguments, isEmpty, parseFields, withErrorLocation } from './read-flags-from-yaml.js'
 import { nameOf, readTextInput } from './read-input.js'
 import { sinkRelativeTo } from './transaction-sink-flag.js'
 

@@ -3,26 +3,11 @@
  * Errors name the line and the field.
  */
 import { type Interfaces, Parser } from '@oclif/core'
-import {
-  CST,
-  type Document,
-  isAlias,
-  isMap,
-  isNode,
-  isScalar,
-  isSeq,
-  Lexer,
-  LineCounter,
-  type Node,
-  type ParseOptions,
-  parseDocument,
-  type SchemaOptions,
-  visit,
-  Parser as YamlParser,
-} from 'yaml'
+import { type Document, isAlias, isMap, isNode, isScalar, isSeq } from 'yaml'
 import { MusigError } from '../base/errors.js'
-import { excerpt, typedText } from '../base/normalize-user-input.js'
+import { excerpt } from '../base/normalize-user-input.js'
 import { failureOf } from './base-command.js'
+import { parseYaml, plainOf, throwAt } from './parse-yaml.js'
 
 /** A field of a file. */
 export interface Field {
@@ -39,10 +24,6 @@ export interface Field {
   fields(): Field[]
 }
 
-/** The size limit of a YAML file, in characters. The parser is too slow for much larger files. */
-const MAX_CHARACTERS = 1024 * 1024
-/** The maximum nesting depth of lists and maps. */
-const MAX_DEPTH = 64
 /** The key that merges the fields of other maps into a map: `<<: *common`. */
 const MERGE = '<<'
 /** The flags that take a list as one value with commas. */
@@ -51,39 +32,6 @@ const COMMA_LISTS = ['regions', 'archive']
 /** Whether a value is missing or has no entries, as when all its lines are commented out. */
 export function isEmpty(value: unknown): boolean {
   return value === null || (typeof value === 'object' && Object.keys(value).length === 0)
-}
-
-/** Parses a YAML document within the limits. Throws `BAD_INPUT` with the line number. */
-export function parseYaml(text: string, file: string, options: ParseOptions & SchemaOptions) {
-  if (text.length > MAX_CHARACTERS) throwAt(file, `it is longer than ${MAX_CHARACTERS} characters`)
-  checkNesting(text, file)
-  const lineCounter = new LineCounter()
-  const document = parseDocument(text, { ...options, lineCounter, logLevel: 'error' })
-  const lineAt = (offset: number) => `${file}:${lineCounter.linePos(offset).line}`
-  // A caller that sets `stringKeys` checks the names itself, because it may allow a tag on them.
-  const error = document.errors.find(({ code }) => code !== 'NON_STRING_KEY')
-  if (error) {
-    const location = lineAt(error.pos[0])
-    if (error.code === 'MULTIPLE_DOCS')
-      throwAt(location, 'the file has multiple documents; remove the “---” between them')
-    // If the line contains invisible characters, reporting them is clearer than the parser's error.
-    typedText(text.split('\n')[lineCounter.linePos(error.pos[0]).line - 1] ?? '', `${location}: the line`)
-    throw new MusigError('BAD_INPUT', `${location}: ${error.message.split(/ at line |\n/)[0]}`)
-  }
-  // The parser would search the whole document for the anchor of each alias.
-  const anchors = new Map<string, Node>()
-  visit(document, {
-    Value(_, node) {
-      if (node.anchor) anchors.set(node.anchor, node)
-    },
-    Alias(_, alias, ancestors) {
-      const [location, target] = [lineAt(alias.range?.[0] ?? 0), anchors.get(alias.source)]
-      const name = excerpt(alias.source)
-      if (!target) throwAt(location, `the alias *${name} has no anchor; write &${name} before an earlier value`)
-      if (ancestors.includes(target)) throwAt(location, `the alias *${name} is inside the value that it refers to`)
-    },
-  })
-  return { document, lineAt }
 }
 
 /** Parses the top-level fields of a YAML document. Throws `BAD_INPUT` with the line number. */
@@ -114,16 +62,6 @@ export function parseFields(text: string, file: string): Field[] {
   // An empty file is more likely a failed download or export than a wish for the defaults.
   if (document.contents === null) throwAt(file, 'it is empty; it needs fields, as in “name: value”')
   return read(document.contents, file)
-}
-
-/** Rejects deep nesting token by token, before it can exhaust the stack or the memory. */
-function checkNesting(text: string, file: string): void {
-  const parser = new YamlParser()
-  for (const token of new Lexer().lex(text)) {
-    Array.from(parser.next(token))
-    if (parser.stack.filter(CST.isCollection).length > MAX_DEPTH)
-      throwAt(`${file}:${text.slice(0, parser.offset).split('\n').length}`, `it is nested more than ${MAX_DEPTH} deep`)
-  }
 }
 
 /**
@@ -171,11 +109,6 @@ export async function withErrorLocation<T>(location: string, work: () => Promise
   }
 }
 
-/** Throws `BAD_INPUT` with the location in the file. */
-export function throwAt(location: string, problem: string): never {
-  throw new MusigError('BAD_INPUT', `${location}: ${problem}`)
-}
-
 function booleanArgument(name: string, value: unknown, location: string): string {
   if (value !== true) throwAt(location, 'it can only be true; leave it out otherwise')
   return `--${name}`
@@ -213,14 +146,4 @@ function writtenOf(given: unknown, document: Document, location: string): unknow
   return isSeq(node) && Array.isArray(plain)
     ? node.items.map((item, i) => asWritten(item, plain[i]))
     : asWritten(node, plain)
-}
-
-/** Converts a node to a plain value. Throws `BAD_INPUT` with the location. */
-export function plainOf(value: unknown, document: Document, location: string): unknown {
-  try {
-    return isNode(value) ? value.toJS(document) : value
-  } catch (error) {
-    // The value's aliases are expanded too often.
-    return throwAt(location, error instanceof Error ? error.message : 'it cannot be read')
-  }
 }

@@ -3,10 +3,11 @@
 import { dirname } from 'node:path'
 import { isNode, isScalar, type Node, type Scalar, visit, type YAMLSeq } from 'yaml'
 import { survivesParsing } from '../base/detect-ambiguous-json.js'
+import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import { readJsonText } from '../base/text-decoding.js'
 import { GRANTS_PREFIX } from '../machines/grants.js'
-import { parseYaml, plainOf, throwAt, withErrorLocation } from './read-flags-from-yaml.js'
+import { parseYaml, plainOf, throwAt } from './parse-yaml.js'
 import { nameOf, readTextInput } from './read-input.js'
 
 /** Returns a client's public key in hex. A path in `reference` is relative to `folder`. */
@@ -95,7 +96,12 @@ async function readYaml(text: string, file: string, publicKeyOf: (name: string) 
       refuse(node, problem, 'write it in plain digits without needless zeros or commas, or as text, in quotes')
     },
   })
-  for (const node of references) node.value = await withErrorLocation(at(node), () => publicKeyOf(String(node.value)))
+  for (const node of references)
+    node.value = await publicKeyOf(String(node.value)).catch((error: unknown) => {
+      throw error instanceof MusigError
+        ? new MusigError(error.code, `${at(node)}: ${error.message}`, { cause: error })
+        : error
+    })
   // This comes last, because two different references can name the same public key.
   visit(document, {
     Map(_, { items }) {

@@ -5,7 +5,7 @@ import type { Json } from '../base/canonical-json.js'
 import { digestOf } from '../base/hash.js'
 import { readInitialValues } from '../cli/read-initial-values.js'
 import { withAppEntries } from '../cluster/apps/initial-rows.js'
-import { entriesOf } from '../cluster/state-export/initial-values.js'
+import { entriesOf } from '../cluster/state-export/initial-entries.js'
 import { openInSharedSandbox } from '../execution/keyed/shared-sandbox.js'
 import type { StoredEntry } from '../machines/keyed-state-machine.js'
 

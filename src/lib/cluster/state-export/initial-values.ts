@@ -6,33 +6,21 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { compareText, toHex } from '../../base/bytes.js'
+import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { ExportHeader } from '../../contract/state-export.js'
-import { EPOCH_KEY, normalizeKey } from '../../core/model/dependency-keys.js'
 import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { writeExportFile } from '../../execution/state-export-file.js'
 import { checkMachineFile } from '../../execution/state-machine-loader.js'
-import { keyedBuiltIn } from '../../machines/built-in-machines.js'
-import { isGrantsKey, validateGrants } from '../../machines/grants.js'
-import { expandReaders } from '../../machines/initial-grants.js'
 import { digestOfEntries } from '../../machines/keyed-state-digest.js'
-import type { StoredEntry } from '../../machines/keyed-state-machine.js'
-import { hasGrants, isKeyedMachine, newestName } from '../../machines/state-machine-versions.js'
-import { toStoredText, validateStoredEntry } from '../../machines/stored-values.js'
-import { requireTimerIn } from '../../machines/timers.js'
+import { isKeyedMachine, newestName } from '../../machines/state-machine-versions.js'
 import { Keyring, readPublicKey } from '../../node/keys/keyring.js'
 import { readJsonFile } from '../../node/process/config-files.js'
 import { withAppEntries } from '../apps/initial-rows.js'
 import { DEFAULTS } from '../local/start-cluster.js'
 import { timeBoundFields } from '../time-bound.js'
 import { NO_SOURCE_CLUSTER } from './import-state.js'
-
-/** A parsed file of initial values. */
-interface InitialValues {
-  file: string
-  json: unknown
-}
+import { entriesOf, type InitialValues } from './initial-entries.js'
 
 /** The settings of a new cluster that determine its state machine and its genesis state. */
 interface Choices {
@@ -94,36 +82,6 @@ export async function withInitialValues<T>(
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
-}
-
-/** Returns the stored form of the values, in the order of an export. */
-export function entriesOf({ file, json }: InitialValues, machine: string): StoredEntry[] {
-  const refuse = (problem: string) => new MusigError('BAD_INPUT', `${file}: ${problem}`)
-  if (typeof json !== 'object' || json === null || Array.isArray(json) || Object.keys(json).length === 0)
-    throw refuse('it must map at least one key to its value, as in {"admin": "ab12…"} or “admin: ab12…”')
-  if (Reflect.get(json, 'format') === 'musig-state') throw refuse('it is a state export; give it with --genesis')
-  const entries = new Map<string, string>()
-  const given = Object.entries(json)
-  for (const [typed, value] of hasGrants(machine) ? given.flatMap(expandReaders) : given) {
-    const key = normalizeKey(typed, `${file}: the key`)
-    if (key === EPOCH_KEY) throw refuse(`the key “${key}” is reserved`)
-    if (entries.has(key)) throw refuse(`the key “${key}” appears twice, in different spellings; leave one out`)
-    let text: string
-    try {
-      text = toStoredText(value)
-      requireTimerIn(key, text)
-    } catch (error) {
-      throw error instanceof TypeError ? refuse(`“${key}”: ${error.message}`) : error
-    }
-    const problem =
-      validateStoredEntry(key, text) ??
-      (isGrantsKey(key) && hasGrants(machine) ? validateGrants(key, value) : undefined)
-    if (problem !== undefined) throw refuse(problem)
-    const misfit = keyedBuiltIn(machine)?.validateEntry?.(key, text)
-    if (misfit !== undefined) throw refuse(`${misfit}; correct it, or give your own state machine with --machine`)
-    entries.set(key, text)
-  }
-  return [...entries].sort(([a], [b]) => compareText(a, b))
 }
 
 /**
