@@ -157,6 +157,21 @@ test('both entries load with the packages that are named as dependencies, and gi
   assert.is(stdout.trim(), Object.keys(library).sort().join(), stderr)
 })
 
+test('Node gets every entry from bundles, which share MusigError with the separate modules', async () => {
+  const { exports } = JSON.parse(readFileSync(join(project.installed, 'package.json'), 'utf8'))
+  const entries = Object.keys(exports).filter((entry) => !entry.endsWith('.json'))
+  const script = `
+    import { MusigError } from ${JSON.stringify(join(project.installed, 'dist/index.js'))}
+    for (const entry of ${JSON.stringify(entries)}) {
+      const name = 'musig-paxos' + entry.slice(1)
+      if (!import.meta.resolve(name).includes('/dist/node/')) console.log(name, 'is not bundled')
+      const bundled = await import(name)
+      if ((bundled.MusigError ?? MusigError) !== MusigError) console.log(name, 'has another MusigError')
+    }`
+  const { stdout, stderr } = await project.node(['--input-type=module', '--eval', script])
+  assert.is(stdout + stderr, '')
+})
+
 test('the Node files of a new project have Node’s globals, and not those of the sandbox', async () => {
   const folder = join(project.folder, 'counters')
   cpSync(join(project.installed, 'templates/machine/ts'), folder, { recursive: true })
