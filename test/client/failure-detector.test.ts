@@ -81,6 +81,31 @@ test('checks back off only while a large cluster is unresponsive as a whole', as
   assert.equal(await pausesWith(16, false), [2, 2])
 })
 
+test('the first check comes early, but its probe gets the whole interval', async () => {
+  const timersAndProbe = async (everyMs: number) => {
+    const probes: number[] = []
+    const detector = new FailureDetector<string>(async (_, timeoutMs) => probes.push(timeoutMs) > 0)
+    const timers = mock.method(globalThis, 'setTimeout', (ring: () => void) => void (probes.length === 0 && ring()))
+    const { end } = detector.wait('a', ['b'], everyMs)
+    await nextTurn()
+    end()
+    timers.mock.restore()
+    return [...timers.mock.calls.map((call) => call.arguments[1]), ...probes]
+  }
+  assert.equal(await timersAndProbe(1000), [500, 1000, 1000])
+  assert.equal(await timersAndProbe(300), [300, 300, 300])
+})
+
+test('a failover does not wait for the probe of a second silent signer', async () => {
+  const detector = new FailureDetector<string>((place) =>
+    place === 'b' ? new Promise(() => {}) : Promise.resolve(place === 'c'),
+  )
+  const { signal, end } = detector.wait('a', ['b', 'c'], 1)
+  await later(5 * EVERY_MS)
+  end()
+  assert.ok(signal.aborted)
+})
+
 test('a thousand waiting callers cause as many probes as one, and no callers cause no probes', async () => {
   const { of, looks } = lookout(new Set(['a', 'b']))
   const waits = Array.from({ length: 1000 }, () => of.wait('a', ['b'], EVERY_MS))

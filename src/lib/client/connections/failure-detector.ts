@@ -14,6 +14,11 @@ const MAX_ALTERNATIVES = 3
  */
 const BACKOFF_INTERVALS = 10
 const MAX_BACKOFF_MS = 3_000
+/**
+ * The first check comes after half of the interval, but not before this many milliseconds. Its probe
+ * gets the full interval, so an endpoint that is merely slow is left no more readily.
+ */
+const MIN_FIRST_CHECK_MS = 300
 
 /** The requests that wait for one endpoint. */
 interface EndpointWaits<Endpoint> {
@@ -61,7 +66,7 @@ export class FailureDetector<Endpoint> {
     this.#waits.set(endpoint, waits)
     if (others.length > 0 && everyMs < waits.everyMs) {
       waits.everyMs = everyMs
-      this.#scheduleCheck(endpoint, waits)
+      this.#scheduleCheck(endpoint, waits, Math.min(everyMs, Math.max(MIN_FIRST_CHECK_MS, everyMs / 2)))
     }
     return {
       signal: controller.signal,
@@ -80,9 +85,9 @@ export class FailureDetector<Endpoint> {
     for (const { all } of [...this.#waits.values()]) for (const controller of [...all.keys()]) controller.abort()
   }
 
-  #scheduleCheck(endpoint: Endpoint, waits: EndpointWaits<Endpoint>, backoffMs = 0): void {
+  #scheduleCheck(endpoint: Endpoint, waits: EndpointWaits<Endpoint>, delayMs: number): void {
     clearTimeout(waits.timer)
-    waits.timer = setTimeout(() => void this.#check(endpoint, waits), waits.everyMs + backoffMs)
+    waits.timer = setTimeout(() => void this.#check(endpoint, waits), delayMs)
   }
 
   async #check(endpoint: Endpoint, waits: EndpointWaits<Endpoint>): Promise<void> {
@@ -94,12 +99,12 @@ export class FailureDetector<Endpoint> {
     const stride = Math.ceil(all.length / MAX_ALTERNATIVES)
     const turn = waits.turn++
     const others = all.filter((_, i) => (i + turn) % stride === 0)
-    const isAnotherResponsive = (await Promise.all(others.map((other) => this.#probe(other, everyMs)))).includes(true)
+    const isAnotherResponsive = await isAnyTrue(others.map((other) => this.#probe(other, everyMs)))
     waits.isAllUnresponsive = !isResponsive && !isAnotherResponsive
     if (isAnotherResponsive) for (const [controller] of waiting) controller.abort()
     const isOverloaded = waits.isAllUnresponsive && isLargeCluster({ n: all.length + 1 })
     const backoffMs = isOverloaded ? Math.min(BACKOFF_INTERVALS * everyMs, MAX_BACKOFF_MS) : 0
-    if (waits.all.size > 0) this.#scheduleCheck(endpoint, waits, backoffMs)
+    if (waits.all.size > 0) this.#scheduleCheck(endpoint, waits, waits.everyMs + backoffMs)
   }
 
   #probe(endpoint: Endpoint, timeoutMs: number): Promise<boolean> {
@@ -108,4 +113,12 @@ export class FailureDetector<Endpoint> {
     this.#probes.set(endpoint, probe)
     return probe
   }
+}
+
+/** Resolves with the first true, so that a second silent endpoint does not delay the failover. */
+function isAnyTrue(outcomes: readonly Promise<boolean>[]): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const noted = outcomes.map(async (outcome) => (await outcome) && resolve(true))
+    Promise.all(noted).then(() => resolve(false), reject)
+  })
 }
