@@ -1,0 +1,95 @@
+// runs in CI
+/** A root signer keeps padded votes out of the records, as long as it has a quorum without them (ROOT-8). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
+import { encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import { HOP_MS, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
+
+const ROOT = 0
+const INVENTED = Array.from({ length: 900 }, (_, i) => `${i}`.padStart(64, 'e'))
+
+type Padding = (view: ArrivalView, executed: readonly string[]) => ArrivalView
+
+const listing = (view: ArrivalView, ids: readonly string[]) => ({
+  ...view,
+  pending: [...new Set([...view.pending, ...ids])].sort(),
+})
+const inventing: Padding = (view) => listing(view, INVENTED)
+
+function pad(cluster: SmallCluster, signers: readonly number[], padding: Padding): void {
+  const executed = cluster.orderAt(ROOT)
+  for (const signer of signers) {
+    const { voter } = present(cluster.signers[signer], 'a signer').components
+    const withVerdict = voter.withVerdict.bind(voter)
+    voter.withVerdict = (batch, view) => withVerdict(batch, view && padding(view, executed))
+  }
+}
+
+/** Decides batches one after the other, and returns the most bytes that the root signer stored for one. */
+function storedBytes(cluster: SmallCluster, batches: number): number {
+  const codec = recordCodec(cluster.manifest.clusterId)
+  const records = present(cluster.records[ROOT], 'the records')
+  const sizes = Array.from({ length: batches }, () => {
+    const before = records.length
+    assert.ok(cluster.settle(cluster.propose(ROOT, ['k']).id))
+    return records.slice(before).reduce((sum, record) => sum + encodeRecord(codec, record).length, 0)
+  })
+  return Math.max(...sizes)
+}
+
+/** The last signer is slow, so that the padded votes always belong to the first quorum. */
+function clusterOf(options: SmallClusterOptions): SmallCluster {
+  const delay: SmallCluster['delay'] = ({ from }) => (from === options.n - 1 ? 2 * HOP_MS : HOP_MS)
+  return new SmallCluster({ tolerance: '1/3', fanout: options.n - 1, delay, ...options })
+}
+
+function assertSmall(cluster: SmallCluster, signers: readonly number[], padding: Padding, batches = 3): void {
+  const healthy = storedBytes(cluster, 1)
+  pad(cluster, signers, padding)
+  const attacked = storedBytes(cluster, batches)
+  // The lock round alone takes up to six times the bytes of the fast path.
+  assert.ok(attacked < 7 * healthy, `${attacked} bytes instead of ${healthy}`)
+  assert.equal(cluster.sentOf('timeout'), [])
+}
+
+test('invented batches are not stored, with any tolerance', () => {
+  assertSmall(clusterOf({ n: 4 }), [1], inventing)
+  assertSmall(clusterOf({ n: 7 }), [1, 2], inventing)
+  assertSmall(clusterOf({ n: 5, tolerance: '1/2', deltaMs: 20 }), [1], inventing)
+})
+
+test('neither are long executed batches, whether a vote lists them or states a low height', () => {
+  const paddings: Padding[] = [listing, (view) => ({ ...view, heights: new Map([['k', 1]]) })]
+  for (const padding of paddings) {
+    const cluster = clusterOf({ n: 4 })
+    storedBytes(cluster, 60)
+    assertSmall(cluster, [1], padding, 1)
+  }
+})
+
+test('in a deep tree, the root signer gets the honest votes that were aggregated with a padded one', () => {
+  assertSmall(clusterOf({ n: 7, fanout: 2 }), [1, 2], inventing, 8)
+})
+
+test('a padded vote counts if the quorum needs it', () => {
+  for (const isSilent of [false, true]) {
+    const cluster = clusterOf({ n: 4 })
+    if (isSilent) cluster.delay = ({ from }) => (from === 3 ? undefined : HOP_MS)
+    else cluster.crash(3)
+    pad(cluster, [1], inventing)
+    const { id } = cluster.propose(ROOT, ['k'])
+    assert.ok(cluster.runUntil(() => cluster.orderAt(ROOT).includes(id), isSilent ? 1000 : 6 * HOP_MS))
+    assert.equal(cluster.sentOf('timeout'), [])
+  }
+})
+
+test('if more votes look padded than signers may be faulty, the root signer itself is behind, and does not wait', () => {
+  const cluster = clusterOf({ n: 4 })
+  pad(cluster, [1, 2], (view) => listing(view, INVENTED.slice(0, 20)))
+  const { id } = cluster.propose(ROOT, ['k'])
+  assert.ok(cluster.runUntil(() => cluster.sentOf('fetch').length + cluster.sentOf('order', id).length > 0, 2 * HOP_MS))
+})
+
+test.run()
