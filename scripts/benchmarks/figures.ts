@@ -15,6 +15,7 @@ import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, writ
 import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { packageFolder } from '../../src/lib/system/package-folder.js'
+import { badDaysTable } from './figures/bad-days.js'
 import { type Load, loadsOf, METHOD, TRIAL_METHOD } from './figures/loads.js'
 import { describeApplicationSetup, describeServiceSetup, describeSetup, etcdVersion } from './figures/setup.js'
 import { type Part, tableOf, withFigures } from './figures/tables.js'
@@ -82,9 +83,12 @@ mkdirSync(dirname(RESULTS), { recursive: true })
 if (isTrial) copyFileSync(PAGE, TRIAL_PAGE)
 if (isSelected(WIDE_AREA)) {
   console.log(`${WIDE_AREA.name}, in one-way delays`)
-  const [table, file] = [await wideAreaTable(isTrial), isTrial ? TRIAL_PAGE : PAGE]
-  console.log(table)
-  writeFileSync(file, withSection(readFileSync(file, 'utf8'), WIDE_AREA.name, table))
+  const file = isTrial ? TRIAL_PAGE : PAGE
+  for (const [section, measure] of Object.entries({ [WIDE_AREA.name]: wideAreaTable, 'bad-days': badDaysTable })) {
+    const table = await measure(isTrial)
+    console.log(table)
+    writeFileSync(file, withSection(readFileSync(file, 'utf8'), section, table))
+  }
 }
 
 const interruption = new AbortController()

@@ -23,7 +23,6 @@ const TIMEOUT_MS = 60_000
 export interface WideAreaFigures {
   healthy: number[]
   withheld: number[]
-  oneDown: number[]
   /** The messages that the root signer sends for a write in the healthy cluster. */
   messages: { ordering: number; results: number }
 }
@@ -52,7 +51,7 @@ export async function measureWideArea(n: number, fanout?: Fanout): Promise<WideA
   const tolerance = parseTolerance(TOLERANCE)
   const { tree, treeBytes } = treeFields('random', fanout ?? defaultFanout(n, tolerance))
   const settings = { n, tolerance: TOLERANCE, fanout: tree.fanout, treeBytes, timing: deploymentTiming(DELAY_MS) }
-  const figures: WideAreaFigures = { healthy: [], withheld: [], oneDown: [], messages: { ordering: 0, results: 0 } }
+  const figures: WideAreaFigures = { healthy: [], withheld: [], messages: { ordering: 0, results: 0 } }
   await scenario({ ...settings, lateShare: 1, retentionSeconds: 0 }, async (s) => {
     const { network } = s.cluster
     await s.advance(20 * DELAY_MS)
@@ -70,12 +69,7 @@ export async function measureWideArea(n: number, fanout?: Fanout): Promise<WideA
     network.tamper = (from, _, message) =>
       faulty.includes(from) && /^certificate$|result-share$/.test(message.type) ? undefined : message
     figures.withheld = await timeWrites(s)
-
     network.tamper = undefined
-    await s.expectCaughtUp()
-    await s.stop(n - 1)
-    await s.advance(PAUSE_MS)
-    figures.oneDown = await timeWrites(s)
   })
   return figures
 }
@@ -85,12 +79,12 @@ const ROWS: readonly [n: number, fanout?: Fanout][] = [[4], [10], [10, 2], [31, 
 /** Measures the table of docs/performance.md. A trial has only its first row. */
 export async function wideAreaTable(isTrial = false): Promise<string> {
   const lines = [
-    '| Signers | `--fanout` | Healthy | One down | f withhold | Messages for ordering | Messages for results |',
-    '| --: | --- | --: | --: | --: | --: | --: |',
+    '| Signers | `--fanout` | Healthy | f withhold | Messages for ordering | Messages for results |',
+    '| --: | --- | --: | --: | --: | --: |',
   ]
   for (const [n, fanout] of isTrial ? ROWS.slice(0, 1) : ROWS) {
-    const { healthy, oneDown, withheld, messages } = await measureWideArea(n, fanout)
-    const medians = [healthy, oneDown, withheld].map((delays) => quantile(delays, 0.5).toFixed(1))
+    const { healthy, withheld, messages } = await measureWideArea(n, fanout)
+    const medians = [healthy, withheld].map((delays) => quantile(delays, 0.5).toFixed(1))
     lines.push(`| ${[n, fanout ?? 'default (flat)', ...medians, messages.ordering, messages.results].join(' | ')} |`)
   }
   return lines.join('\n')

@@ -86,6 +86,8 @@ test('SYNC-3: a coordinator first asks the signers whose votes list a predecesso
     attack.arrive(hidden, [keeper])
     attack.arrive(target, honest)
     assert.ok(cluster.runUntil(() => cluster.sentOf('promise', target.id).length === 2))
+    // The coordinator would not wait for the promise of a silent root signer (TIMEOUT-17).
+    cluster.inject(liar, coordinator, { type: 'heads-request', heights: new Map() })
     cluster.run(HOP_MS)
     const promise = attack.promise(liar, target, 1, [hidden])
     cluster.inject(liar, coordinator, { type: 'promise', batchId: target.id, ballot: 1, promise })
