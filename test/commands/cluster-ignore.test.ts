@@ -1,7 +1,7 @@
 // runs in CI
 // time limit: 240 s
 /** `cluster ignore` in a deployment, where each signer has its own token. The signers run in this process. */
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -121,6 +121,31 @@ test('in a local cluster all others get the order, which follows its signer to a
       epoch === 1 && /"signer":5,"by":\[1,2,3,4\],"until":"[^"]+","isSkipped":false/.test(JSON.stringify(disruption))
     )
   })
+})
+
+test('an ignored signer fails its health check, and is heard again when another one loses its store', async () => {
+  const lossy = new Bench()
+  const run = async (...args: string[]) => (await lossy.here(args)).stdout
+  await run('cluster', 'up', '-n', '4', '--tolerance', '1/3', '--retention', '1d', '--pack', '1')
+  try {
+    await run('cluster', 'ignore', '3')
+    const { signers } = JSON.parse(await run('cluster', 'status', '--json'))
+    await until('signer 3 is unhealthy', async () => (await fetch(new URL('/healthz', signers[3].url))).status === 503)
+    assert.match(await run('cluster', 'status'), 'signer 3 is ignored')
+    await run('cluster', 'kill', '2')
+    rmSync(join(lossy.home, 'clusters/default/signers/2/store'), { recursive: true })
+    const restart = await lossy.here(['cluster', 'restart', '2', '--accept-lost-history'])
+    assert.not.match(restart.stdout + restart.stderr, 'accept-fork-risk')
+    await until('signer 2 votes in the next epoch, and signer 3 is ignored again', async () => {
+      const status = JSON.parse(await run('cluster', 'status', '--json'))
+      return (
+        status.epoch > 0 && status.ready && status.signers[2].state === 'ready' && status.signers[0].ignoring[0] === 3
+      )
+    })
+  } finally {
+    await run('cluster', 'down')
+    lossy.remove()
+  }
 })
 
 test.run()

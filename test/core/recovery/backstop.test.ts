@@ -113,14 +113,28 @@ test('STALL-2: an order is skipped while the quorum needs its signer, and has no
   cluster.ignore(0, 3, 9000)
   cluster.crash(2)
   cluster.run(4000)
-  assert.equal([stateOf(cluster).ignored, stateOf(cluster).skippedOrders], [[], [3]])
+  assert.equal([stateOf(cluster).ignored, stateOf(cluster).skippedMutes], [[], [3]])
   cluster.restart(2)
-  assert.equal([stateOf(cluster).ignored, stateOf(cluster).skippedOrders], [[{ signer: 3, reason: 'order' }], []])
+  assert.equal([stateOf(cluster).ignored, stateOf(cluster).skippedMutes], [[{ signer: 3, reason: 'order' }], []])
   cluster.run(6000)
   assert.ok(signerOf(cluster, 0).connected.has(3))
   const guarded = new SmallCluster({ n: 5, deltaMs: 50 })
   guarded.ignore(0, 3, 5000)
   assert.ok(signerOf(guarded, 0).connected.has(3))
+})
+
+test('STALL-9: an order is skipped while another signer does not vote, unless that lasts only a moment', () => {
+  const cluster = clusterOf(4)
+  cluster.ignore(0, 3, 600_000)
+  const isHeardAfter = (ms: number, nonVoting: number[]) => {
+    cluster.setNonVoting(0, nonVoting)
+    return cluster.runUntil(() => signerOf(cluster, 0).connected.has(3), ms)
+  }
+  assert.not.ok(isHeardAfter(5000, [3]))
+  assert.not.ok(isHeardAfter(2000, [2]))
+  assert.not.ok(isHeardAfter(2000, []))
+  assert.ok(isHeardAfter(4000, [2]))
+  assert.not.ok(isHeardAfter(0, []))
 })
 
 test('STALL-9: an order holds for a while although its signer is the first to link', () => {

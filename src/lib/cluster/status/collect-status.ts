@@ -7,6 +7,7 @@ import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { Client } from '../../client/client.js'
 import { Unauthorized } from '../../client/connections/http-call.js'
+import type { BackstopStatus } from '../../contract/backstop.js'
 import type { MachineStatus } from '../../contract/machine-status.js'
 import type {
   Brief,
@@ -20,6 +21,7 @@ import type {
   Wait,
 } from '../../contract/status.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { StateRecoveryProgress } from '../../core/state-loss/state-recovery.js'
 import type { AwaitedBatch } from '../../core/sync/awaited-batches.js'
@@ -82,6 +84,8 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
   oldestWait: Wait | null
   /** The batch for which the signer has waited too long; null if there is none. */
   overdueBatch?: AwaitedBatch | null
+  /** The signers that this one ignores at present on its operator's order, by index. */
+  ignoring?: number[]
   /** The attack strategy; null for an honest signer. */
   lie: string | null
   executed: number | null
@@ -206,6 +210,12 @@ export async function clusterStatus(
   }
 }
 
+/** Returns the manifest indexes of the signers that a signer says it has muted. It may lie. */
+function mutedIn(backstop: BackstopStatus | undefined): number[] {
+  const ignored = Array.isArray(backstop?.ignored) ? backstop.ignored.slice(0, LIMITS.signers) : []
+  return [...new Set(ignored.flatMap((entry) => (entry?.reason === 'order' ? entry.signer : [])))]
+}
+
 async function collectStatus(
   client: Client,
   folder: ClusterFolder,
@@ -243,6 +253,7 @@ async function collectStatus(
         returning: status?.returning ?? null,
         oldestWait: status?.oldestWait ?? null,
         overdueBatch: status?.awaitedBatch ?? null,
+        ignoring: mutedIn(status?.backstop),
         lie: attackOf(signer.index, record)?.strategy ?? null,
         knowsClusterTime: status?.clock?.confirmed ?? null,
         executed: status?.executed ?? null,
@@ -273,6 +284,7 @@ async function collectStatus(
     return {
       ...signer,
       linkProblems,
+      ignoring: signer.ignoring?.flatMap((manifestIndex) => known.get(manifestIndex) ?? []) ?? [],
       seat: manifestIndexes.get(publicKey) ?? null,
       clockSkewMs: medianSkewMs(measured, manifestIndexes.get(publicKey) ?? -1),
       overdueBatch: overdueBatch && isLongWait(manifest, overdueBatch) ? overdueBatch : null,

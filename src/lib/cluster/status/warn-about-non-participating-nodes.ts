@@ -21,6 +21,7 @@ export function nonVotingWarnings(
       : `accept ${what} with: musig cluster restart ${index} ${flags}${clusterFlagSuffix(cluster)}`
   const acceptLoss = (index: number) => accept(index, 'the loss', '--accept-lost-history')
   const acceptRisk = (index: number) => accept(index, 'the risk of a fork', '--accept-lost-history --accept-fork-risk')
+  const lift = ready ? undefined : liftAdvice({ cluster, signers })
   const paused = [
     ...signers.flatMap(({ index, state }) => (state === 'paused' ? [String(index)] : [])),
     ...peers.flatMap(({ index, state }) => (state === 'paused' ? [`peer:${index}`] : [])),
@@ -29,7 +30,7 @@ export function nonVotingWarnings(
   const others = signers.flatMap(({ index, state, returning: recovery, limits }) => {
     if (among?.includes(index) === false) return []
     if (state === 'returns' && (recovery?.stage === 'epoch-check' || recovery?.stage === 'next-epoch')) {
-      const stalled = `but too few others are voting to end this one; bring them back, or else ${acceptRisk(index)}`
+      const stalled = `but too few others are voting to end this one; ${lift ?? `bring them back, or else ${acceptRisk(index)}`}`
       const unconfirmed = recovery.awaits.length > 0 ? ` (not yet confirmed by: ${recovery.awaits.join(', ')})` : ''
       const running =
         recovery.stage === 'epoch-check'
@@ -63,6 +64,18 @@ export function nonVotingWarnings(
       : []
   })
   return among || paused.length === 0 ? others : [pausedLine, ...others]
+}
+
+/**
+ * Advises lifting the operators' orders to ignore signers, if there are any. That is always safe, and
+ * may be all that a cluster without a quorum needs, so it comes before any advice that has a risk.
+ */
+export function liftAdvice({ cluster, signers }: Pick<ClusterStatus, 'cluster' | 'signers'>): string | undefined {
+  const muted = [...new Set(signers.flatMap(({ ignoring = [] }) => ignoring))].sort((a, b) => a - b)
+  if (muted.length === 0) return undefined
+  const own = isRemoteCluster({ signers }) ? ' --at YOUR-SIGNER --token-file ITS-TOKEN' : ''
+  const commands = muted.map((signer) => `musig cluster ignore ${signer} --lift${own}${clusterFlagSuffix(cluster)}`)
+  return `first lift the order to ignore signer ${muted.join(' and signer ')}: ${commands.join(' and ')}`
 }
 
 /** Whether a signer has no known process, locally or on a remote machine. */

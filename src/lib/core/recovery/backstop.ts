@@ -31,7 +31,10 @@ const CHECK_HOPS = 1 / 2
 
 export interface IgnoredSigner {
   readonly signer: number
-  /** `rota` says nothing against the signer, because every signer has its turn. */
+  /**
+   * `order` is the public name of a mute. `rota` says nothing against the signer, because every
+   * signer has its turn.
+   */
   readonly reason: 'order' | 'suspect' | 'rota'
 }
 
@@ -39,11 +42,11 @@ export interface IgnoredSigner {
 export interface BackstopState {
   readonly stall: Stall | undefined
   readonly ignored: readonly IgnoredSigner[]
-  /** The signers that are heard against the operator's order, because the quorum needs them. */
-  readonly skippedOrders: readonly number[]
+  /** The muted signers that are heard, because the quorum needs them. */
+  readonly skippedMutes: readonly number[]
   /** Empty unless there is a stall. */
   readonly suspects: readonly StallSuspect[]
-  /** How often this signer has begun to ignore others without an order, in this epoch and run. */
+  /** How often this signer has begun to ignore others without a mute, in this epoch and run. */
   readonly cuts: number
 }
 
@@ -62,11 +65,12 @@ export function rotaOf(n: number, f: number): number[][] {
 
 export class Backstop {
   readonly #detector: StallDetector
-  readonly #orderedUntil = new Map<number, number>()
+  /** The signers that the operator has muted, which means ordered this signer to ignore. */
+  readonly #mutedUntil = new Map<number, number>()
   #turn: Turn | undefined
   /** The signers of the current cut, which may include this one, and since when. */
   #cut = { signers: '', since: 0 }
-  #state: BackstopState = { stall: undefined, ignored: [], skippedOrders: [], suspects: [], cuts: 0 }
+  #state: BackstopState = { stall: undefined, ignored: [], skippedMutes: [], suspects: [], cuts: 0 }
   #checkedAt = 0
 
   constructor(
@@ -81,24 +85,24 @@ export class Backstop {
     return this.#state
   }
 
-  /** Ignores a signer on the operator's order. A duration of 0 ends that. */
-  order(signer: number, durationMs: number): void {
+  /** Ignores a signer for the operator. A duration of 0 ends that. */
+  mute(signer: number, durationMs: number): void {
     const { manifest, self, now } = this.ctx
     if (!manifest.hasLockRound || signer === self || !manifest.signers[signer]) return
-    this.#orderedUntil.set(signer, now + durationMs)
+    this.#mutedUntil.set(signer, now + durationMs)
     this.#check()
   }
 
-  /** An order applies as soon as a quorum is linked without its signer. */
+  /** A mute applies as soon as a quorum of voting signers is linked without its signer. */
   onLinkChanged(): void {
-    if (this.#orderedUntil.size > 0) this.#check()
+    if (this.#mutedUntil.size > 0) this.#check()
   }
 
   /** Keeps the timer running while there is anything to watch. No message can postpone it. */
   watch(): void {
     const { journal, timers, now, manifest } = this.ctx
     const batches = this.#isEnabled ? journal.undecided.size + journal.waiting.size + this.#detector.waits.size : 0
-    if (batches + this.#orderedUntil.size > 0)
+    if (batches + this.#mutedUntil.size > 0)
       timers.setIfEarlier('backstop', now + CHECK_HOPS * manifest.timing.hopTimeoutMs, () => this.#check())
   }
 
@@ -113,15 +117,15 @@ export class Backstop {
     // A turn can outlast its stall, and others may have begun one before this signer does.
     if (stall) this.ctx.delaysExcusedUntil = now + TURN_TIMEOUTS * manifest.timing.recoveryTimeoutMs
     const suspects = stall ? this.#detector.suspects : []
-    for (const [signer, until] of this.#orderedUntil) if (until <= now) this.#orderedUntil.delete(signer)
-    const ordered = [...this.#orderedUntil.keys()]
-    const cut = this.#keepingQuorum([...because('order', ordered), ...this.#cutOfTurn(stall, suspects)])
+    for (const [signer, until] of this.#mutedUntil) if (until <= now) this.#mutedUntil.delete(signer)
+    const muted = [...this.#mutedUntil.keys()]
+    const cut = this.#keepingQuorum([...because('order', muted), ...this.#cutOfTurn(stall, suspects)])
     const signers = signersOf(cut).join()
     if (signers !== this.#cut.signers) this.#cut = { signers, since: now }
     const ignored = cut.filter(({ signer }) => signer !== self)
-    const skippedOrders = ordered.filter((signer) => !signersOf(ignored).includes(signer))
+    const skippedMutes = muted.filter((signer) => !signersOf(ignored).includes(signer))
     const isNewCut = ignored.some(isAutomatic) && !this.#state.ignored.some(isAutomatic)
-    this.#state = { stall, ignored, skippedOrders, suspects, cuts: this.#state.cuts + Number(isNewCut) }
+    this.#state = { stall, ignored, skippedMutes, suspects, cuts: this.#state.cuts + Number(isNewCut) }
     this.links.ignoreOnly(signersOf(ignored))
     this.#requestBallots(cut.length > 0)
     this.#report(suspects)
@@ -172,11 +176,18 @@ export class Backstop {
     return { cut, endsAt: now + turnMs - (timeMs % turnMs) }
   }
 
-  /** Returns as many of these signers as a linked quorum can do without, the first ones first. */
+  /**
+   * Returns as many of these signers as a linked quorum can do without, the first ones first. A turn
+   * ends by itself. A mute would stop all writes for as long as another signer cannot vote, and a
+   * signer that has lost its store needs the muted one to vote again.
+   */
   #keepingQuorum(wanted: readonly IgnoredSigner[]): IgnoredSigner[] {
     const cut = new Map<number, IgnoredSigner>()
-    for (const one of wanted)
-      if (!cut.has(one.signer) && this.links.hasQuorumWithout([...cut.keys(), one.signer])) cut.set(one.signer, one)
+    for (const one of wanted) {
+      const nonVoting = isAutomatic(one) ? [] : this.links.nonVoting
+      if (!cut.has(one.signer) && this.links.hasQuorumWithout([...cut.keys(), one.signer, ...nonVoting]))
+        cut.set(one.signer, one)
+    }
     return [...cut.values()]
   }
 
@@ -186,7 +197,7 @@ export class Backstop {
    */
   #requestBallots(isCut: boolean): void {
     const { journal, manifest, self, connected, timeoutFactor, now } = this.ctx
-    // An order has no rests. On a slow network, a fixed limit would end every ballot while it lasts.
+    // A mute can last for days. On a slow network, a fixed limit would end every ballot in that time.
     const maxBallotMs = Math.max(
       BALLOT_HOPS * timeoutFactor * manifest.timing.hopTimeoutMs,
       (now - this.#cut.since) / 4,

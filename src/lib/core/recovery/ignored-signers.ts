@@ -40,6 +40,8 @@ export class IgnoredSigners implements LinkListener {
   readonly #backlogs = new Map<number, Backlog>()
   /** When each link last closed, or when this run or epoch began. */
   #closedAt: number[] = []
+  /** The signers that have not said that they vote, and since when. */
+  #nonVotingSince = new Map<number, number>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -67,6 +69,17 @@ export class IgnoredSigners implements LinkListener {
     const backlog = this.#backlogs.get(from)
     if (backlog && !isAlwaysAnswered(message)) backlog.add(message)
     else this.listener.onMessage(from, message)
+  }
+
+  /** Replaces the list of the signers that do not vote, which may include this one. */
+  setNonVoting(signers: readonly number[]): void {
+    this.#nonVotingSince = new Map(signers.map((signer) => [signer, this.#nonVotingSince.get(signer) ?? this.ctx.now]))
+  }
+
+  /** The signers that have not voted for longer than a link may take to open and to announce that. */
+  get nonVoting(): number[] {
+    const since = this.ctx.now - LINKING_HOPS * this.ctx.manifest.timing.hopTimeoutMs
+    return [...this.#nonVotingSince].flatMap(([signer, at]) => (at <= since ? signer : []))
   }
 
   ignores(signer: number): boolean {

@@ -28,7 +28,7 @@ function registerDisruptionMetrics(metrics: Metrics, role: Voting, monitor: Back
   metrics.gauge(
     'musig_skipped_orders',
     'Orders to ignore a signer without which no quorum is linked',
-    () => role.signer.backstop.skippedOrders.length,
+    () => role.signer.backstop.skippedMutes.length,
   )
   const byRoot = (name: string, help: string, read: (usage: RootUsage) => number) =>
     metrics.gaugeBySigner(name, help, 'root', () => role.rootUsage.map((usage) => [usage.signer, read(usage)]))

@@ -1,7 +1,8 @@
 /**
- * Keeps the operator's orders to ignore signers, and passes them to each new protocol core
- * (operating/faults.md, *Shutting a signer out*). They are stored by public key, because an index can
- * belong to another signer in the next epoch.
+ * Keeps the operator's mutes, and passes them to each new protocol core (operating/faults.md,
+ * *Shutting a signer out*). Users know a mute as an "order to ignore a signer", but in this code an
+ * order is the protocol's. Mutes are stored by public key, because an index can belong to another
+ * signer in the next epoch.
  */
 import { join } from 'node:path'
 import { equalBytes, toHex } from '../../base/bytes.js'
@@ -11,19 +12,21 @@ import { type BackstopStatus, type IgnoreResponse, MAX_IGNORE_SECONDS } from '..
 import type { Event } from '../../core/events-and-effects.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
+import type { BackstopState } from '../../core/recovery/backstop.js'
 import type { Replica, ReplicaObserver } from '../../replica/replica.js'
 import type { Voting } from '../../replica/voting/voting.js'
 import { storeError } from '../../storage/store-errors.js'
 import { existsSync } from '../../system/disk.js'
 import { readPrivateFile, writePrivateFile } from '../../system/private-files.js'
+import type { LinkTransport } from '../links/transport.js'
 
 const FILE = 'ignored-signers.json'
-/** So many orders fit into a private file. */
-const MAX_ORDERS = 256
-const ordersCodec = list(object({ publicKey: bytes(48), untilMs: uint() }), MAX_ORDERS)
+/** So many mutes fit into a private file. */
+const MAX_MUTES = 256
+const mutesCodec = list(object({ publicKey: bytes(48), untilMs: uint() }), MAX_MUTES)
 const requestCodec = object({ publicKey: bytes(48), seconds: uint(MAX_IGNORE_SECONDS) })
 
-type StoredOrder = Decoded<typeof ordersCodec>[number]
+type StoredMute = Decoded<typeof mutesCodec>[number]
 
 /** Throws `BAD_INPUT` unless ignoring a signer is only a network delay, which is safe. */
 export function requireIgnorable({ hasLockRound, deltaMs }: Manifest): void {
@@ -35,19 +38,27 @@ export function requireIgnorable({ hasLockRound, deltaMs }: Manifest): void {
   throw new MusigError('BAD_INPUT', `no signer can be ignored, because ${reason}; evict or replace the signer instead`)
 }
 
-export class IgnoreOrders implements ReplicaObserver {
-  #orders: readonly StoredOrder[] = []
+export class Mutes implements ReplicaObserver {
+  #mutes: readonly StoredMute[] = []
   #lastChange: Promise<unknown> = Promise.resolve()
 
-  constructor(private readonly replica: Replica<Voting>) {}
+  /** The backstop's state when the links were last compared with it. */
+  #compared: BackstopState | undefined
+  /** The non-voting signers that the current core knows of. */
+  #nonVoting = ''
 
-  /** Safety does not depend on the orders, so a damaged file must not keep the signer from starting. */
+  constructor(
+    private readonly replica: Replica<Voting>,
+    private readonly transport: () => Pick<LinkTransport, 'isVoting' | 'setMuted'>,
+  ) {}
+
+  /** Safety does not depend on the mutes, so a damaged file must not keep the signer from starting. */
   async load(): Promise<void> {
     if (!existsSync(this.#path)) return
     const latestMs = this.#nowMs + 1000 * MAX_IGNORE_SECONDS
     try {
-      const stored = fromJson(ordersCodec, JSON.parse(await readPrivateFile(this.#path, { loose: true })), FILE)
-      this.#orders = stored.map(({ publicKey, untilMs }) => ({ publicKey, untilMs: Math.min(untilMs, latestMs) }))
+      const stored = fromJson(mutesCodec, JSON.parse(await readPrivateFile(this.#path, { loose: true })), FILE)
+      this.#mutes = stored.map(({ publicKey, untilMs }) => ({ publicKey, untilMs: Math.min(untilMs, latestMs) }))
     } catch (error) {
       this.replica.options.log.error(
         `cannot read ${this.#path}: ${reasonOf(error)}; give the orders again with: musig cluster ignore`,
@@ -57,10 +68,37 @@ export class IgnoreOrders implements ReplicaObserver {
 
   /** A step must not start another one, and no link opens before the microtask has run. */
   recordStep({ type }: Event): void {
-    if (type === 'start') queueMicrotask(() => this.#apply(this.#current))
+    if (type === 'start') {
+      this.#nonVoting = ''
+      queueMicrotask(() => this.#apply(this.#current))
+    }
+    // While there is a mute, the backstop renews its state twice in each hop timeout.
+    const { backstop } = this.replica.role.signer
+    if (backstop === this.#compared) return
+    this.#compared = backstop
+    queueMicrotask(() => this.#compareWithLinks())
   }
 
-  /** Stores and applies the order in a request. Throws `BAD_INPUT` or `STORE_FAILED`. */
+  /**
+   * Tells the muted signers that they get no votes, so that their health checks fail. Tells the core
+   * which signers give none, so that it hears a muted signer when the quorum needs it (STALL-9).
+   */
+  #compareWithLinks(): void {
+    const { role, journal, epochs } = this.replica
+    const { self, backstop } = role.signer
+    const transport = this.transport()
+    const muted = backstop.ignored.flatMap(({ signer, reason }) => (reason === 'order' ? signer : []))
+    transport.setMuted(muted)
+    const isVoting = (signer: number) =>
+      signer === self ? role.passiveState === undefined : transport.isVoting(signer)
+    const hasMutes = muted.length + backstop.skippedMutes.length > 0
+    const nonVoting = hasMutes ? [...journal.manifest.signers.keys()].filter((signer) => !isVoting(signer)) : []
+    if (nonVoting.join() === this.#nonVoting) return
+    this.#nonVoting = nonVoting.join()
+    epochs.driver.setNonVoting(nonVoting)
+  }
+
+  /** Stores and applies the mute in a request. Throws `BAD_INPUT` or `STORE_FAILED`. */
   change(body: unknown): Promise<IgnoreResponse> {
     const change = this.#lastChange.then(() => this.#change(fromJson(requestCodec, body, 'body')))
     this.#lastChange = change.catch(() => undefined)
@@ -92,19 +130,19 @@ export class IgnoreOrders implements ReplicaObserver {
         'BAD_INPUT',
         `${toHex(publicKey)} is not the key of another signer in epoch ${journal.manifest.epoch}; musig cluster status lists the signers`,
       )
-    const order = { publicKey, untilMs: seconds > 0 ? this.#nowMs + 1000 * seconds : 0 }
-    const orders = this.#current.filter((other) => !equalBytes(other.publicKey, publicKey))
-    if (seconds > 0) orders.push(order)
-    if (orders.length > MAX_ORDERS)
-      throw new MusigError('BAD_INPUT', `a signer keeps at most ${MAX_ORDERS} orders; lift one first`)
+    const mute = { publicKey, untilMs: seconds > 0 ? this.#nowMs + 1000 * seconds : 0 }
+    const mutes = this.#current.filter((other) => !equalBytes(other.publicKey, publicKey))
+    if (seconds > 0) mutes.push(mute)
+    if (mutes.length > MAX_MUTES)
+      throw new MusigError('BAD_INPUT', `a signer keeps at most ${MAX_MUTES} orders; lift one first`)
     try {
-      await writePrivateFile(this.#path, `${JSON.stringify(toJson(ordersCodec, orders))}\n`, { replace: true })
+      await writePrivateFile(this.#path, `${JSON.stringify(toJson(mutesCodec, mutes))}\n`, { replace: true })
     } catch (error) {
       throw storeError(`the order cannot be written to ${this.#path}`, error)
     }
-    this.#orders = orders
+    this.#mutes = mutes
     await epochs.settledDriver()
-    this.#apply([order])
+    this.#apply([mute])
     const signer = this.#indexOf(publicKey)
     options.log.warn(
       { ignored: signer, seconds },
@@ -113,13 +151,13 @@ export class IgnoreOrders implements ReplicaObserver {
     return { order: this.status().orders.find((one) => one.signer === signer) ?? null }
   }
 
-  #apply(orders: readonly StoredOrder[]): void {
-    for (const { publicKey, untilMs } of orders)
-      this.replica.epochs.driver.ignore(this.#indexOf(publicKey), Math.max(0, untilMs - this.#nowMs))
+  #apply(mutes: readonly StoredMute[]): void {
+    for (const { publicKey, untilMs } of mutes)
+      this.replica.epochs.driver.mute(this.#indexOf(publicKey), Math.max(0, untilMs - this.#nowMs))
   }
 
-  get #current(): StoredOrder[] {
-    return this.#orders.filter(({ publicKey, untilMs }) => untilMs > this.#nowMs && this.#indexOf(publicKey) >= 0)
+  get #current(): StoredMute[] {
+    return this.#mutes.filter(({ publicKey, untilMs }) => untilMs > this.#nowMs && this.#indexOf(publicKey) >= 0)
   }
 
   #indexOf(publicKey: Uint8Array): number {
