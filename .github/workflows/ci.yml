@@ -16,12 +16,16 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 24]
     # .ci/run installs Debian's packages as root. Without an init process, killed signers stay zombies.
     container:
-      image: node:20-bookworm
+      image: node:${{ matrix.node }}-bookworm
       options: --init --shm-size 1g
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           # The tests of compatibility build earlier releases from the history.
           fetch-depth: 0
