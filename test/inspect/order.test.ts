@@ -33,13 +33,13 @@ arrival position, first at the bottom
 signer    0    1    2    3    4
 
 Decided order: T1 → T3 → T4
-batch  score                         decided by      after
-T1     ███████████┃░░ 80 % · 4 of 5  its votes
-T3     ███████████┃░░ 80 % · 4 of 5  its votes       T1
-T4     ███████████┃░░ 80 % · 4 of 5  its votes       T3
-
-Score: the share of all signers, and the counted votes, that agree on the most
-disputed pair; 4 (the tick) skip phase 3.
+batch  score                                                 after
+T1     ███████████┃░░ 4 of 5 signers agree: decided at once
+T3     ███████████┃░░ 4 of 5 signers agree: decided at once  T1
+T4     ███████████┃░░ 4 of 5 signers agree: decided at once  T3
+Score: the signers whose counted votes agree on the batch’s most disputed pair.
+With 4 (the tick in each bar), a batch is decided at once; with fewer, it needs
+phase 3.
 `
   assert.equal(drawOrderText(seedOrder(), PLAIN), expected.slice(1))
 })

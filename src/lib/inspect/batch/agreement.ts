@@ -21,14 +21,6 @@ export function agreementText({ agreeing, counted, n }: Agreement, path: string 
   return rest > 0 && path === 'slow' && agreeing === counted ? `${others} not counted` : agreement
 }
 
-/**
- * Writes a score as the share of all signers, which is what the threshold applies to. Rounding up
- * could show 100 % although a vote is missing.
- */
-export function percentText(agreeing: number, n: number): string {
-  return `${Math.floor((100 * agreeing) / n)} %`
-}
-
 /** Names the quorum, and the fast quorum if that differs. */
 export function thresholdsText({
   quorum,

@@ -37,8 +37,16 @@ export function orderVerdict(data: OrderData, shape: OrderLayout): Sentence[] {
   return verdictOf(data, `${name}: ${agreementText(agreement, null)}${shortfall}; ${outcome}.`)
 }
 
+/** Says a batch's score and its effect, as in “6 of 7 signers agree: decided at once”. */
+export function scoreText(data: OrderData, batch: OrderBatch): string {
+  const agreeing = scoreVotes(data, batch)
+  const score = `${agreeing} of ${data.n} signers ${agreeing === 1 ? 'agrees' : 'agree'}`
+  const outcomes = { fast: 'decided at once', slow: `decided in ${deciderOf(data, batch)}`, undecided: 'undecided' }
+  return `${batch.votes === 0 ? 'votes not known' : score}: ${outcomes[batch.path]}`
+}
+
 /** Names what decided a batch. */
-export function deciderOf({ hasLockRound }: OrderData, { path, ballot = 0 }: OrderBatch): string {
+function deciderOf({ hasLockRound }: OrderData, { path, ballot = 0 }: OrderBatch): string {
   if (path === 'slow' && ballot > 0) return `ballot ${ballot}`
   if (path === 'slow') return hasLockRound ? 'two more rounds' : 'a second round'
   return path === 'fast' ? 'its votes' : 'undecided'

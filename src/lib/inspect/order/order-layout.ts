@@ -4,7 +4,7 @@
  */
 
 import { getOrAdd } from '../../base/collections.js'
-import { percentText, thresholdsText } from '../batch/agreement.js'
+import { thresholdsText } from '../batch/agreement.js'
 import {
   DIAGRAM_LIMITS,
   type Finding,
@@ -310,12 +310,6 @@ export function rankText({ strength, locked }: OrderRank, data: Pick<OrderData, 
 /** Converts a batch's ordering score from a fraction to a number of votes. */
 export function scoreVotes(data: OrderData, batch: OrderBatch): number {
   return Math.round(batch.score * data.n)
-}
-
-/** Writes a batch's score as a share of all signers, and in counted votes: “77 % · 24 of 24”. */
-export function scoreText(data: OrderData, batch: OrderBatch): string {
-  const agreeing = scoreVotes(data, batch)
-  return batch.votes === 0 ? '–' : `${percentText(agreeing, data.n)} · ${agreeing} of ${batch.votes}`
 }
 
 /** Groups columns with equal arrival orders: signers with a finding first, then by frequency. */

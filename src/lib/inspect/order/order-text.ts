@@ -13,7 +13,7 @@ import type { DiagramLine } from '../drawing/line-diagram.js'
 import { grid, gridWidth, lineColor } from '../drawing/line-diagram-text.js'
 import { signersText } from '../drawing/signer-numbers.js'
 import { bar, count, type Line, paragraph, printLines, shortId } from '../drawing/terminal-formatting.js'
-import { deciderOf, orderVerdict, sentencesAbout } from './order-explanations.js'
+import { orderVerdict, scoreText, sentencesAbout } from './order-explanations.js'
 import {
   type ArrivalColumn,
   arrivalOrders,
@@ -25,7 +25,6 @@ import {
   orderNotes,
   orderTitle,
   positionDiagram,
-  scoreText,
   scoreVotes,
 } from './order-layout.js'
 
@@ -34,6 +33,8 @@ const SHORT_NAME = 4
 /** The widths of a signer's column, of which the first that fits is used. */
 const CELLS = [5, 3, 2]
 const BAR = 14
+/** The heading of the column with the batches that a batch directly follows. */
+const AFTER = 'after'
 /** The width of the signers in front of a listed arrival order. */
 const WHO = 24
 
@@ -47,7 +48,6 @@ export function drawOrderText(data: OrderData, options: TextOptions): Painted {
   const label = (line: DiagramLine) => markOf(shape, line)
   const reasons = data.asked ? sentencesAbout(data, data.asked.batchId, label) : []
   const notes = [
-    `Score: the share of all signers, and the counted votes, that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}.`,
     ...orderNotes(data, shape, { group: '{ }', proof: '✗' }),
     ...(shape.hidden > 0 ? [`${shape.hidden} more batches are not drawn.`] : []),
   ]
@@ -61,8 +61,8 @@ export function drawOrderText(data: OrderData, options: TextOptions): Painted {
       [],
       ...sentenceLines(withLetters(quotesOf(data), shape, false), width),
       ...paragraph(`Decided order: ${groupsText(shape.decided, label) || 'none yet'}`, 'strong', width),
-      ...scores(data, shape),
-      [],
+      ...scores(data, shape, width),
+      ...(reasons.length + notes.length > 0 ? [[]] : []),
       ...reasons.flatMap((reason) => paragraph(reason, 'ink', width)),
       ...notes.flatMap((note) => paragraph(note, 'faint', width)),
     ],
@@ -121,28 +121,32 @@ function listOrders(all: readonly ArrivalColumn[], label: (line: OrderLine) => s
 }
 
 /** Lists each batch with its score, and the batches that it directly follows. */
-function scores(data: OrderData, shape: OrderLayout): Line[] {
+function scores(data: OrderData, shape: OrderLayout, width: number): Line[] {
   const nameOf = (line: OrderLine) =>
     markOf(shape, line) === line.name ? line.name : `${line.letter} ${line.isRequested ? '' : ' '}${line.name}`
   const wide = Math.max(5, ...shape.lines.map((line) => columns(nameOf(line)))) + 2
-  const figures = 1 + Math.max(0, ...shape.lines.map(({ batch }) => scoreText(data, batch).length))
+  const words = Math.max(0, ...shape.lines.map(({ batch }) => scoreText(data, batch).length)) + 2
   const needed = fastQuorumOf(data)
-  const decider = Math.max(14, ...shape.lines.map(({ batch }) => deciderOf(data, batch).length)) + 2
+  // The words say everything that a bar shows, so a narrow terminal does without the bars.
+  const hasBars = wide + BAR + 1 + words + AFTER.length <= width
   const rows = shape.lines.map((line): Line => {
     const score = scoreVotes(data, line.batch)
     const { filled, rest } = bar(score, needed, Math.max(needed, line.batch.votes), BAR)
     const earlier = [...(shape.ancestors.get(line) ?? [])].sort((a, b) => a.line - b.line)
     const direct = earlier.filter((one) => !earlier.some((other) => shape.ancestors.get(other)?.has(one)))
+    const tone = score >= needed ? 'good' : 'warn'
+    const drawn: Line = hasBars ? [[tone, filled], ['faint', rest], ' '] : []
     return [
       [lineColor(line), pad(nameOf(line), wide)],
-      [score >= needed ? 'good' : 'warn', filled],
-      ['faint', rest],
-      pad(scoreText(data, line.batch), figures, 'right'),
-      `  ${pad(deciderOf(data, line.batch), decider)}${direct.map((one) => markOf(shape, one)).join(' ')}`,
+      ...drawn,
+      `${pad(scoreText(data, line.batch), words)}${direct.map((one) => markOf(shape, one)).join(' ')}`,
     ]
   })
+  const threshold = `${needed}${hasBars ? ' (the tick in each bar)' : ''}`
+  const note = `Score: the signers whose counted votes agree on the batch’s most disputed pair. With ${threshold}, a batch is decided at once; with fewer, it needs ${slowRoundsText(data)}.`
   return [
-    [['faint', `${pad('batch', wide)}${pad('score', BAR + figures)}  ${pad('decided by', decider)}after`]],
+    [['faint', `${pad('batch', wide)}${pad('score', words + (hasBars ? BAR + 1 : 0))}${AFTER}`]],
     ...rows,
+    ...paragraph(note, 'faint', width),
   ]
 }

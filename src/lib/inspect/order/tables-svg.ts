@@ -3,13 +3,12 @@
  * support for both orders of every pair. Used by `order-svg.ts`.
  */
 
-import { slowRoundsText } from '../batch/agreement.js'
 import { DIAGRAM_LIMITS, type OrderData } from '../batch/diagram-data.js'
 import { lineColorOf, nameOf, type Part, sample, shapeOf } from '../drawing/line-styles.js'
 import { signersText, toNumber } from '../drawing/signer-numbers.js'
 import { box, mark, polyline, quorumBar, text, textWidth } from '../drawing/svg-primitives.js'
 import { count } from '../drawing/terminal-formatting.js'
-import { deciderOf } from './order-explanations.js'
+import { scoreText } from './order-explanations.js'
 import {
   decisiveText,
   drawnViews,
@@ -18,7 +17,6 @@ import {
   type OrderLine,
   orderedPairs,
   rankText,
-  scoreText,
   scoreVotes,
   supportText,
 } from './order-layout.js'
@@ -64,17 +62,12 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     const { batch } = line
     const y = top + 24 + i * ROW
     const reached = scoreVotes(data, batch)
-    const how = `${batch.path === 'undecided' ? '' : 'decided by '}${deciderOf(data, batch)}`
-    const words = textRow(
-      `${batch.votes === 0 ? 'votes not known' : scoreText(data, batch)} · ${how}`,
-      bars + BAR + 14,
-      y,
-    )
+    const words = textRow(scoreText(data, batch), bars + BAR + 14, y)
     const bar = quorumBar(bars, y - 6, BAR, 12, reached, fastQuorumOf(data), Math.max(fastQuorumOf(data), batch.votes))
     return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
   })
   return section(
-    `Scores: signers, and votes, that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}`,
+    `Scores: the signers whose counted votes agree on the most disputed pair; the tick marks the ${fastQuorumOf(data)} that decide at once`,
     rows,
     top,
     ROW,
