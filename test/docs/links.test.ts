@@ -1,9 +1,10 @@
 /** Every link from a page to another file of the project, or to a heading, has a target. */
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { anchorsOf, proseOf } from './anchors.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const pages = [
@@ -15,22 +16,6 @@ const pages = [
   'SECURITY.md',
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map((name) => join('docs', name)),
 ].filter((name) => name.endsWith('.md'))
-
-/** A page's text without its code. */
-const proseOf = (path: string): string => readFileSync(path, 'utf8').replace(/^```[\s\S]*?^```/gm, '')
-
-/** The anchors of a page's headings, as Markdown viewers generate them. */
-function anchorsOf(path: string): Set<string> {
-  const anchors = new Set<string>()
-  for (const [, heading = ''] of proseOf(path).matchAll(/^#+ (.*)$/gm)) {
-    const plain = heading.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').toLowerCase()
-    const anchor = plain.replace(/[^\p{L}\p{N}\p{M} _-]/gu, '').replaceAll(' ', '-')
-    let unique = anchor
-    for (let i = 1; anchors.has(unique); i++) unique = `${anchor}-${i}`
-    anchors.add(unique)
-  }
-  return anchors
-}
 
 /** The broken links of a page, one line each. */
 function broken(page: string): string[] {
