@@ -26,6 +26,33 @@ test('if a minority reports the same false value or is down, the other signers d
   assert.is(await readMajorityValue([0, 1, 2], async (place) => (place === 0 ? 'there' : undefined), 1000), undefined)
 })
 
+/** Returns the order of the result's fields. Each signer answers with its own order, after the one before it. */
+async function agreedOrder(orders: readonly string[], timeoutMs = 60_000): Promise<string> {
+  const readFrom = async (place: number) => {
+    await sleep(place)
+    const order = orders[place] ?? ''
+    return order === 'down' ? gone() : { ranking: Object.fromEntries([...order].map((name) => [name, 1])) }
+  }
+  const byzantine = Math.ceil(orders.length / 2) - 1
+  const { ranking } = await readMajorityValue([...orders.keys()], readFrom, timeoutMs, { byzantine })
+  return Object.keys(ranking).join('')
+}
+
+test('Byzantine signers can neither choose the order of the fields nor have them sorted', async () => {
+  for (const liar of [0, 1, 2, 3])
+    for (const others of [Array(3).fill('bca'), ['down', 'bca', 'bca']])
+      assert.is(await agreedOrder(others.toSpliced(liar, 0, 'acb')), 'bca')
+  assert.is(await agreedOrder(['bca', 'acb', 'acb', 'bca', 'bca']), 'bca')
+  assert.is(await agreedOrder(['bca', 'acb', 'cab', 'bca', 'bca']), 'bca')
+  assert.is(await agreedOrder(['bca', 'acb', 'down'], 50).catch(({ code }) => code), 'TIMED_OUT')
+})
+
+test('a read ends although honest signers differ in the order of the fields', async () => {
+  assert.is(await agreedOrder(['bca', 'acb', 'cab', 'cba']), 'abc')
+  assert.is(await agreedOrder(['bca', 'acb', 'acb', 'bca']), 'acb')
+  assert.is(await agreedOrder(['bca', 'bca', 'acb', 'acb', 'cab']), 'abc')
+})
+
 test('a signer that is down does not hide a refusal, whichever fails first', async () => {
   const refuse = () => Promise.reject(new MusigError('BAD_INPUT', 'may not read'))
   for (const replies of [

@@ -1,6 +1,6 @@
 // runs in CI
 /** Live lists against real signers, some of which withhold changes (WATCH-8 to WATCH-10). */
-
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
@@ -54,6 +54,55 @@ test('a listing and a query show insertions and deletions that one signer withho
   await shop.run(['delete', 'a:1'], ['delete', 'ann:a:1'])
   await until('the deletions arrive', () => counts.includes(1) && lengths.includes(1))
   assert.equal([counts, lengths], Array(2).fill([0, 2, 1]))
+})
+
+test('signers that reverse the fields of an answer, one at a time, do not change it', async () => {
+  const reverse = (reply: { value: object }) => ({
+    ...reply,
+    value: Object.fromEntries(Object.entries(reply.value).reverse()),
+  })
+  for (const proxy of shop.proxies) {
+    proxy.lies.respond = async (_, forward) => withDocument(await sleep(20).then(() => forward()), reverse)
+    assert.equal(Object.keys(Object(await shop.connect().query('ann:n*', { timeoutMs }))), ['entries', 'next'])
+    shop.reset()
+  }
+})
+
+test('a live list delivers a result in which only the order has changed', async () => {
+  const results = [
+    { ann: 1, bob: 1 },
+    { bob: 1, ann: 1 },
+  ]
+  const seen: string[] = []
+  const query = new WatchedQuery(
+    async () => results.shift(),
+    (value) => seen.push(Object.keys(Object(value)).join()),
+    {},
+  )
+  await query.start()
+  query.accept()
+  await until('both orders arrive', () => seen.length === 2).finally(() => query.stop())
+  assert.equal(seen, ['ann,bob', 'bob,ann'])
+})
+
+test('a live list warns once when it outgrows its page, and names the next one', async () => {
+  const [{ warn }, warnings, pages] = [platform, [] as string[], [] as unknown[]]
+  const addLarge = (n: number) => shop.run(['set', `ann:large:${n}`, 'x'.repeat(60_000)])
+  platform.warn = (message) => warnings.push(message)
+  try {
+    await shop
+      .connect()
+      .watchQuery<{ next: string | null }>('ann:large:*', (page) => pages.push(page?.next), { timeoutMs })
+    assert.equal([pages, warnings], [[null], []])
+    await Promise.all(Array.from({ length: 19 }, (_, n) => addLarge(10 + n)))
+    await until('the page is full', () => pages.at(-1) === 'ann:large:*,ann:large:27')
+    await addLarge(0)
+    await until('the page ends earlier', () => pages.at(-1) === 'ann:large:*,ann:large:26')
+  } finally {
+    platform.warn = warn
+  }
+  assert.is(warnings.length, 1)
+  assert.match(warnings.join(), /“ann:large:\*” is incomplete.*“next” \(now “ann:large:\*,ann:large:27”\)/)
 })
 
 test('unrelated writes cause no hint', async () => {

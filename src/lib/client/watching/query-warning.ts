@@ -1,5 +1,6 @@
 /**
- * Warns a program that passes a query path to `Client.watch`, which would deliver only undefined.
+ * Warns a program whose watch delivers less than it expects: `Client.watch` of a query path, which
+ * delivers only undefined, and `Client.watchQuery` of a list that has outgrown its first page.
  * This is no case for the option `warning`, which says that values may be out of date.
  */
 import { excerpt } from '../../base/normalize-user-input.js'
@@ -20,6 +21,19 @@ export class QueryWarning {
       platform.warn(
         `a watch has no patterns, so it follows only the one key “${excerpt(pattern)}”; list the keys, or use watchQuery`,
       )
+  }
+
+  /** Returns a check of the results of one live list, which warns once when a page is full. */
+  pageCheckOf(path: string): (result: unknown) => void {
+    let hasWarned = false
+    return (result) => {
+      const { entries, documents = entries, next } = Object(result) as Record<string, unknown>
+      if (hasWarned || !Array.isArray(documents) || typeof next !== 'string') return
+      hasWarned = true
+      platform.warn(
+        `the live list “${excerpt(path)}” is incomplete, because its page is full with ${documents.length} entries; to get the rest, also watch the path in the result’s field “next” (now “${excerpt(next)}”), or watch a longer prefix`,
+      )
+    }
   }
 
   /** Asks a node what the names of absent keys mean. Its lie would cause only a warning. */
