@@ -2,11 +2,12 @@
  * A PostgreSQL server for one test, in a temporary folder and on a free port. The binaries must be
  * installed on this machine.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
 import { chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { promisify } from 'node:util'
 import pg from 'pg'
 import { freePorts } from '../../free-ports.js'
 
@@ -75,12 +76,32 @@ export class PostgresServer {
     return `postgres://${USER}@127.0.0.1:${this.port}/${database}`
   }
 
+  /** The folder of the server's Unix socket. */
+  get socketFolder(): string {
+    return this.#folder
+  }
+
+  /** Runs a program such as `pg_dump` on the server's first database, in the server's folder. */
+  async runTool(name: string, ...args: string[]): Promise<void> {
+    await promisify(execFile)(join(this.#binaries, name), ['-d', this.url(), ...args], { cwd: this.#folder })
+  }
+
+  /** Puts these lines before the rules of `pg_hba.conf`, and restarts the server. */
+  async addLoginRules(lines: readonly string[], clientAuthority: string): Promise<void> {
+    const [rules, authority] = [join(this.#folder, 'data', 'pg_hba.conf'), join(this.#folder, 'clients.crt')]
+    writeFileSync(rules, [...lines, readFileSync(rules, 'utf8')].join('\n'))
+    writeFileSync(authority, readFileSync(clientAuthority), { mode: 0o644 })
+    await this.query(`ALTER SYSTEM SET ssl_ca_file = '${authority}'`)
+    await this.stop('fast')
+    await this.up()
+  }
+
   /** Starts or restarts the server, and resolves once it responds. */
   async up(): Promise<void> {
     const settings = {
       listen_addresses: '127.0.0.1',
       port: this.port,
-      unix_socket_directories: '',
+      unix_socket_directories: this.#folder,
       max_connections: 20,
       shared_buffers: '16MB',
     }

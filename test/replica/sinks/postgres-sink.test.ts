@@ -4,11 +4,13 @@
  * The postgres sink against a real server: the compliance suite, rows, write access, outages and
  * status reports.
  */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
+import { utf8 } from '../../../src/lib/base/bytes.js'
+import { sha256OfText } from '../../../src/lib/base/hash.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { SinkStatus } from '../../../src/lib/contract/status.js'
 import { PostgresSink } from '../../../src/lib/replica/sinks/postgres-sink.js'
@@ -255,6 +257,55 @@ test('a database that was restored to an older state receives the missing rows',
   await caughtUp(feed)
   await feed.stop(2000)
   assertFollows(await read(prefix), node)
+})
+
+test('an idle sink notices a restore and a dropped table, and waits for a restore that runs in steps', async () => {
+  const random = new SeededRandom('idle')
+  const prefix = fresh()
+  const node = new TestNode().execute(history(3, 2, random))
+  await fed(prefix, node)
+  await server.runTool('pg_dump', '-t', `${prefix}_*`, '-Fc', '-f', 'night.dump')
+  node.execute(history(3, 2, random))
+  const feed = feedOf(sinkAt(prefix), node)
+  const failsWith = (text: string) => until(text, () => feed.status.lastError?.includes(text) === true)
+  const isComplete = () => until('all rows are back', async () => (await read(prefix)).length === 6 && hasAll(feed))
+  await caughtUp(feed)
+  await server.runTool('pg_restore', '--clean', '--single-transaction', 'night.dump')
+  await isComplete()
+  await server.query(`DROP TABLE ${prefix}_transactions`)
+  await failsWith(`${prefix}_transactions is missing`)
+  await server.runTool(
+    'pg_restore',
+    '--clean',
+    '--if-exists',
+    '--single-transaction',
+    '--section=pre-data',
+    'night.dump',
+  )
+  await failsWith('being restored')
+  await feed.stop(2000)
+  await server.runTool('pg_restore', '--section=data', '--section=post-data', 'night.dump')
+  await fed(prefix, node)
+  assertFollows(await read(prefix), node)
+})
+
+test('the indexes that the manual advises accept a long field, and another one is explained', async () => {
+  const prefix = fresh()
+  await fed(prefix, new TestNode())
+  const page = readFileSync(new URL('../../../docs/reference/sinks.md', import.meta.url), 'utf8')
+  const advised = page.match(/^CREATE INDEX .*/gm) ?? []
+  assert.is(advised.length, 4)
+  await server.query(advised.join('').replaceAll('musig_', `${prefix}_`))
+  await server.query(`CREATE INDEX ${prefix}_plain ON ${prefix}_transactions ((json->>'ref'))`)
+  const long = Array.from({ length: 100 }, (_, i) => sha256OfText(String(i))).join('')
+  const payloads = [{ ref: long, [long]: 1 }, { ref: [long] }, { ref: 7 }, long]
+  const node = new TestNode().execute([batchOf(payloads.map((json) => transaction(['k'], utf8(JSON.stringify(json)))))])
+  const feed = feedOf(sinkAt(prefix), node)
+  await until('it fails', () => feed.status.state === 'failing')
+  assert.match(feed.status.lastError ?? '', /index row .*; replace that index/)
+  await server.query(`DROP INDEX ${prefix}_plain`)
+  await caughtUp(feed)
+  await feed.stop(2000)
 })
 
 test('an external change of the position is detected, and nothing is written after an unexpected position', async () => {
@@ -561,4 +612,4 @@ test('the password can come from a file, the environment or a URL in a file, and
 })
 
 if (reason === undefined) test.run()
-else skipped(30, reason, 'postgres')
+else skipped(32, reason, 'postgres')

@@ -2,7 +2,7 @@
 /** Parsing and validation of `--sink`. No secret may appear on a command line or be echoed. */
 import { chmodSync, linkSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromJson } from '../../../src/lib/base/codec.js'
@@ -181,18 +181,32 @@ test('an error states what is wrong and lists the valid choices', async () => {
   await refused(['postgres://h/d,prefix=A"'], /is not a valid table prefix/)
   await refused(
     ['postgres://h/d?sslmode=prefer'],
-    /sslmode=prefer; the supported modes are disable, require, verify-full/,
+    /sslmode=prefer; the supported modes are disable, require, verify-ca, verify-full/,
   )
   await refused(['webhook:http://127.example.com/'], /is http:\/\/ on another machine/)
-  await refused(
-    ['postgres://h/d?sslmode=require&sslrootcert=/ca'],
-    /but sslmode=require does not verify certificates; use sslmode=verify-full/,
-  )
-  await refused(
-    ['postgres://localhost/d?sslrootcert=/ca'],
-    /but sslmode=disable does not verify certificates; use sslmode=verify-full/,
-  )
-  await refused(['postgres://h/d?password=s3cret'], /unknown parameter “password”/)
+  for (const [rest, reason] of [
+    ['localhost/d?sslmode=disable&sslrootcert=/ca', /but sslmode=disable does not use certificates/],
+    ['h/d?password=s3cret', /has credentials in it/],
+    ['h/d?sslpassword=s3cret', /has credentials in it/],
+    ['app:s3cret@/d?host=/run', /has credentials in it/],
+    ['app:s3cret?@h/d', /is not of the form/],
+    ['h/d?sslmode', /is not of the form/],
+    ['h/d?sslmode=verify-ca', /verify-ca, which needs .* sslrootcert=FILE/],
+    ['h/d?sslmode=require&sslrootcert=system', /sslrootcert=system, which is not safe with sslmode=require/],
+    ['h/d?sslcert=/c', /only one of sslcert and sslkey/],
+    ['h/d?sslmode=disable&channel_binding=require', /channel_binding=require, which needs TLS/],
+    ['/d?host=/run&channel_binding=require', /channel_binding=require, which needs TLS/],
+    ['h/d?channel_binding=yes', /channel_binding=yes, which is not supported/],
+    ['h/d?target_session_attrs=standby', /target_session_attrs=standby, which is not supported/],
+    ['h/d?sslcrl=/list', /unsupported parameter “sslcrl”/],
+    ['h/d?hostaddr=127.0.0.1', /unsupported parameter “hostaddr”/],
+    ['a:5432,b:5432/d', /several hosts/],
+    ['/d?host=a,b', /several hosts/],
+    ['/d?host=@abstract', /abstract socket/],
+    ['h/d?port=70000', /a port that is not a number/],
+    ['h/d?connect_timeout=soon', /connect_timeout=soon/],
+  ] as const)
+    await refused([`postgres://${rest}`], reason)
   await refused(['postgres://h/d?sslmode=verify-full&sslrootcert=/nowhere'], /\/nowhere, the sslrootcert/)
   await refused([`webhook:https://x/,secret-file=${join(folder, 'nowhere')}`], /does not exist/)
   // The error is one line, however long the input is.
@@ -234,6 +248,27 @@ test('a password and a URL are the first line of their files, however these were
     const { password, database } = await postgresSettings({ url, passwordFile: file(`password-${i}`, content) })
     assert.equal({ password, database }, { password: 'pässword ', database: 'd' })
   }
+})
+
+test('the parameters of a postgres URL replace its other parts, as in libpq', async () => {
+  const settings = (url: string) => postgresSettings({ url: { type: 'given', url }, passwordFile: undefined })
+  for (const rest of [
+    'app@/shop?host=/run/pg+15&port=6000',
+    'app@:6000/shop?host=%2Frun%2Fpg+15',
+    'app@%2Frun%2Fpg+15:6000/shop?sslmode=require',
+    'other@localhost:1/other?host=first&host=/run/pg+15&port=6000&user=app&dbname=shop',
+  ]) {
+    const { host, port, user, database, ssl } = await settings(`postgresql://${rest}`)
+    assert.equal([host, port, user, database, ssl], ['/run/pg+15', 6000, 'app', 'shop', false], rest)
+  }
+  // The default of TLS follows the host that is used.
+  assert.equal((await settings('postgres://localhost/d?host=db.example')).ssl, { rejectUnauthorized: true })
+  assert.equal((await settings('postgres://h/d?ssl=true')).ssl, { rejectUnauthorized: false })
+  const root = file('root, 1.pem', 'a certificate')
+  const [resolved = ''] = await resolveSinkPaths([
+    `postgres://h/d?sslrootcert=${encodeURIComponent(relative('.', root))}`,
+  ])
+  assert.is(resolved, `postgres://h/d?sslrootcert=${encodeURIComponent(root)}`)
 })
 
 test('a postgres sink takes its target from the URL, then the environment, and uses TLS unless it is local or configured otherwise', async () => {

@@ -199,7 +199,66 @@ test('the tables of another cluster or of a later release stop the mirror', asyn
   }
 })
 
+test('a restored, truncated or dropped table is repaired without any further transaction', async () => {
+  // The regular comparison must not be what repairs it.
+  await reaches(startMirror('lost', { recompareMs: 3_600_000 }), 'ready')
+  await becomesEqual('lost')
+  await server.runTool('pg_dump', '-t', 'lost_*', '-Fc', '-f', 'night.dump')
+  await set({ a: 'after the dump', b: null })
+  await becomesEqual('lost')
+  // A restore can lose a deadlock with the mirror.
+  const succeeds = (change: () => Promise<unknown>) =>
+    until('the change succeeds', () =>
+      change().then(
+        () => true,
+        () => false,
+      ),
+    )
+  await succeeds(() => server.runTool('pg_restore', '--clean', '--single-transaction', 'night.dump'))
+  await becomesEqual('lost')
+  for (const command of ['TRUNCATE', 'DROP TABLE'])
+    for (const tables of ['lost_state', 'lost_state, lost_state_position']) {
+      await succeeds(() => server.query(`${command} ${tables}`))
+      await finds(`SELECT 1 WHERE to_regclass('lost_state') IS NOT NULL`)
+      await becomesEqual('lost')
+    }
+})
+
+test('a restore that runs in steps only delays the mirror', async () => {
+  await server.query('DROP TABLE lost_state, lost_state_position')
+  const restore = (section: string) => server.runTool('pg_restore', '-e', `--section=${section}`, 'night.dump')
+  await restore('pre-data')
+  await reaches(startMirror('lost'), 'failing')
+  await restore('data')
+  await restore('post-data')
+  await becomesEqual('lost')
+})
+
+test('rows that someone deletes or adds are repaired by the regular comparison', async () => {
+  await reaches(startMirror('edited', { recompareMs: 200 }), 'ready')
+  await server.query(`DELETE FROM edited_state; INSERT INTO edited_state VALUES ('x', '1', NULL, NULL, 'x', '')`)
+  await becomesEqual('edited')
+})
+
+test('a mirror fails while row-level security may hide rows from it', async () => {
+  await server.query('CREATE ROLE limited LOGIN; GRANT ALL ON edited_state, edited_state_position TO limited')
+  const mirror = startMirror('edited', { url: { type: 'given', url: server.url().replace('musig@', 'limited@') } })
+  await reaches(mirror, 'ready')
+  await server.query(`ALTER TABLE edited_state ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY tenants ON edited_state USING (key <> 'a') WITH CHECK (true)`)
+  await set({ a: null })
+  const failsOnPolicy = () =>
+    until('it names the cause', () => /row-level security may hide/.test(mirror.status.lastError ?? ''))
+  await failsOnPolicy()
+  await server.query('CREATE POLICY sink ON edited_state TO limited USING (true)')
+  await becomesEqual('edited')
+  await reaches(mirror, 'ready')
+  await server.query(`CREATE POLICY keep ON edited_state AS RESTRICTIVE FOR DELETE USING (key <> 'b')`)
+  await failsOnPolicy()
+})
+
 test('the table follows a migration', async () => {
+  await set({ a: 1 })
   const [crypto, config, { manifest }] = [loadCrypto(), present(files.configs[0], 'a signer'), files]
   const { machine, machineFile } = await writeMachine('second.mjs', MIGRATION)
   await installMachineFile(config.store, machineFile)
@@ -231,4 +290,4 @@ test('a hung database holds back neither a restart nor pruning, and its table ca
 
 const reason = noServer()
 if (reason === undefined) test.run()
-else skipped(8, reason, 'postgres')
+else skipped(12, reason, 'postgres')

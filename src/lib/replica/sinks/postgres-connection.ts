@@ -5,6 +5,7 @@
 import { Socket } from 'node:net'
 import type { Client } from 'pg'
 import { invariant, MusigError } from '../../base/errors.js'
+import { connectWithChannelBinding } from './postgres-channel-binding.js'
 import { postgresSettings } from './postgres-settings.js'
 import type { UrlSource } from './sink-url.js'
 
@@ -26,6 +27,7 @@ const STATEMENT_MS = 60_000
 /** The maximum number of rows that one statement writes. */
 export const MAX_ROWS = 1000
 const CLOSE_MS = 1_000
+const PROGRAM_LIMIT_EXCEEDED = '54000'
 /**
  * TCP keepalive settings with which both ends detect a dead idle connection within two minutes. By
  * default, the server would hold the lock for hours.
@@ -62,7 +64,7 @@ export class PostgresConnection {
       const [limit, startedAt] = [this.#maxRows, performance.now()]
       const group = rest.slice(0, limit)
       this.#maxRows = Math.ceil(group.length / 2)
-      await write(group)
+      await write(group).catch(explainIndexLimit)
       // A smaller group does not show that the server could write more than the limit.
       const mayGrow = group.length === limit && performance.now() - startedAt < this.#statementMs / 4
       this.#maxRows = mayGrow ? Math.min(MAX_ROWS, 2 * limit) : limit
@@ -92,7 +94,8 @@ export class PostgresConnection {
   async #connect(lost: (error: Error) => void): Promise<Client> {
     // Load the driver lazily, because only nodes with a PostgreSQL sink need it.
     const { default: pg } = await import('pg')
-    const { host, port, user, database, password, ssl } = await postgresSettings(this.options)
+    const given = await postgresSettings(this.options)
+    const { host, port, user, database, password, ssl, channelBinding, options } = given
     const socket = new Socket()
     const client = new pg.Client({
       host,
@@ -100,18 +103,20 @@ export class PostgresConnection {
       ...(user !== undefined && { user }),
       ...(database !== undefined && { database }),
       ...(password !== undefined && { password }),
+      ...(options !== undefined && { options }),
       ssl,
+      enableChannelBinding: channelBinding !== undefined,
       stream: () => socket,
-      connectionTimeoutMillis: CONNECT_MS,
+      connectionTimeoutMillis: given.connectMs ?? CONNECT_MS,
       query_timeout: this.#statementMs,
       keepAlive: true,
       keepAliveInitialDelayMillis: 1000 * KEEPALIVE.idleS,
-      application_name: `musig ${this.options.name}`,
+      application_name: given.applicationName ?? `musig ${this.options.name}`,
     })
     client.on('error', lost)
     client.on('end', () => lost(new Error('the connection to the server has ended')))
     this.#connection = { client, socket }
-    await client.connect()
+    await (channelBinding === 'require' ? connectWithChannelBinding(client) : client.connect())
     // Override user and database settings that would weaken durability. They are not sent in the
     // startup packet, because PgBouncer rejects a startup packet with such settings.
     const { idleS, intervalS, count } = KEEPALIVE
@@ -157,4 +162,11 @@ export class PostgresConnection {
       : 'another process'
     throw new MusigError('BUSY', `${who} is writing to the sink’s tables ${this.lock.tables}`)
   }
+}
+
+/** Adds the way out to the error of a user's index that cannot hold a long value. */
+function explainIndexLimit(error: unknown): never {
+  if (!(error instanceof Error) || !('code' in error) || error.code !== PROGRAM_LIMIT_EXCEEDED) throw error
+  if (!/index/i.test(error.message)) throw error
+  throw new Error(`${error.message}; replace that index with one USING hash, or on left(…, 200)`, { cause: error })
 }

@@ -1,16 +1,15 @@
 /**
  * Builds the connection settings of a PostgreSQL sink from its URL, the environment and its
- * password file. Remote connections use TLS and verify the certificate, unless the URL says
- * otherwise.
+ * password file. A parameter of the URL means what it means in libpq, or is refused by name.
  */
 import type { ConnectionOptions } from 'node:tls'
-import { MusigError, reasonOf } from '../../base/errors.js'
+import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
-import { firstLine, readText } from '../../base/text-decoding.js'
-import { isThisMachine } from '../../system/address-validation.js'
+import { firstLine } from '../../base/text-decoding.js'
 import { readPrivateFile } from '../../system/private-files.js'
-import { readLimited } from '../../system/size-limited-read.js'
-import { decodeUrlPart, readUrl, type UrlSource } from './sink-url.js'
+import { tlsOf } from './postgres-tls.js'
+import { parsePostgresUrl } from './postgres-url.js'
+import { readUrl, type UrlSource } from './sink-url.js'
 
 export interface PostgresSettings {
   /** A host name, an IP address, or the folder of a Unix socket. */
@@ -21,72 +20,86 @@ export interface PostgresSettings {
   database: string | undefined
   password: string | undefined
   ssl: ConnectionOptions | false
+  /** Whether the login proves that nobody relays the TLS connection. Absent if it does not. */
+  channelBinding?: 'prefer' | 'require'
+  applicationName?: string
+  /** Command-line options for the server, such as `-c search_path=audit`. */
+  options?: string
+  /** 0 means no limit. */
+  connectMs?: number
 }
 
-const PARAMETERS = ['host', 'sslmode', 'sslrootcert']
-const MODES = ['disable', 'require', 'verify-full']
+/** Each supported parameter, with its supported values if those are limited. */
+const PARAMETERS = new Map<string, readonly string[] | undefined>([
+  ...['host', 'port', 'dbname', 'user', 'password', 'application_name', 'options', 'connect_timeout'].map(anyValue),
+  ...['sslmode', 'sslrootcert', 'sslcert', 'sslkey', 'sslpassword'].map(anyValue),
+  ['channel_binding', ['disable', 'prefer', 'require']],
+  // These values ask for what the sink does anyway.
+  ['client_encoding', ['UTF8', 'utf8', 'UTF-8', 'utf-8']],
+  ['gssencmode', ['disable']],
+  ['target_session_attrs', ['any']],
+])
 const DEFAULT_PORT = 5432
+
+function anyValue(name: string): [string, undefined] {
+  return [name, undefined]
+}
 
 /** Reads the settings. Throws `BAD_INPUT` or `NOT_FOUND`, without quoting any secret. */
 export async function postgresSettings(source: {
   url: UrlSource
   passwordFile: string | undefined
 }): Promise<PostgresSettings> {
-  const text = await readUrl(source.url)
   const where = source.url.type === 'file' ? source.url.path : 'the URL of a postgres sink'
-  const url = URL.canParse(text) ? new URL(text) : undefined
-  if (url?.protocol !== 'postgres:' && url?.protocol !== 'postgresql:')
-    throw new MusigError('BAD_INPUT', `${where} is not of the form postgres://USER@HOST:PORT/DATABASE`)
-  const unknown = [...url.searchParams.keys()].find((name) => !PARAMETERS.includes(name))
-  if (unknown !== undefined)
-    throw new MusigError(
-      'BAD_INPUT',
-      `${where} has the unknown parameter “${unknown}”; the supported parameters are ${PARAMETERS.join(', ')}`,
-    )
+  function refuse(problem: string): never {
+    throw new MusigError('BAD_INPUT', `${where} ${problem}`)
+  }
+  const parameters = parsePostgresUrl(await readUrl(source.url))
+  if (!parameters) refuse('is not of the form postgres://USER@HOST:PORT/DATABASE?NAME=VALUE')
+  const problem = findUnsupported(parameters)
+  if (problem !== undefined) refuse(problem)
+
   const { env } = process
-  const host = url.hostname.replace(/^\[|\]$/g, '') || url.searchParams.get('host') || env['PGHOST'] || 'localhost'
-  const password =
-    source.passwordFile === undefined
-      ? decodeUrlPart(url.password) || env['PGPASSWORD']
-      : firstLine(await readPrivateFile(source.passwordFile))
+  const host = parameters.get('host') || env['PGHOST'] || 'localhost'
+  const port = parameters.get('port') || env['PGPORT'] || String(DEFAULT_PORT)
+  if (`${host}${port}`.includes(',')) refuse('names several hosts, which is not supported; give only the primary')
+  if (host.startsWith('@')) refuse('has an abstract socket as its host, which is not supported; give a folder')
+  if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) refuse('has a port that is not a number up to 65535')
+
+  const ssl = await tlsOf(parameters, host, refuse)
+  const channelBinding = parameters.get('channel_binding')
+  if (channelBinding === 'require' && !ssl)
+    refuse('has channel_binding=require, which needs TLS; use neither sslmode=disable nor a Unix socket')
+  const applicationName = parameters.get('application_name')
+  const options = parameters.get('options')
+  const connectSeconds = parameters.get('connect_timeout')
+  if (connectSeconds !== undefined && !/^\d{1,6}$/.test(connectSeconds))
+    refuse(`has connect_timeout=${excerpt(connectSeconds)}; give a whole number of seconds below a million`)
   return {
     host,
-    port: Number(url.port || env['PGPORT'] || DEFAULT_PORT),
-    user: decodeUrlPart(url.username) || env['PGUSER'],
-    database: decodeUrlPart(url.pathname.slice(1)) || env['PGDATABASE'],
-    password,
-    ssl: await tlsOf(url, host, where),
+    port: Number(port),
+    user: parameters.get('user') || env['PGUSER'],
+    database: parameters.get('dbname') || env['PGDATABASE'],
+    password:
+      source.passwordFile === undefined
+        ? parameters.get('password') || env['PGPASSWORD']
+        : firstLine(await readPrivateFile(source.passwordFile)),
+    ssl,
+    ...(ssl && (channelBinding === 'prefer' || channelBinding === 'require') && { channelBinding }),
+    ...(applicationName !== undefined && { applicationName }),
+    ...(options !== undefined && { options }),
+    ...(connectSeconds !== undefined && { connectMs: 1000 * Number(connectSeconds) }),
   }
 }
 
-async function tlsOf({ searchParams }: URL, host: string, where: string): Promise<ConnectionOptions | false> {
-  const mode = searchParams.get('sslmode') ?? (isLocal(host) ? 'disable' : 'verify-full')
-  if (!MODES.includes(mode))
-    throw new MusigError(
-      'BAD_INPUT',
-      `${where} has sslmode=${excerpt(mode)}; the supported modes are ${MODES.join(', ')}`,
-    )
-  const rootFile = searchParams.get('sslrootcert')
-  // An operator who supplies a root certificate expects the server to be verified against it.
-  if (mode !== 'verify-full' && rootFile !== null)
-    throw new MusigError(
-      'BAD_INPUT',
-      `${where} has an sslrootcert, but sslmode=${mode} does not verify certificates; use sslmode=verify-full`,
-    )
-  if (mode === 'disable') return false
-  return {
-    ...(rootFile !== null && { ca: await readCertificate(rootFile) }),
-    rejectUnauthorized: mode === 'verify-full',
+/** Describes the first parameter or value that is not supported, if there is one. */
+function findUnsupported(parameters: ReadonlyMap<string, string>): string | undefined {
+  for (const [name, value] of parameters) {
+    if (!PARAMETERS.has(name))
+      return `has the unsupported parameter “${excerpt(name)}”; the supported ones are ${[...PARAMETERS.keys()].join(', ')}`
+    const values = PARAMETERS.get(name)
+    if (values && !values.includes(value))
+      return `has ${name}=${excerpt(value)}, which is not supported; remove it, or use ${values.join(' or ')}`
   }
-}
-
-async function readCertificate(file: string): Promise<string> {
-  const bytes = await readLimited(file).catch((error: unknown) => {
-    throw new MusigError('NOT_FOUND', `${file}, the sslrootcert of a postgres sink, cannot be read: ${reasonOf(error)}`)
-  })
-  return readText(bytes, file, 'give the certificate in its text form (PEM)')
-}
-
-function isLocal(host: string): boolean {
-  return isThisMachine(host) || host.startsWith('/')
+  return undefined
 }

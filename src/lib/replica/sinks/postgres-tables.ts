@@ -45,7 +45,9 @@ export function statementsOf(prefix: string) {
     isThere: named(`SELECT to_regclass('$P_sink') IS NOT NULL AS there`),
     claim: named('INSERT INTO $P_sink (version, cluster_id, cluster) VALUES ($1, $2, $3)'),
     migrated: named('UPDATE $P_sink SET version = $1'),
-    position: named('SELECT version, cluster_id, transactions, log_digest FROM $P_sink'),
+    position: named(`SELECT version, cluster_id, transactions, log_digest,
+      to_regclass('$P_transactions') IS NOT NULL AS has_table FROM $P_sink`),
+    primaryKey: named(`SELECT 1 FROM pg_index WHERE indrelid = '$P_sink'::regclass AND indisprimary`),
     // One statement, and therefore one database transaction: if the stored position is not the
     // expected one, neither the rows nor the position are written.
     write: named(`WITH moved AS (

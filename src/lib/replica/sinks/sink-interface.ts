@@ -91,6 +91,11 @@ export interface Sink {
    * of the records (possibly empty) and a position that matches it.
    */
   write(records: readonly SinkRecord[]): Promise<void>
+  /**
+   * Throws unless the sink still has `count` transactions. It is called while there is nothing to
+   * write, because a sink that was restored to an older state would otherwise stay `ready`.
+   */
+  checkPosition?(count: number): Promise<void>
   /** Yields the transactions in the sink, ordered by index, in pages. */
   held(): AsyncIterable<readonly HeldRecord[]>
   /** How keys are named in the positions that `held` returns. */
