@@ -6,18 +6,15 @@ import { MusigError } from '../../base/errors.js'
 
 const OLDEST_BROWSERS = 'Chrome or Edge 120, Firefox 124, or Safari 17.4'
 
-/** Each feature is the path of a function from the global object. */
+/**
+ * Each feature is the path of a function from the global object. Those from before 2023 are left
+ * out, because a browser that lacks them fails with its own error before it creates a client.
+ */
 export const REQUIRED_FEATURES = [
   'AbortSignal.any',
-  'AbortSignal.prototype.throwIfAborted',
-  'Array.prototype.at',
-  'Array.prototype.findLast',
-  'Array.prototype.findLastIndex',
   'Array.prototype.toReversed',
   'Array.prototype.toSorted',
-  'Object.hasOwn',
   'URL.canParse',
-  'WeakRef',
 ]
 
 /** Throws `UNSUPPORTED`, and names every feature that is missing. */
