@@ -19,6 +19,14 @@ test('labels, quotes, punctuation and line breaks are ignored', () => {
       assert.deepEqual(requireHead(typed), parseHead(head), typed)
 })
 
+test('a date or a time beside a head never becomes a part of its epoch', () => {
+  for (const date of ['20260630', '260630', '2026-06-30', '30.06.2026', '30 06 2026', '1782777600', '20260630 1200'])
+    for (const gap of [' ', '\t', '\n', '\u00a0', ': ', ','])
+      for (const typed of [date + gap + SHORT, SHORT + gap.replace(':', '') + date])
+        assert.deepEqual(requireHead(typed), parseHead(SHORT), typed)
+  assert.throws(() => requireHead(`3\n${SHORT}`), /its epoch could be 12 or 312/)
+})
+
 test('an error says what is wrong, and a damaged head never passes for another', () => {
   assert.throws(() => requireHead(FULL.slice(0, -1)), /63 digits/)
   assert.throws(() => requireHead(`${SHORT}0`), /65 digits/)

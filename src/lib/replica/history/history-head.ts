@@ -20,6 +20,11 @@ const HEAD_PATTERN = /^(\d{1,10}):([0-9a-f]{64}):([0-9a-f]{64})(?::([0-9a-f]{64}
 const PASTED_DIGEST = String.raw`[\s>]*:(?:[\s>\p{Pd}]*[0-9a-f]){64}`
 /** A full head that is cut off must not pass for a short one. */
 const PASTED_HEAD = new RegExp(String.raw`(?<![0-9a-z])\d{1,10}(?:${PASTED_DIGEST}){2,3}(?!:?[0-9a-z])`, 'gu')
+/**
+ * A short number before the epoch may be a label, or the start of an epoch that a line break has
+ * cut. A number of six or more digits is taken for a date or a time.
+ */
+const SPLIT_EPOCH = new RegExp(String.raw`^\s*(\d{1,5})[\s>]+(\d{1,10})(?=${PASTED_DIGEST})`, 'u')
 const MAX_PASTED_CHARACTERS = 65_536
 
 export function formatHead({ epoch, orderDigest, stateDigest }: HistoryHead): string {
@@ -49,8 +54,8 @@ export function requireHead(typed: string): HistoryHead {
     .replace(/\p{Cf}/gu, '')
     .toLowerCase()
   if (text.length > MAX_PASTED_CHARACTERS) refuse(`it has over ${MAX_PASTED_CHARACTERS} characters; copy only the head`)
-  const bare = parseHead(text.replace(/\s/g, ''))
-  if (bare) return bare
+  const [, before, after] = SPLIT_EPOCH.exec(text) ?? []
+  if (before) refuse(`its epoch could be ${after} or ${before}${after}; remove the space or the first number`)
   const found = (text.match(PASTED_HEAD) ?? []).map((one) => one.replace(/[^0-9a-f:]/g, ''))
   const [longest = ''] = found.toSorted((a, b) => b.length - a.length)
   if (found.some((one) => !longest.startsWith(one))) refuse('it contains several different heads; give one of them')
