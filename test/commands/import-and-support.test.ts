@@ -11,7 +11,7 @@ import { BIN } from './musig.js'
 
 const REGISTRY = `import 'musig:sandbox'
 const parse = ({ payload }) => JSON.parse(new TextDecoder().decode(payload))
-export const check = (transaction) => (parse(transaction).book ? undefined : 'a row needs a book')
+export const check = (transaction) => (parse(transaction).book ? undefined : 'a row needs a book, whose name must be given in the column “book”')
 export function apply(transaction, state) {
   const { op, book, row = 0, lines = 0 } = parse(transaction)
   for (let i = 0; i < lines; i++) console.log('line', i)
@@ -117,6 +117,13 @@ test('--deps auto imports rows that all take their key from one counter, and sav
   )
 })
 
+test('a row of a table is reported with its whole reason, and those that succeeded are counted', async () => {
+  const table = cluster.file('books.csv', `book,row\n${'shelved,2\n'.repeat(3)}\n,2\n`)
+  const { code, stdout } = await cluster.musig([...SUBMIT, '--batch', table, '--number', 'row', '--deps', 'auto'])
+  assert.match(stdout, /^ +row .*\n +6 +0 +- +rejected: a row needs a book, .* in the column “book”\n\n4 sent .*: 3 succeeded/)
+  assert.equal([code, await read('shelved')], [1, { count: 3, sum: 6 }])
+})
+
 test('a wrong clock is named, and stops an import', async () => {
   for (const [days, direction] of [
     [-3, 'behind'],
@@ -153,7 +160,7 @@ test('--dry-run shows the log of its own run, and also works for an invalid payl
     (await cluster.musig([...SUBMIT, JSON.stringify(payload), '--deps', 'auto', '--dry-run'])).stdout
   assert.match(await dryRun({ book: 'b', lines: 103 }), '  line 99\n  (3 more lines were omitted)\n')
   assert.match(await dryRun({ book: 'b', lines: 2 }), 'Log:\n  line 0\n  line 1\nChanges:')
-  assert.match(await dryRun({}), 'Fails: a row needs a book\nChanges: none')
+  assert.match(await dryRun({}), /Fails: a row needs a book.*\nChanges: none/)
 })
 
 test.run()

@@ -196,7 +196,7 @@ test('--as signs with a key of the keyring: only its owner may take from an acco
   await cluster.refused(['tx', 'open', 'x', '--as', 'nobody'], 2, 'NOT_FOUND', /no key “nobody”.*bank/)
 })
 
-test('--batch: keys that look the same are one key, trimmed lines are reported, and a table is rejected', async () => {
+test('--batch: keys that look the same are one key, and trimmed lines are reported', async () => {
   const payload = '{"op":"transfer","from":"alice","to":"bob","amount":1}'
   const lines = [
     ['acct:alice', 'acct:bob'],
@@ -215,13 +215,14 @@ test('--batch: keys that look the same are one key, trimmed lines are reported, 
     ['acct:alice', 'acct:bob'],
   ])
   assert.match(stderr, /white space around dependency keys was removed in line 2\n/)
-  const table = cluster.file('table.csv', 'deps;payload\nacct:alice;hello\n')
-  await cluster.refused(
-    ['tx', 'submit', '--batch', table],
-    2,
-    'BAD_INPUT',
-    /table\.csv is not JSON but a table; --help says what to write$/,
-  )
+})
+
+test('--batch: the rows of a table are operations, and nothing is sent if one is wrong', async () => {
+  const flags = ['--field', 'op=open', '--number', 'amount']
+  const wrong = cluster.file('wrong.csv', 'account;amount\r\n007;5\r\n008;five\r\n')
+  await cluster.refused(['tx', 'submit', '--batch', wrong, ...flags], 2, 'BAD_INPUT', /wrong\.csv, row 3: “five”/)
+  await cluster.good(['tx', 'submit', '--batch', '-', ...flags], 'account;amount\r\n007;5\r\n')
+  assert.match((await cluster.good(['query', 'acct:007'])).stdout, /\b5\b/)
 })
 
 test('--batch submits through all signers, and prints a line for each transaction and then the totals', async () => {

@@ -7,6 +7,7 @@ import { Readable } from 'node:stream'
 import type { ProtocolVectors } from '../../scripts/generators/protocol-vectors.js'
 import { fromHex } from '../../src/lib/base/bytes.js'
 import { type Codec, fromCbor, fromJson, toCbor, toJson } from '../../src/lib/base/codec.js'
+import { readJsonDocuments } from '../../src/lib/base/text-decoding.js'
 import { ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
 import { readFaults } from '../../src/lib/cluster/local/saved-network-faults.js'
 import { viewCodec } from '../../src/lib/core/model/arrival-view.js'
@@ -28,7 +29,7 @@ import { readJson } from '../../src/lib/machines/deterministic-json.js'
 import { createPayload, Documents, deletePayload, putPayload } from '../../src/lib/machines/json-document-store.js'
 import { Ledger, openPayload, transferPayload } from '../../src/lib/machines/ledger.js'
 import type { StateMachine } from '../../src/lib/machines/state-machine.js'
-import { readTransactionLines } from '../../src/lib/machines/transaction-file-parser.js'
+import { transactionLineReader } from '../../src/lib/machines/transaction-file-parser.js'
 import { readJsonTransaction } from '../../src/lib/node/api/read-json-transactions.js'
 import { readBody } from '../../src/lib/node/api/request-validation.js'
 import { publicKeyJson, readPublicKey } from '../../src/lib/node/keys/keyring.js'
@@ -283,7 +284,8 @@ function machines(): Decoder[] {
       weight: 1,
       seeds: [bytesOf(lines)],
       read(input) {
-        readTransactionLines(textOf(input), 'ledger', 'file')
+        const readLine = transactionLineReader('ledger')
+        for (const { json, number } of readJsonDocuments(textOf(input), 'file').documents) readLine(json, number)
         return undefined
       },
     },

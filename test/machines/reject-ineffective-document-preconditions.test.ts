@@ -12,7 +12,7 @@ import {
   putPayload,
   updatePayload,
 } from '../../src/lib/machines/json-document-store.js'
-import { readTransactionLines } from '../../src/lib/machines/transaction-file-parser.js'
+import { transactionLineReader } from '../../src/lib/machines/transaction-file-parser.js'
 import { POSITION, transactionOfText } from './compliance.js'
 
 const PUT = { op: 'put', id: 'stock', document: 1 }
@@ -58,7 +58,7 @@ test('null, misspelt, wrongly typed and inapplicable guards are rejected by clie
     assert.throws(() => allPayload([change as DocumentChange]), /version|verison|seconds/)
     for (const operation of [change, { op: 'all', changes: [PUT, change] }]) {
       const text = JSON.stringify(operation)
-      assert.throws(() => readTransactionLines(text, 'documents/3', 'the file'), /line 1/, text)
+      assert.throws(() => transactionLineReader('documents/3')(JSON.parse(text), 1), /version|seconds/, text)
       for (const machine of [1, 2, 3].map((version) => new Documents(version))) {
         const transaction = transactionOfText(['doc:stock'], text)
         assert.ok(machine.objection(transaction) ?? machine.check(transaction), text)
@@ -69,7 +69,7 @@ test('null, misspelt, wrongly typed and inapplicable guards are rejected by clie
     () => documentsDraft({ op: 'all', changes: [PUT, { ...PUT, version: null }] }),
     /changes\[1\]\.version is null: .* omit “version”/,
   )
-  assert.throws(() => readTransactionLines('{"transaction":{},"version":1}', 'documents/3', 'the file'), /no effect/)
+  assert.throws(() => transactionLineReader('documents/3')({ transaction: {}, version: 1 }, 1), /no effect/)
 })
 
 test('null inside a document is data, and a stored transaction with a null guard keeps its receipt', () => {
@@ -84,7 +84,7 @@ test('null inside a document is data, and a stored transaction with a null guard
 
 test('all commands accept a dependency key in place of a name, and remove its prefix once', () => {
   const keysOf = (operation: object, machine = 'documents/3') =>
-    readTransactionLines(JSON.stringify(operation), machine, 'the file')[0]?.content.deps
+    transactionLineReader(machine)(operation, 1).content.deps
   const expectation = { op: 'expect', id: 'doc:lock', version: 0 }
   assert.equal(keysOf({ op: 'all', changes: [{ ...PUT, id: 'doc:stock' }, expectation] }), ['doc:lock', 'doc:stock'])
   assert.equal(keysOf({ ...PUT, id: 'doc:stock' }, 'documents'), ['doc:stock'])

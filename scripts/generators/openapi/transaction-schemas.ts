@@ -1,6 +1,6 @@
 /** The schemas of submitted transactions and their results. */
 
-import { MAX_KEY_SEARCHES } from '../../../src/lib/contract/dry-run.js'
+import { MAX_KEY_SEARCHES, MAX_ORDERED_KEY_SEARCHES } from '../../../src/lib/contract/dry-run.js'
 import type { PackedResults } from '../../../src/lib/contract/packed-results.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import type { Phases } from '../../../src/lib/diagnostics/phase-durations.js'
@@ -69,7 +69,7 @@ export const singleSubmission = untypedComponent('SingleSubmission', 'One transa
 
 /** The body of `POST /api/key-searches`. */
 export const searchList = untypedComponent('SearchList', 'Transactions whose keys are to be found.', {
-  transactions: [list(submitted, { maxItems: MAX_KEY_SEARCHES }), 'The transactions, with the `signature` null.'],
+  transactions: [list(submitted, { maxItems: MAX_ORDERED_KEY_SEARCHES }), `The transactions, with the \`signature\` null. Without \`inOrder\`, at most ${MAX_KEY_SEARCHES}.`],
 })
 
 /** The body of `POST /api/transactions`. */

@@ -5,35 +5,32 @@ import { utf8 } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
-import { nameOf, readInput, readTextInput } from '../../lib/cli/read-input.js'
-import type { Cell } from '../../lib/cli/render-table.js'
+import { readInput } from '../../lib/cli/read-input.js'
 import { staleStateWarning } from '../../lib/cli/stale-state-warning.js'
+import { tableFlags, tableOptionsOf } from '../../lib/cli/table-flags.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
+import { ImportReport } from '../../lib/cluster/import/import-report.js'
+import { ImportSource, type SourceOptions } from '../../lib/cluster/import/import-source.js'
+import { openInputFile } from '../../lib/cluster/import/input-file.js'
+import { RetryFile } from '../../lib/cluster/import/retry-file.js'
+import { type RowOutcome, runImport } from '../../lib/cluster/import/run-import.js'
+import { LineRanges, Tally } from '../../lib/cluster/import/tally.js'
 import { dryRunLines, exceptionLines } from '../../lib/cluster/submission/describe-dry-run.js'
-import { applyNotes } from '../../lib/cluster/submission/progress-notes.js'
-import { type SubmitOutcome, submitMany } from '../../lib/cluster/submission/submit-many.js'
 import { dryRunOne, isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import {
   exampleSubmitCommand,
   hasExampleTransaction,
 } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
-import { Tally } from '../../lib/cluster/submission/tally.js'
-import { MAX_BATCH_BYTES, RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
 import { preferOpenssl } from '../../lib/crypto/ed25519.js'
-import {
-  NARROW,
-  TRANSACTION_COLUMNS,
-  transactionRow,
-  transactionText,
-} from '../../lib/inspect/report/format-transaction.js'
+import { NARROW, TRANSACTION_COLUMNS, transactionText } from '../../lib/inspect/report/format-transaction.js'
 import { isEmptyTransaction } from '../../lib/machines/no-op-transaction.js'
 import { hasEmptyTransactions, parseMachineName } from '../../lib/machines/state-machine-versions.js'
-import { plainDraft, readTransactionLines, trimmedLines } from '../../lib/machines/transaction-file-parser.js'
+import { hasTrimmedKey, plainDraft } from '../../lib/machines/transaction-file-parser.js'
 import { withFileLock } from '../../lib/system/lock-file.js'
 
-/** How many transactions of a file are listed individually. Unsuccessful ones are always listed. */
-const MAX_LISTED = 40
+/** While the input is checked, the progress is shown after this many lines. */
+const CHECKED_PER_REPORT = 10_000
 
 export default class TxSubmit extends MusigCommand {
   static override summary = 'Submit a transaction, wait for its execution and show its position in the order.'
@@ -44,9 +41,11 @@ With --deps auto, one signer first runs the transaction to find its keys. If the
 
 Exit code 1 means that the transaction was rejected (it is invalid) or that it failed (it was ordered, and the state machine declined it). Exit code 3 means that the cluster was unreachable or the wait timed out. After that, or a rejection that is not “definite”, the transaction may still be executed, so check with “musig tx show ID”.
 
-With --batch, each line of a file, or each item of a JSON list, is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. With --deps auto, a signer finds the keys of each line without “deps”, and an operation may be one of your own. By default, the transactions are sent concurrently to one signer, the same one that other clients use at that time; --to any spreads them over all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
+With --batch, the command imports a file of JSON or a table (CSV). In JSON, each object is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. The objects may stand one on each line, be indented as jq prints them, or form one list. With --deps auto, a signer finds the keys of each object without “deps”, and an operation may be one of your own. In a table, the first row names the columns, and each further row becomes a JSON payload with these names and those of --field. Every value is text unless --number names its column. Your own state machine also needs --deps auto, or the keys that all rows have.
 
---rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved as you wrote it. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains.`
+While nothing else writes, the result is that of applying the rows one by one in the order of the file. A row that was executed after a later one with a common key is reported as out of order, and has “overtakenBy” in JSON. --to any gives up that order for rows with known keys, and lets them race through all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first, with their whole reasons. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
+
+--rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved unsigned. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains. With --rest, the whole input is checked before anything is sent; without it, the first 100,000 transactions are.`
   static override examples = [
     `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":100}' --deps acct:alice`,
     `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps auto`,
@@ -55,6 +54,7 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     '<%= config.bin %> tx submit --payload order.json --deps stock:17 --as shop --json',
     'echo hello | <%= config.bin %> tx submit --payload - --wait none',
     '<%= config.bin %> tx submit --batch transfers.jsonl --deps auto --rest rest.jsonl',
+    '<%= config.bin %> tx submit --batch items.csv --field op=addItem --number price,stock --deps auto --rest rest.jsonl',
     '<%= config.bin %> tx submit --batch rest.jsonl --rest rest.jsonl',
   ]
   static override args = { payload: Args.string({ ignoreStdin: true, description: 'The payload: text or JSON.' }) }
@@ -69,8 +69,8 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     }),
     payload: fileFlag({ description: 'Read the payload unchanged from this file, - for stdin.' }),
     batch: fileFlag({
-      description: 'Submit the transactions in this file (JSON lines or one JSON list), - for stdin.',
-      helpValue: 'FILE.jsonl',
+      description: 'Submit the transactions in this file (JSON or CSV), - for stdin.',
+      helpValue: 'FILE',
     }),
     rest: fileFlag({
       description: 'With --batch, save the transactions that did not succeed in this file, to submit them again.',
@@ -81,6 +81,7 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
         'Order nothing, and show what the transaction would do on the state of one signer: its receipt, its changes, its log, the budget that it uses, and any exception or undeclared key. Needs a keyed state machine.',
       exclusive: ['batch'],
     }),
+    ...tableFlags,
     ...sendFlags,
   }
 
@@ -98,14 +99,9 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
         `nothing to submit: give a payload, --payload FILE or --batch FILE, as in: ${first()}`,
       )
     if (flags.batch !== undefined) {
-      const isAuto = flags.deps?.join() === 'auto'
-      if (flags.deps && !isAuto)
-        throw new MusigError(
-          'BAD_INPUT',
-          'with --batch, --deps can only be “auto”; give other dependency keys on each line of the file',
-        )
       const { batch, rest } = flags
-      const submit = () => this.submitFile(sending, batch, rest, isAuto)
+      const deps = flags.deps?.join() === 'auto' ? 'auto' : flags.deps
+      const submit = () => this.submitFile(sending, batch, rest, { deps, table: tableOptionsOf(flags) })
       // The lock also covers the reading of the input, which may be the same file.
       return rest === undefined ? submit() : withFileLock(rest, submit)
     }
@@ -144,106 +140,101 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     sending: SubmitSettings,
     file: string,
     restFile: string | undefined,
-    isAuto: boolean,
+    options: SourceOptions,
   ): Promise<undefined> {
-    const text = applyNotes(await readTextInput(file, MAX_BATCH_BYTES), nameOf(file))
-    const rest = restFile === undefined ? undefined : await RetryFile.open(restFile, file)
+    const input = await openInputFile(file)
+    try {
+      const source = await ImportSource.open(input, options)
+      if (source.unit !== 'row' && options.table.fields.length + options.table.numbers.length > 0)
+        this.warn(`--field and --number have no effect, because ${source.name} is JSON and not a table`)
+      const rest = restFile === undefined ? undefined : await RetryFile.open(restFile, file)
+      await this.importFrom(sending, source, rest)
+    } finally {
+      await input.close()
+    }
+  }
+
+  private async importFrom(sending: SubmitSettings, source: ImportSource, rest: RetryFile | undefined): Promise<void> {
+    const { unit } = source
     const startedAt = performance.now()
-    const tally = new Tally(MAX_LISTED)
-    let given = 0
-    const send = async (reportProgress: (detail: string) => void, signal: AbortSignal) => {
+    const tally = new Tally()
+    const report = new ImportReport(unit, (line) => this.log(line))
+    const trimmed = new LineRanges()
+    let total: number | undefined
+    const send = (reportProgress: (detail: string) => void, signal: AbortSignal) => {
       if (rest) signal.addEventListener('abort', () => reportProgress('waiting for the transactions in flight'))
-      await submitMany(
+      return runImport(
         { ...sending, signal },
         {
+          source,
           rest,
-          contentsOf: (machine) => {
-            const lines = readTransactionLines(text, machine, nameOf(file), isAuto)
-            given = lines.length
-            const trimmed = trimmedLines(lines)
-            if (trimmed.length > 0) this.warn(`white space around dependency keys was removed in ${linesText(trimmed)}`)
-            return lines
+          onChecked: (item) => {
+            if (hasTrimmedKey(item)) trimmed.add(item.line)
+            if (item.line % CHECKED_PER_REPORT === 0) reportProgress(`checking ${unit} ${item.line}`)
           },
-          done: (sent) => {
-            tally.add(sent)
-            const { length } = tally.unsuccessful
-            reportProgress(`${tally.count} of ${given}${length > 0 ? `, ${length} unsuccessful` : ''}`)
-            if (this.jsonEnabled()) this.logJsonLine(documentOf(sent))
+          onStart: (rowCount) => {
+            total = rowCount
+            if (trimmed.count > 0)
+              this.warn(`white space around dependency keys was removed in ${trimmed.format(unit)}`)
+          },
+          onOutcome: (outcome) => {
+            tally.add(outcome)
+            const unsuccessful = tally.count - tally.kinds.accepted
+            const problems = unsuccessful > 0 ? `, ${unsuccessful} unsuccessful` : ''
+            reportProgress(`${tally.count}${total === undefined ? '' : ` of ${total}`}${problems}`)
+            if (this.jsonEnabled()) this.logJsonLine(documentOf(outcome))
+            else report.add(outcome)
           },
         },
       )
     }
-    // After Ctrl-C, the results received so far are still printed.
+    // After Ctrl-C or an error, the results received so far are still printed.
+    let failure: MusigError | undefined
     const isStopped = await this.interruptible(async (signal) => {
-      await this.steps([{ title: 'Submit transactions', run: (reportProgress) => send(reportProgress, signal) }])
+      await this.steps([{ title: 'Submit transactions', run: (reportProgress) => send(reportProgress, signal) }]).catch(
+        (error: unknown) => {
+          if (tally.count === 0 || !(error instanceof MusigError)) throw error
+          failure = error
+        },
+      )
       return signal.aborted
     })
-    const summary = tally.summarize(performance.now() - startedAt)
-    if (summary.failed > 0) process.exitCode = 3
-    else if (summary.refused + summary.rejected > 0) this.markCheckFailed()
-    if (this.jsonEnabled()) this.logJsonLine({ summary })
-    else this.printResults(tally, summary, isStopped)
-    if (!this.jsonEnabled() && rest && rest.left > 0)
-      this.log(`The remaining transactions are in ${restFile}; submit them again with --batch and --rest`)
-    if (isStopped) this.stopped(undefined, `${given - tally.count} of ${given} transactions were not sent`)
+    this.printResults(tally, report, { isStopped, durationMs: performance.now() - startedAt })
+    if (rest && rest.left > 0)
+      this.log(`The remaining transactions are in ${rest.path}; submit them again with --batch and --rest`)
+    if (failure) {
+      const advice = rest ? '' : `; the first ${tally.count} transactions were submitted, so leave them out next time`
+      throw new MusigError(failure.code, failure.message + advice, { cause: failure })
+    }
+    const unsent = total === undefined ? `all but the first ${tally.count}` : `${total - tally.count} of ${total}`
+    if (isStopped) this.stopped(undefined, `${unsent} transactions were not sent`)
   }
 
-  private printResults(tally: Tally, summary: ReturnType<Tally['summarize']>, isStopped: boolean): void {
-    const others = tally.unsuccessful.toSorted((a, b) => a.line - b.line)
-    const notSubmitted = others.filter(({ error }) => error?.definite)
-    const [first] = notSubmitted
-    if (first?.error && notSubmitted.length === tally.count && !isStopped)
-      throw new MusigError(first.error.code, `nothing was sent: ${first.error.message}`)
-    const unsuccessful = others.filter(({ error }) => !error?.definite)
-    const succeeded = tally.firstSucceeded.slice(0, Math.max(0, MAX_LISTED - unsuccessful.length))
-    const shown = [...unsuccessful, ...succeeded]
-    if (shown.length > 0) this.table(['line', 'via', ...TRANSACTION_COLUMNS], shown.map(rowOf), NARROW)
-    if (summary.accepted > succeeded.length) this.log(`and ${summary.accepted - succeeded.length} more that succeeded`)
-    const { sent, accepted, refused, rejected, failed, fast, slow, latencyMs, seconds } = summary
-    const uncertain = others.filter(({ result }) => result?.definite === false).length
-    const counts: [number, string][] = [
-      [accepted, 'succeeded'],
-      [refused, 'failed (ordered, but declined by the state machine)'],
-      [rejected - uncertain, 'rejected (invalid, never ordered)'],
-      [uncertain, 'rejected, but not definitely (they may still be executed)'],
-      [failed - notSubmitted.length, 'timed out (they may still be executed)'],
-      [notSubmitted.length, 'not submitted'],
-    ]
-    const countTexts = counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`)
-    this.log()
-    this.log(`${sent} sent in ${seconds} s: ${countTexts.join(', ')}`)
-    if (first?.error)
-      this.log(`Not submitted: ${linesText(notSubmitted.map(({ line }) => line))} (${first.error.message})`)
-    if (fast + slow > 0)
-      this.log(
-        `${fast} on the fast path, ${slow} on the slow path; latency p50 ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms`,
-      )
+  private printResults(
+    tally: Tally,
+    report: ImportReport,
+    { isStopped, durationMs }: { isStopped: boolean; durationMs: number },
+  ): void {
+    const summary = tally.summarize(durationMs)
+    if (summary.failed > 0) process.exitCode = 3
+    else if (summary.refused + summary.rejected > 0) this.markCheckFailed()
+    if (this.jsonEnabled()) return this.logJsonLine({ summary })
+    const { firstError } = tally
+    if (firstError && tally.notSubmitted.count === tally.count && !isStopped)
+      throw new MusigError(firstError.code, `nothing was sent: ${firstError.message}`)
+    report.printProblems()
+    const succeeded = report.successRows()
+    if (succeeded.length > 0) this.table([report.title, 'via', ...TRANSACTION_COLUMNS], succeeded, NARROW)
+    report.printSummary(tally, durationMs)
   }
 }
 
-function documentOf({ line, to, txId, result, error }: SubmitOutcome): object {
+function documentOf({ line, to, txId, result, error, overtakenBy }: RowOutcome): object {
   return {
     line,
     to,
     ...(result ?? { error: error && { code: error.code, message: error.message, definite: error.definite } }),
     txId,
+    ...(overtakenBy !== undefined && { overtakenBy }),
   }
-}
-
-function rowOf({ line, to, txId, result, error }: SubmitOutcome): Cell[] {
-  const row = result
-    ? transactionRow(result)
-    : [txId?.slice(0, 8), undefined, undefined, undefined, undefined, undefined, error?.message]
-  return [line, to, ...row]
-}
-
-/** Formats line numbers as ranges, such as “lines 1–3, 7”. */
-function linesText(lines: readonly number[]): string {
-  const ranges: [first: number, last: number][] = []
-  for (const line of lines) {
-    const range = ranges.at(-1)
-    if (range?.[1] === line - 1) range[1] = line
-    else ranges.push([line, line])
-  }
-  return `line${lines.length > 1 ? 's' : ''} ${ranges.map(([first, last]) => (first === last ? first : `${first}–${last}`)).join(', ')}`
 }

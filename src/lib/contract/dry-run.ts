@@ -75,10 +75,15 @@ export interface SuggestedDepsResponse {
 
 /** The most transactions in one request to `POST /api/key-searches`. */
 export const MAX_KEY_SEARCHES = 64
+/** The same limit with the parameter `inOrder`. */
+export const MAX_ORDERED_KEY_SEARCHES = 256
 
 /** The keys that several transactions would use. */
 export interface KeySearchesResponse {
-  /** The sorted keys of each transaction, or null if its search has failed or is slow. */
+  /**
+   * The sorted keys of each transaction, or null if its search has failed or is slow. With `inOrder`,
+   * the list may end early, and a transaction that the signer would reject has null.
+   */
   found: (string[] | null)[]
   /** Why the signer would reject each transaction, or null. Absent if it would reject none. */
   rejections?: (ExpectedRejection | null)[]

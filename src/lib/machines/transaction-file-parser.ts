@@ -1,14 +1,14 @@
 /**
- * Parses files of transactions, with one JSON object per line or all in one list. An object is an
- * operation of a built-in state machine (`{"op": …}`, whose keys are derived), a payload with keys
- * (`{"deps": […], "payload": …}`), or a complete transaction (`{"transaction": …}`).
+ * Parses the objects in a file of transactions. An object is an operation (`{"op": …}`, whose keys
+ * are derived or found), a payload with keys (`{"deps": […], "payload": …}`), or a complete
+ * transaction (`{"transaction": …}`).
  */
 import { fromUtf8, utf8 } from '../base/bytes.js'
 import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { fromJson } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import { toNfc } from '../base/nfc.js'
-import { readJsonDocuments, readJsonText, readText } from '../base/text-decoding.js'
+import { readJsonText, readText } from '../base/text-decoding.js'
 import { normalizeKeys } from '../core/model/dependency-keys.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { type Transaction, transactionCodec } from '../core/model/transaction.js'
@@ -17,13 +17,19 @@ import { ledgerDraft } from './ledger.js'
 import { type Draft, executable } from './parse-operation-payloads.js'
 import { isKeyedMachine, isMachineFile, type MachineName, parseMachineName } from './state-machine-versions.js'
 
-const MAX_LINES = 1_000_000
 /** The field in which a retry file names the key that is to sign a line. */
 export const SENDER_FIELD = 'musig:as'
+/** The field with which a retry file marks a line that has failed during an unfinished import. */
+export const FAILURE_FIELD = 'musig:failed'
+
+interface EarlierFailure {
+  txId: string
+  reason: string
+}
 
 /** One transaction that was read from a file. */
 export interface TransactionLine {
-  /** The 1-based line number of the transaction, or its 1-based position in a list. */
+  /** The 1-based number of the transaction's first line, of its row in a table, or of its place in a list. */
   line: number
   /**
    * The payload and keys of a new transaction, or a complete transaction, which is executed only
@@ -36,50 +42,50 @@ export interface TransactionLine {
   findsDeps?: boolean
   /** The value of `SENDER_FIELD`, which `json` lacks. */
   senderLabel?: string
+  /** The value of `FAILURE_FIELD`, which `json` lacks too. */
+  failure?: EarlierFailure
 }
 
 /**
- * Parses the transactions in a text. `what` names the text in errors. With `isAuto`, a line without
- * `deps` counts as having `"deps": "auto"`. Throws `BAD_INPUT` with the line number.
+ * Returns the function that reads one object of a file, and throws `BAD_INPUT` or `BAD_ENCODING` if
+ * it is no transaction. With `isAuto`, an object without `deps` counts as having `"deps": "auto"`.
  */
-export function readTransactionLines(text: string, machine: string, what: string, isAuto = false): TransactionLine[] {
-  const { documents } = readJsonDocuments(text, what)
-  if (documents.length === 0) throw new MusigError('BAD_INPUT', `${what} holds no transactions`)
-  if (documents.length > MAX_LINES)
-    throw new MusigError(
-      'BAD_INPUT',
-      `${what} holds ${documents.length} transactions; the limit is ${MAX_LINES}, so split it`,
-    )
+export function transactionLineReader(
+  machine: string,
+  isAuto = false,
+): (json: unknown, line: number) => TransactionLine {
   const runs = parseMachineName(machine)
   const canSearch = isMachineFile(machine) && isKeyedMachine(machine)
-  const unit = text.trimStart().startsWith('[') ? 'item' : 'line'
-  return documents.map(({ json, number }) => {
-    try {
-      const { [SENDER_FIELD]: senderLabel, ...object } = requireObject(json as Json)
-      if (senderLabel !== undefined && typeof senderLabel !== 'string')
-        throw new MusigError('BAD_INPUT', `“${SENDER_FIELD}” must be a string`)
-      const findsDeps =
-        object.deps === 'auto' || (isAuto && object.deps === undefined && object.transaction === undefined)
-      return {
-        line: number,
-        ...(senderLabel && { senderLabel }),
-        ...(findsDeps ? readAutoLine(object, runs, canSearch) : readLine(object, runs)),
-      }
-    } catch (error) {
-      if (error instanceof MusigError && (error.code === 'BAD_INPUT' || error.code === 'BAD_ENCODING'))
-        throw new MusigError('BAD_INPUT', `${what}, ${unit} ${number}: ${error.message}`, { cause: error })
-      throw error
+  return (json, line) => {
+    const given = requireObject(json as Json)
+    if (!(SENDER_FIELD in given || FAILURE_FIELD in given)) return { line, ...readObject(given) }
+    const { [SENDER_FIELD]: senderLabel, [FAILURE_FIELD]: failure, ...object } = given
+    if (senderLabel !== undefined && typeof senderLabel !== 'string')
+      throw new MusigError('BAD_INPUT', `“${SENDER_FIELD}” must be a string`)
+    return {
+      line,
+      ...(senderLabel && { senderLabel }),
+      ...(failure !== undefined && { failure: readFailure(failure) }),
+      ...readObject(object),
     }
-  })
+  }
+
+  function readObject(object: JsonObject): Omit<TransactionLine, 'line'> {
+    const findsDeps = object.deps === 'auto' || (isAuto && object.deps === undefined && !isComplete(object))
+    return findsDeps ? readAutoLine(object, runs, canSearch) : readLine(object, runs)
+  }
 }
 
-/** Returns the numbers of the lines in which white space around a dependency key was removed. */
-export function trimmedLines(lines: readonly TransactionLine[]): number[] {
-  const isTrimmed = ({ json, content }: TransactionLine) => {
-    const { deps } = json as { deps?: unknown }
-    return Array.isArray(deps) && deps.some((key) => !content.deps.includes(toNfc(String(key))))
-  }
-  return lines.filter(isTrimmed).map(({ line }) => line)
+function readFailure(json: Json): EarlierFailure {
+  const { txId, reason } = requireObject(json)
+  if (typeof txId === 'string' && typeof reason === 'string') return { txId, reason }
+  throw new MusigError('BAD_INPUT', `“${FAILURE_FIELD}” needs the strings “txId” and “reason”`)
+}
+
+/** Whether white space around one of the line's dependency keys was removed. */
+export function hasTrimmedKey({ json, content }: TransactionLine): boolean {
+  const { deps } = json as { deps?: unknown }
+  return Array.isArray(deps) && deps.some((key) => !content.deps.includes(toNfc(String(key))))
 }
 
 /**
@@ -110,13 +116,25 @@ function requireObject(json: Json): JsonObject {
   return json
 }
 
+/** An operation may have a field of its own that is named `transaction`, such as a payment's id. */
+function isComplete({ op, transaction }: JsonObject): boolean {
+  if (transaction === undefined || op === undefined) return transaction !== undefined
+  try {
+    fromJson(transactionCodec, transaction, 'transaction')
+    return true
+  } catch (error) {
+    if (error instanceof MusigError) return false
+    throw error
+  }
+}
+
 /** The line's `json` keeps `auto`, so that an import can be resumed without the flag. */
 function readAutoLine(
   { deps: _, ...json }: JsonObject,
   machine: MachineName,
   canSearch: boolean,
 ): Omit<TransactionLine, 'line'> {
-  const isOperation = json.payload === undefined && json.transaction === undefined
+  const isOperation = !isComplete(json) && (json.payload === undefined || 'op' in json)
   const line = readLine(canSearch && isOperation && 'op' in json ? { payload: json } : json, machine)
   const saved = { ...(line.json as JsonObject), deps: 'auto' }
   if (canSearch) return { ...line, json: saved, findsDeps: true }
@@ -130,6 +148,7 @@ function readAutoLine(
 }
 
 function readLine(json: JsonObject, machine: MachineName): Omit<TransactionLine, 'line'> {
+  if ('op' in json && !isComplete(json)) return { content: operationDraft(json, machine), json }
   const { deps = [], payload, transaction, ...rest } = json
   const [beside] = transaction === undefined ? [] : ['version', 'seconds'].filter((guard) => Object.hasOwn(json, guard))
   if (beside !== undefined)
@@ -176,6 +195,6 @@ export function operationDraft(operation: JsonObject, { machine, version }: Mach
   if (machine === 'documents') return documentsDraft(operation, version)
   throw new MusigError(
     'BAD_INPUT',
-    '“op” works only with the built-in state machines; give “deps” and “payload” instead',
+    '“op” works only with the built-in state machines, or with --deps auto; otherwise give “deps” and “payload”',
   )
 }

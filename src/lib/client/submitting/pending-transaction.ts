@@ -7,6 +7,7 @@ import { invariant, MusigError } from '../../base/errors.js'
 import { sizeOf, type Transaction, transactionsCodec } from '../../core/model/transaction.js'
 import { isResponse, mayHaveTakenEffect } from '../connections/retry-policy.js'
 import type { ClientResult } from '../verifying/verify-results.js'
+import { isSequenced, withPredecessors } from './transaction-sequence.js'
 
 /** The result of a submitted transaction. `via` is the index of the signer that reported it. */
 export type SubmittedTransaction = ClientResult & { via: number }
@@ -179,9 +180,18 @@ export function takeNextRequest(queue: PendingTransaction[], limit: number): Pen
       first &&
       pending.wait === first.wait &&
       Math.abs(pending.deadline - first.deadline) <= DEADLINE_TOLERANCE * Math.abs(first.deadline - now)
-    if (pending !== first && (!isCompatible || taken.length >= limit || bytes > MAX_REQUEST_BYTES)) break
+    // The second half of a sequence would bring the first half along again.
+    const isFull = taken.length >= limit && !isSequenced(pending.transaction)
+    if (pending !== first && (!isCompatible || isFull || bytes > MAX_REQUEST_BYTES)) break
     taken.push(pending)
   }
   queue.splice(0, taken.length)
-  return taken
+  return withPredecessors(taken, accompany)
+}
+
+/** Returns a copy that only travels with `follower`. Nobody waits for its outcome, or retries it elsewhere. */
+function accompany(transaction: Transaction, follower: PendingTransaction): PendingTransaction {
+  const { to, wait, deadline, signer } = follower
+  const options = { to, wait, timeoutMs: deadline - performance.now(), again: true, isPinned: true }
+  return Object.assign(new PendingTransaction(transaction, options, () => {}), { signer })
 }

@@ -1,7 +1,7 @@
 /**
  * Submits one transaction to a cluster: adds a nonce and a signature, sends the transaction to a
- * signer and returns the result. The client handles waiting and failover. `submit-many.ts` submits
- * many transactions concurrently.
+ * signer and returns the result. The client handles waiting and failover. `../import/` submits the
+ * transactions of a file.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -13,6 +13,7 @@ import { rejectionReason, withoutAdvice } from '../../client/submitting/unknown-
 import type { ClientResult } from '../../client/verifying/verify-results.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
 import { rejectionIn } from '../../contract/rejection.js'
+import type { Manifest } from '../../core/model/manifest.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
 import { nodeEd25519 } from '../../crypto/ed25519.js'
@@ -154,12 +155,13 @@ export function isAccepted({ status, receipt }: Pick<ClientResult, 'status' | 'r
 }
 
 /** Builds a transaction with a random nonce and the default expiry, and signs it. */
-export function signNew(
-  { manifest }: ClusterConnection,
-  secretKey: Uint8Array,
-  { deps, payload }: TransactionInput,
-): Transaction {
-  const bare: Transaction = {
+function signNew({ manifest }: ClusterConnection, secretKey: Uint8Array, input: TransactionInput): Transaction {
+  return signTransaction(nodeEd25519, manifest.clusterId, secretKey, draftNew(manifest, input))
+}
+
+/** Like `signNew`, but without a sender. */
+export function draftNew(manifest: Manifest, { deps, payload }: TransactionInput): Transaction {
+  return {
     deps,
     payload,
     client: null,
@@ -167,7 +169,6 @@ export function signNew(
     expiry: defaultExpiry(manifest, Math.floor(Date.now() / 1000)),
     signature: null,
   }
-  return signTransaction(nodeEd25519, manifest.clusterId, secretKey, bare)
 }
 
 export function openSigningKey({ folder }: ClusterConnection, { home, as, getPassphrase }: SubmitSettings) {

@@ -6,11 +6,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import { isAboutExpiry } from '../../client/connections/retry-policy.js'
 import type { Submission } from '../../client/submitting/submit-new.js'
+import { asSequence } from '../../client/submitting/transaction-sequence.js'
 import { explainUnknownOutcome, rejectionReason } from '../../client/submitting/unknown-outcome.js'
 import { CLOCK_ADVICE } from '../../client/submitting/wrong-clock.js'
+import type { Manifest } from '../../core/model/manifest.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import type { ClusterConnection } from '../open-cluster-client.js'
-import { rejectedResult, type SubmitResult, type SubmitSettings, submitSigned, withLookupHint } from './submit-one.js'
+import {
+  rejectedResult,
+  type SubmitResult,
+  type SubmitSettings,
+  submitSigned,
+  withLookupHint,
+} from '../submission/submit-one.js'
 
 /** The outcome for one transaction: a result, or the reason why there is none. */
 export interface Outcome {
@@ -31,7 +39,18 @@ const FIRST_TIMEOUT_FRACTION = 1 / 4
 /** The pause before a retry, as a fraction of that attempt's timeout. */
 const RETRY_PAUSE_FRACTION = 1 / 50
 
+/** A transaction to submit. */
+export interface Submittable {
+  transaction: Transaction
+  /** The transaction's index in the input, which chooses its signer under `--to any`. */
+  turn: number
+  /** Whether an earlier command may have sent it (CLIENT-10). */
+  isRepeat: boolean
+}
+
 export class RetryingSubmitter {
+  /** The latest manifest that is known, from which new transactions take their expiry. */
+  manifest: Manifest
   #lastResultAt = performance.now()
   /** The reason why sending has stopped. Items that were never sent get this error. */
   #stopReason: MusigError | undefined
@@ -39,7 +58,9 @@ export class RetryingSubmitter {
   constructor(
     private readonly connection: ClusterConnection,
     private readonly settings: SubmitSettings,
-  ) {}
+  ) {
+    this.manifest = connection.manifest
+  }
 
   get isStopped(): boolean {
     return this.#stopReason !== undefined || this.settings.signal?.aborted === true
@@ -47,55 +68,87 @@ export class RetryingSubmitter {
 
   /** Checks that the cluster responds, and stops all sending if it does not. */
   async checkReachable(): Promise<void> {
-    await this.connection.client.manifest().catch((error: unknown) => {
+    try {
+      const reported = await this.connection.client.manifest()
+      if (reported.clusterId === this.manifest.clusterId && reported.epoch > this.manifest.epoch)
+        this.manifest = reported
+    } catch (error) {
       this.#stopReason = asClusterError(error)
-    })
+    }
     this.#lastResultAt = performance.now()
   }
 
-  /** Lets a signer find the keys. Returns the signed transaction, or why there is none. */
-  async prepare(content: Submission, turn: number): Promise<Transaction | Outcome> {
+  /** Like `Client.findKeysInOrder`. It has the time of a first attempt, because `prepare` takes over. */
+  async findKeysInOrder(transactions: readonly Transaction[]): Promise<(string[] | null)[]> {
+    const timeoutMs = Math.ceil(this.settings.timeoutMs * FIRST_TIMEOUT_FRACTION)
+    return this.isStopped ? [] : this.connection.client.findKeysInOrder(transactions, { timeoutMs })
+  }
+
+  /**
+   * Lets a signer find the keys. Returns the signed transaction, or why there is none. A search that
+   * has failed on this state, unlike a rejection by `check`, may succeed after earlier transactions.
+   */
+  async prepare(
+    content: Submission,
+    turn: number,
+  ): Promise<Transaction | { outcome: Outcome; dependsOnState: boolean }> {
     const { client } = this.connection
     const unsent = { txId: null, to: this.#signerAt(turn) }
     try {
       const prepared = await this.#retry(() => client.prepare(content, { timeoutMs: this.settings.timeoutMs }))
-      return prepared instanceof MusigError ? { ...unsent, error: prepared } : prepared
+      return prepared instanceof MusigError
+        ? { outcome: { ...unsent, error: prepared }, dependsOnState: false }
+        : prepared
     } catch (error) {
       if (!(error instanceof MusigError) || (error.code !== 'REJECTED' && error.code !== 'BAD_INPUT')) throw error
       const result = { ...rejectedResult('', rejectionReason(error), false), definite: true }
       this.#lastResultAt = performance.now()
       if (isAboutExpiry(error)) this.#stopAfterExpiry()
-      return { ...unsent, result }
+      return { outcome: { ...unsent, result }, dependsOnState: error.code === 'BAD_INPUT' }
     }
   }
 
-  /**
-   * Submits one transaction, with retries. `turn` is the transaction's index in the input.
-   * `isRepeat` means that an earlier command may have sent it (CLIENT-10).
-   */
-  async submit(transaction: Transaction, turn: number, isRepeat: boolean): Promise<Outcome> {
+  /** Submits transactions that fit into one batch, with retries, so that they are executed in their order. */
+  async submitInOrder(items: readonly Submittable[], wait: SubmitSettings['wait']): Promise<Outcome[]> {
+    const turn = items[0]?.turn ?? 0
+    const sequence = asSequence(items.map(({ transaction }) => transaction))
+    const outcomes = await Promise.all(
+      sequence.map((transaction, i) => this.submit({ transaction, turn, isRepeat: items[i]?.isRepeat === true }, wait)),
+    )
+    // A transaction whose own requests were all refused may have travelled with a later one.
+    const lastSent = outcomes.findLastIndex(({ error }) => !error?.definite)
+    return outcomes.map((outcome, i) => {
+      const { txId, error } = outcome
+      return txId && error?.definite && i < lastSent ? { ...outcome, error: this.#asUnknown(error, txId) } : outcome
+    })
+  }
+
+  /** Submits one transaction, with retries. */
+  async submit({ transaction, turn, isRepeat }: Submittable, wait: SubmitSettings['wait']): Promise<Outcome> {
     const { connection, settings } = this
-    const { manifest, folder } = connection
+    const { manifest } = connection
     const [txId, to] = [transactionId(manifest.clusterId, transaction), this.#signerAt(turn)]
     let again = isRepeat
     const outcome = await this.#retry((timeoutMs, last) => {
       again ||= last?.definite === false
       // With fair order, naming a signer would keep the client from sending to all.
       const signer = manifest.order === 'fair' ? settings.to : last ? this.#signerAt(turn) : to
-      return submitSigned(connection, transaction, { to: signer, wait: settings.wait, timeoutMs, again })
+      return submitSigned(connection, transaction, { to: signer, wait, timeoutMs, again })
     })
     if (outcome instanceof MusigError) {
+      // Later rows must not pass this one. A saved transaction that has expired can no longer follow them.
+      if (!isRepeat) this.#stopReason ??= notSent('an earlier transaction got no result')
       const hidesEarlierAttempt = outcome.definite && again
-      return {
-        txId,
-        to,
-        error: hidesEarlierAttempt ? withLookupHint(explainUnknownOutcome(outcome, txId), txId, folder) : outcome,
-      }
+      return { txId, to, error: hidesEarlierAttempt ? this.#asUnknown(outcome, txId) : outcome }
     }
     this.#lastResultAt = performance.now()
     if (!isRepeat && outcome.status === 'rejected' && outcome.reason?.includes(CLOCK_ADVICE)) this.#stopAfterExpiry()
     const { via = to, ...result } = outcome
     return { txId, to: via, result }
+  }
+
+  #asUnknown(error: MusigError, txId: string): MusigError {
+    return withLookupHint(explainUnknownOutcome(error, txId), txId, this.connection.folder)
   }
 
   /** Returns the result of `attempt`, its last error, or the reason why it was never made. */

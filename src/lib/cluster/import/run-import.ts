@@ -1,0 +1,226 @@
+/**
+ * Imports a file, with the result of applying its rows one by one (protocol/clients.md,
+ * *Transactions in order*). The rows go in *runs*, and a run is sent when the one before it has
+ * ended. `run-planner.ts` chooses a run and finds its keys. A row is signed only when its run is
+ * sent, so that it cannot expire while it waits, and is saved in the retry file before that.
+ */
+import { MusigError, present } from '../../base/errors.js'
+import { defaultAttemptsOf } from '../../client/submitting/submit-new.js'
+import { defaultExpiry } from '../../core/model/retention.js'
+import { signTransaction } from '../../core/model/transaction.js'
+import { nodeEd25519 } from '../../crypto/ed25519.js'
+import type { TransactionLine } from '../../machines/transaction-file-parser.js'
+import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
+import { findCurrentMachine } from '../submission/find-current-machine.js'
+import type { SubmitSettings } from '../submission/submit-one.js'
+import { ImportProgress } from './import-progress.js'
+import type { ImportSource } from './import-source.js'
+import { type ExecutedRow, findOvertaken } from './overtaking.js'
+import type { RetryFile } from './retry-file.js'
+import { type Outcome, RetryingSubmitter, type Submittable } from './retrying-submitter.js'
+import { RowQueue } from './row-queue.js'
+import { countIndependent, isSigned, keysOf, type Row, RunPlanner, type Step } from './run-planner.js'
+import { Senders } from './sender-keys.js'
+
+export interface RowOutcome extends Outcome {
+  line: number
+  /** A later line that has one of this line's keys, and was executed before it. */
+  overtakenBy?: number | undefined
+}
+
+export interface ImportOptions {
+  source: ImportSource
+  /** The file for rows that must be submitted again. */
+  rest?: RetryFile | undefined
+  /** Called for each row that is checked before the first one is sent. */
+  onChecked(item: TransactionLine): void
+  /** Called before the first row is sent. The number of rows is unknown unless all were checked. */
+  onStart(rowCount: number | undefined): void
+  /** Called when a row is finished. Rows that an interruption leaves unsent are left out. */
+  onOutcome(outcome: RowOutcome): void
+}
+
+/** Without a retry file, this many rows are checked first. A larger file would keep the user waiting. */
+const MAX_CHECKED_FIRST = 100_000
+
+/**
+ * Submits the rows to the signer that default clients currently use, unless `to` names another
+ * signer. Sending stops when the signal aborts, when no result has arrived for `timeoutMs`, or at a
+ * malformed row, whose `BAD_INPUT` is thrown after the earlier rows have their outcomes.
+ */
+export function runImport(settings: SubmitSettings, options: ImportOptions): Promise<void> {
+  const { source, rest } = options
+  // With a retry file, the requests in flight may finish after an interruption. Otherwise their
+  // outcomes would be unknown permanently if the import is resumed after their receipts are pruned.
+  return withCluster({ ...settings, signal: rest ? undefined : settings.signal }, async (connection) => {
+    const machine = await findCurrentMachine(connection)
+    const senders = await Senders.open(connection, settings)
+    const progress = rest && new ImportProgress(rest, senders)
+    let rowCount = 0
+    async function* checkedGroups() {
+      for await (const group of source.read(machine)) {
+        settings.signal?.throwIfAborted()
+        const items = [...group]
+        for (const item of items) {
+          if (senders.isUnknown(item)) await senders.openFor(item)
+          options.onChecked(item)
+        }
+        rowCount += items.length
+        yield progress ? items.map((item) => progress.initialEntryOf(item)) : []
+      }
+      if (rowCount === 0) throw new MusigError('BAD_INPUT', `${source.name} holds no transactions`)
+    }
+    if (rest) await rest.begin(checkedGroups())
+    else for await (const _ of checkedGroups()) if (rowCount > MAX_CHECKED_FIRST) break
+    options.onStart(rest || rowCount <= MAX_CHECKED_FIRST ? rowCount : undefined)
+    const queue = new RowQueue(source.read(machine), senders)
+    await new Import(connection, settings, { queue, senders, progress, onOutcome: options.onOutcome }).run()
+  })
+}
+
+interface ImportParts extends Pick<ImportOptions, 'onOutcome'> {
+  queue: RowQueue
+  senders: Senders
+  progress: ImportProgress | undefined
+}
+
+/** A step whose transaction, if it has one, has been submitted. */
+interface EndedStep {
+  row: Row
+  keys: readonly string[]
+  outcome: Outcome
+  lacksKey: boolean
+}
+
+class Import {
+  readonly #submitter: RetryingSubmitter
+  readonly #planner: RunPlanner
+
+  constructor(
+    private readonly connection: ClusterConnection,
+    private readonly settings: SubmitSettings,
+    private readonly parts: ImportParts,
+  ) {
+    this.#submitter = new RetryingSubmitter(connection, settings)
+    this.#planner = new RunPlanner(this.#submitter, parts.senders)
+  }
+
+  async run(): Promise<void> {
+    const { queue, progress } = this.parts
+    try {
+      await this.#submitter.checkReachable()
+      await this.#sendRuns()
+    } finally {
+      await progress?.finish(queue.isEmpty && !queue.error && !this.#submitter.isStopped)
+    }
+    if (queue.error) throw queue.error
+  }
+
+  async #sendRuns(): Promise<void> {
+    const { queue } = this.parts
+    let next: Step[] = []
+    while (!this.settings.signal?.aborted) {
+      const run = next.length > 0 ? next : await this.#plan([])
+      if (run.length === 0) return
+      await queue.remove(run.length)
+      const sending = this.#send(run)
+      // If the rows of this run depend on one another, those of the next one probably depend on them.
+      const planning = countIndependent(run) === run.length ? this.#plan(run) : []
+      // An error of the plan must not leave the outcomes of the run unrecorded.
+      const [ended, planned] = await Promise.allSettled([sending, planning])
+      if (ended.status === 'rejected') throw ended.reason
+      await this.#finishRun(ended.value)
+      if (planned.status === 'rejected') throw planned.reason
+      next = ended.value.some(({ lacksKey }) => lacksKey) ? [] : planned.value
+    }
+  }
+
+  async #plan(inFlight: readonly Step[]): Promise<Step[]> {
+    const rows = await this.parts.queue.peek(this.#planner.window)
+    return rows.length === 0 ? [] : this.#planner.plan(rows, inFlight)
+  }
+
+  async #send(run: readonly Step[]): Promise<EndedStep[]> {
+    const { client } = this.connection
+    const { to, wait } = this.settings
+    const items = await Promise.all(
+      run.flatMap((step) => (step.transaction ? [this.#sign(step.row, step.transaction)] : [])),
+    )
+    // `--to any` asks for a race. Keys that were found in order, however, hold only in that order.
+    const isRace = to === 'any' && !run.some(({ row }) => row.item.findsDeps)
+    // A later run could overtake one that is not executed yet.
+    const until = isRace || this.parts.queue.isEmpty ? wait : 'executed'
+    const outcomes = await (isRace || countIndependent(run) === run.length
+      ? Promise.all(items.map((item) => this.#submitter.submit(item, until)))
+      : this.#submitter.submitInOrder(items, until))
+    return Promise.all(
+      run.map(async (step) => {
+        const { row } = step
+        const outcome = step.transaction ? present(outcomes.shift(), 'the outcome of a row') : step.outcome
+        const { result } = outcome
+        const lacksKey =
+          row.item.findsDeps === true && result !== undefined && (await client.lackedKey(result, this.settings))
+        return { row, keys: keysOf(step), outcome, lacksKey }
+      }),
+    )
+  }
+
+  async #sign(row: Row, draft: Submittable['transaction']): Promise<Submittable> {
+    const { item, turn } = row
+    if (isSigned(row)) return { transaction: draft, turn, isRepeat: true }
+    const { manifest, isStopped } = this.#submitter
+    const expiry = defaultExpiry(manifest, Math.floor(Date.now() / 1000))
+    const { secretKey } = this.parts.senders.of(item)
+    const transaction = signTransaction(nodeEd25519, manifest.clusterId, secretKey, { ...draft, expiry })
+    if (!isStopped) await this.parts.progress?.saveSigned(item, transaction)
+    return { transaction, turn, isRepeat: false }
+  }
+
+  /** Reports the outcomes of a run, and tries the rows that lacked a key again. */
+  async #finishRun(steps: readonly EndedStep[]): Promise<void> {
+    const executed = steps.filter(({ outcome, lacksKey }) => outcome.result?.status === 'executed' && !lacksKey)
+    // A saved transaction may be from an earlier epoch, whose heights cannot be compared.
+    const overtaken = new Map(
+      [true, false].flatMap((isSaved) => [
+        ...findOvertaken(executed.filter(({ row }) => isSigned(row) === isSaved).map(executedRowOf)),
+      ]),
+    )
+    await Promise.all(
+      steps.map((step) => {
+        const { row, outcome, lacksKey } = step
+        return lacksKey
+          ? this.parts.progress?.saveOutcome(row.item, outcome, true)
+          : this.#report(step, overtaken.get(row.item.line))
+      }),
+    )
+    for (const step of steps.filter(({ lacksKey }) => lacksKey)) {
+      const last = await this.#retryAlone(step)
+      const isOvertaker = ({ row, keys }: EndedStep) =>
+        row.turn > step.row.turn && keys.some((key) => last.keys.includes(key))
+      const hasRun = last.outcome.result?.status === 'executed' && !last.lacksKey
+      await this.#report(last, hasRun ? executed.find(isOvertaker)?.row.item.line : undefined)
+    }
+  }
+
+  /** If all rows take their key from a counter that others use too, only one attempt at a time can succeed. */
+  async #retryAlone(first: EndedStep): Promise<EndedStep> {
+    const maxAttempts = defaultAttemptsOf(this.connection.manifest)
+    let last = first
+    for (let attempts = 1; last.lacksKey && attempts < maxAttempts && !this.#submitter.isStopped; attempts++) {
+      const [ended] = await this.#send(await this.#planner.plan([{ ...first.row, attempts }]))
+      last = present(ended, 'the outcome of a row')
+    }
+    return last
+  }
+
+  async #report({ row: { item }, outcome, lacksKey }: EndedStep, overtakenBy: number | undefined): Promise<void> {
+    const saving = this.parts.progress?.saveOutcome(item, outcome, lacksKey)
+    if (!(outcome.error?.definite && this.settings.signal?.aborted))
+      this.parts.onOutcome({ line: item.line, ...outcome, overtakenBy })
+    await saving
+  }
+}
+
+function executedRowOf({ row, keys, outcome }: EndedStep): ExecutedRow {
+  return { line: row.item.line, keys, result: present(outcome.result, 'the result of an executed row') }
+}
