@@ -15,7 +15,11 @@ const numbered = (number: number): Transaction => ({
   signature: null,
 })
 const pendingOf = (transaction: Transaction) =>
-  new PendingTransaction({ ...transaction }, { to: undefined, timeoutMs: 600_000, wait: 'executed', again: false }, () => {})
+  new PendingTransaction(
+    { ...transaction },
+    { to: undefined, timeoutMs: 600_000, wait: 'executed', again: false },
+    () => {},
+  )
 const sent = (queue: PendingTransaction[], limit = 1000) =>
   takeNextRequest(queue, limit).flatMap(({ transaction, isDone }) => (isDone ? [] : transaction.payload[0]))
 const newSequence = () => asSequence([0, 1, 2, 3, 4].map(numbered)).map(pendingOf)

@@ -120,7 +120,10 @@ test('--deps auto imports rows that all take their key from one counter, and sav
 test('a row of a table is reported with its whole reason, and those that succeeded are counted', async () => {
   const table = cluster.file('books.csv', `book,row\n${'shelved,2\n'.repeat(3)}\n,2\n`)
   const { code, stdout } = await cluster.musig([...SUBMIT, '--batch', table, '--number', 'row', '--deps', 'auto'])
-  assert.match(stdout, /^ +row .*\n +6 +0 +- +rejected: a row needs a book, .* in the column “book”\n\n4 sent .*: 3 succeeded/)
+  assert.match(
+    stdout,
+    /^ +row .*\n +6 +0 +- +rejected: a row needs a book, .* in the column “book”\n\n4 sent .*: 3 succeeded/,
+  )
   assert.equal([code, await read('shelved')], [1, { count: 3, sum: 6 }])
 })
 

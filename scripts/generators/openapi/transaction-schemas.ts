@@ -69,7 +69,10 @@ export const singleSubmission = untypedComponent('SingleSubmission', 'One transa
 
 /** The body of `POST /api/key-searches`. */
 export const searchList = untypedComponent('SearchList', 'Transactions whose keys are to be found.', {
-  transactions: [list(submitted, { maxItems: MAX_ORDERED_KEY_SEARCHES }), `The transactions, with the \`signature\` null. Without \`inOrder\`, at most ${MAX_KEY_SEARCHES}.`],
+  transactions: [
+    list(submitted, { maxItems: MAX_ORDERED_KEY_SEARCHES }),
+    `The transactions, with the \`signature\` null. Without \`inOrder\`, at most ${MAX_KEY_SEARCHES}.`,
+  ],
 })
 
 /** The body of `POST /api/transactions`. */
