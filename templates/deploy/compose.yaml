@@ -4,7 +4,7 @@ services:
   "{{member}}":
     image: "{{image}}"
     hostname: "{{member}}"
-    # The owner of the files in this folder. Only this user can read the keys.
+    # The owner of the files that are mounted below. Only this user can read the keys.
     user: "{{user}}"
     # An init process reaps the orphaned child processes of a state machine.
     init: true

@@ -1,8 +1,8 @@
-# The signers of a cluster and their files: kubectl apply -k .
+# The pods and their files: kubectl apply -k .
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
-  - signers.yaml
+  - "{{objects}}"
 # A name with a hash would change with the files, and so restart the healthy pods while a dead signer is replaced.
 generatorOptions:
   disableNameSuffixHash: true

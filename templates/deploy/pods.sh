@@ -1,15 +1,23 @@
 #!/bin/sh
-# Puts files onto the volumes of the signers' pods with kubectl. It never changes the StatefulSet, because that would
-# restart the healthy pods too. The operator needs the rights to get, delete and execute commands in pods.
+# Puts files onto the volumes of the pods with kubectl. It never edits the StatefulSet, because that would restart
+# the healthy pods too. The operator needs the rights to get, delete and execute commands in pods.
 set -eu
 usage='Usage: sh pods.sh COMMAND
   start POD...  Give signers of the genesis manifest their first store. Never after a loss.
   join POD...   The same for added signers, whose keys have never signed. Never after a loss.
   update        Install every version of the application in every pod, and wait until each sees the addresses.
+  apply [POD...]
+                Apply this folder with kubectl, and then update these pods, or all.
+  replace POD   After musig manifest change: delete the volumes of a replaced signer, and start its successor.
+  history POD [FOLDER]
+                Close the gap in the history of POD, with the files of the other pods or of a local FOLDER.
+  access add|remove|list ...
+                Run musig access on the access file of this folder, and apply it.
   recover POD [--new-store] [--accept-fork-risk]
                 Accept that this signer has lost records, and restart its pod. --new-store moves a damaged store aside.'
 folder=$(dirname "$0")
 volume=/var/lib/musig
+epochs=/var/lib/musig-epochs
 namespace=$(sed -n 's/^namespace:[^a-z0-9]*\([a-z0-9-]*\).*/\1/p' "$folder/kustomization.yaml")
 
 fail() { echo "Error: $1" >&2; exit 2; }
@@ -20,8 +28,15 @@ run() { pipe "$1" </dev/null; }
 # Prints yes or no. An exit code could not tell a missing file from a failed connection.
 exists() { run "if [ -e $1 ]; then echo yes; else echo no; fi"; }
 
-await_pod() {
+check_pod() {
   [ -f "$folder/keys/$pod.json" ] || fail "$pod is not a pod of this deployment; $folder/keys has a file for each pod"
+}
+all_pods() { for key in "$folder"/keys/*.json; do basename "$key" .json; done; }
+readiness() { kube get pod "$pod" --ignore-not-found --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}'; }
+keeps_history() { grep -qs -- "--sink=history:$epochs" "$folder/signers.yaml"; }
+
+await_pod() {
+  check_pod
   until run true; do
     echo "Waiting until the container tools of $pod runs"
     sleep 3
@@ -90,7 +105,7 @@ recover() {
   done
   await_pod
   # With one signer down, a mistyped name would take a second one away.
-  ready=$(kube get pod "$pod" --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}')
+  ready=$(readiness)
   [ "$ready" != True ] || fail "$pod is ready, so it needs no recovery; find the broken pod with: kubectl get pods"
   has_store=$(exists store)
   if [ "$has_store$keeps_store" = yesyes ]; then
@@ -100,20 +115,98 @@ recover() {
     prepare_store "echo $risk >store.part/accept-lost-history; sync store.part/accept-lost-history"
   fi
   kube delete pod "$pod"
+  if keeps_history; then echo "Next, to close the gap in its history: sh $0 history $pod"; fi
+}
+
+join() { start 'musig signer init --store store.part >/dev/null'; }
+
+replace() {
+  check_pod
+  [ -f "$folder/replaced/$pod" ] ||
+    fail "the signer of $pod has not been replaced by musig deploy --update. If its successor has never started, use: join $pod"
+  # An evicted signer stops being ready within three probes.
+  tries=0
+  while ready=$(readiness) || exit; [ "$ready" = True ]; do
+    tries=$((tries + 1))
+    [ $tries -le 10 ] || fail "$pod is ready, so its signer has not been evicted; first run: musig manifest change"
+    echo "Waiting until the signer in $pod has been evicted"
+    sleep 3
+  done
+  kube delete pvc "store-$pod" "history-$pod" --wait=false --ignore-not-found
+  kube delete pod "$pod" --ignore-not-found
+  # Once the new key has signed, it must never get a first store again.
+  rm "$folder/replaced/$pod"
+  join
+  if keeps_history; then fill_history; fi
+}
+
+# Lists the epochs that $pod lacks, given the names of the files in $1: those in a gap, and those after its newest one.
+# Older files that are missing have been moved away on purpose.
+missing_epochs() {
+  own=$(run "ls $epochs") || return
+  printf '%s\n--\n%s\n' "$own" "$1" | awk '
+    $0 == "--" { theirs = 1 }
+    !theirs && /^[0-9]+-[0-9]+[.]gap$/ { split($0, range, /[-.]/); gaps++; first[gaps] = range[1] + 0; last[gaps] = range[2] + 0 }
+    !/^[0-9]+[.]epoch[.]gz$/ { next }
+    { epoch = substr($0, 1, index($0, ".") - 1) + 0 }
+    !theirs { has[$0] = 1; after = epoch + 1; next }
+    $0 in has { next }
+    { wanted = epoch >= after + 0; for (i = 1; i <= gaps; i++) if (first[i] <= epoch && epoch <= last[i]) wanted = 1 }
+    wanted { print }'
+}
+
+fill_history() {
+  await_pod
+  until [ "$(readiness)" = True ]; do
+    echo "Waiting until $pod is ready. If you stop this script, go on later with: sh $0 history $pod"
+    sleep 3
+  done
+  if [ $# -gt 0 ]; then
+    names=$(ls "$1")
+    missing=$(missing_epochs "$names")
+    for name in $missing; do copy "$1/$name" "$epochs/$name" 600; done
+  else
+    download=$(mktemp)
+    trap 'rm -f "$download"' EXIT
+    for other in $(all_pods); do
+      [ "$other" != "$pod" ] || continue
+      names=$(pod=$other && run "ls $epochs") || continue
+      missing=$(missing_epochs "$names")
+      for name in $missing; do
+        (pod=$other && run "cat $epochs/$name" >"$download" && is_same "$download" "$epochs/$name") ||
+          fail "$name did not arrive from $other; try again: sh $0 history $pod"
+        copy "$download" "$epochs/$name" 600
+      done
+    done
+  fi
+  echo "$pod has the epochs that ${1:-the other pods} could supply. If musig cluster status still reports a gap in a minute,"
+  echo "get the files from another operator, and run: sh $0 history $pod FOLDER"
+}
+
+update_pods() {
+  missed=
+  for pod in ${*:-$(all_pods)}; do
+    check_pod
+    update || missed="$missed $pod"
+  done
+  [ -z "$missed" ] || fail "these pods were not updated:$missed; repeat the command when they run"
 }
 
 command=${1:-}
 if [ $# -gt 0 ]; then shift; fi
 case $command:$# in
   start:[1-9]*) for pod; do start true; done ;;
-  join:[1-9]*) for pod; do start 'musig signer init --store store.part >/dev/null'; done ;;
+  join:[1-9]*) for pod; do join; done ;;
   recover:[1-9]*) pod=$1; shift; recover "$@" ;;
-  update:0)
-    missed=
-    for key in "$folder"/keys/*.json; do
-      pod=$(basename "$key" .json)
-      update || missed="$missed $pod"
-    done
-    [ -z "$missed" ] || fail "these pods were not updated:$missed; repeat the command when they run" ;;
+  update:0) update_pods ;;
+  apply:*) kubectl apply -k "$folder"; update_pods "$@" ;;
+  replace:1) pod=$1; replace ;;
+  history:[12]) pod=$1; shift; fill_history "$@" ;;
+  access:[1-9]*)
+    musig access "$@" --file "$folder/config/access.json"
+    if [ "$1" != list ]; then
+      kubectl apply -k "$folder"
+      echo 'The pods see the change within about two minutes.'
+    fi ;;
   *) echo "$usage" >&2; exit 2 ;;
 esac

@@ -8,6 +8,7 @@ import {
   chmodSync,
   chownSync,
   copyFileSync,
+  existsSync,
   mkdirSync,
   readFileSync,
   rmSync,
@@ -197,16 +198,18 @@ export function installedServices(folder: string, root: string): { services: Ser
   const env = { ...process.env, PATH: `${join(root, 'bin')}:${process.env['PATH']}` }
   const { status, stderr } = spawnSync('sh', [join(folder, 'moved.sh')], { env, encoding: 'utf8' })
   if (status !== 0) throw new Error(`install.sh: ${stderr}`)
-  const unit = readFileSync(join(root, 'etc/systemd/system/musig-signer@.service'), 'utf8')
+  const kind = existsSync(join(folder, 'musig-peer@.service')) ? 'musig-peer' : 'musig-signer'
+  const unit = readFileSync(join(root, `etc/systemd/system/${kind}@.service`), 'utf8')
   const told = readFileSync(calls, 'utf8').trim().split('\n')
-  const names = told.flatMap((line) => /^enable musig-signer@(.+)$/.exec(line)?.[1] ?? [])
+  const names = told.flatMap((line) => new RegExp(`^enable ${kind}@(.+)$`).exec(line)?.[1] ?? [])
   const services = [...new Set(names)].map((name) => {
     const setting = (key: string) => new RegExp(`^${key}=(.*)$`, 'm').exec(unit.replaceAll('%i', name))?.[1] ?? ''
     for (const state of setting('StateDirectory').split(' '))
       mkdirSync(join(root, 'var/lib', state), { recursive: true })
     const environment = readFileSync(moved(setting('EnvironmentFile').replace(/^-/, '')), 'utf8').trim()
-    const [variable = '', flags = ''] = environment.split(/=(.*)/)
-    const [, program, ...args] = moved(setting('ExecStart').replace(`$${variable}`, flags)).split(' ')
+    const lookUp = (variable: string) => new RegExp(`^${variable}=(.*)$`, 'm').exec(environment)?.[1] ?? ''
+    const command = setting('ExecStart').replace(/\$\{?(\w+)\}?/g, (_, variable: string) => lookUp(variable))
+    const [, program, ...args] = moved(command).split(' ')
     if (program !== 'musig') throw new Error(`the unit starts ${program}`)
     return { name, args, env: {}, isReady: () => answers(`${args[args.indexOf('--api') + 1]}/healthz`) }
   })

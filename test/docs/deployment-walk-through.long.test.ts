@@ -22,7 +22,7 @@ const DEPLOYMENT = 'operating/deployment.md'
 const NETWORK = 'operating/network.md'
 const RECONFIGURATION = 'operating/reconfiguration.md'
 const HISTORY = 'operating/history.md'
-const CLUSTER_FILES = ['manifest.json', 'addresses.json', 'genesis.jsonl', 'auction.mjs']
+const ARCHIVE = 'bank.cluster.tar'
 const DISTANCE_MS = 20
 
 const source = (path: string) => fileURLToPath(new URL(path, import.meta.url))
@@ -63,8 +63,11 @@ else {
   }
 
   async function deploy(operator: Party) {
-    const command = commandIn(DEPLOYMENT, 'musig deploy systemd --manifest')
-    const printed = await operator.run(`${command} --machine-file auction.mjs --keep-history`)
+    const command =
+      operator === eve
+        ? commandIn(RECONFIGURATION, 'musig deploy systemd')
+        : commandIn(DEPLOYMENT, 'musig deploy systemd', { ' --web-certificate web.pem': '' })
+    const printed = await operator.run(command)
     if (operator === eve) await operator.run(found(printed, /sudo musig signer init --store \S+/))
     const [service] = installedServices(operator.at('bank'), operator.at('root')).services
     assert.ok(service)
@@ -72,17 +75,13 @@ else {
     services.start(service, operator.onHost)
   }
 
-  async function installAccessFile(operator: Party) {
-    alice.send(['access.json'], [operator])
-    await operator.run(commandIn(NETWORK, 'sudo cp access.json', { NAME: signerOf(operator).service.name }))
-  }
-
   async function connect(manifest: string) {
-    await alice.run(commandIn(NETWORK, 'musig cluster connect bank', { 'manifest.json': manifest }))
+    const files = { 'manifest.json': manifest, 'erin.token': 'bank/operator.token' }
+    await alice.run(commandIn(NETWORK, 'musig cluster connect bank', files))
     let status = ''
     const isHealthy = async () => {
       status = await alice.run(commandIn(DEPLOYMENT, 'musig cluster status')).catch(String)
-      return status.includes('Healthy')
+      return status.includes('Healthy') && !status.includes('access file')
     }
     await until(() => `the cluster is healthy\n${status}\n${services.log}`, isHealthy, 120_000, 1000)
   }
@@ -93,6 +92,7 @@ else {
     const own = { 'admit-eve': proposal }
     alice.send([`${proposal}.json`], approvers)
     for (const operator of approvers) {
+      operator.send([`root/etc/musig/${operator.name}/addresses.json`], [operator])
       await operator.run(commandIn(RECONFIGURATION, 'musig manifest show', own))
       await operator.run(commandIn(RECONFIGURATION, 'musig manifest approve', own))
       await operator.run(commandIn(RECONFIGURATION, 'sudo cp addresses', { NAME: signerOf(operator).service.name }))
@@ -115,30 +115,31 @@ else {
 
   test('four operators deploy an application with a history', async () => {
     for (const operator of founders) await generateKey(operator)
-    await alice.run(commandIn(DEPLOYMENT, 'musig keys gen --kind client', { ann: 'admin' }))
+    await alice.run('musig keys gen --kind client --name admin')
     for (const file of ['auction.mjs', 'initial-values.yaml'])
       cpSync(source(`../../examples/auction/${file}`), alice.at(file))
     const create = commandIn(DEPLOYMENT, 'musig manifest create bank', {
       'alice.pub.json=wss://a.example:7000': alice.signer,
       'bob.pub.json=wss://b.example:7000': bob.signer,
-      '…': `${carol.signer} ${dan.signer}`,
-      MS: `${DISTANCE_MS}`,
+      'carol.pub.json=wss://c.example:7000': carol.signer,
+      'dan.pub.json=wss://d.example:7000': dan.signer,
+      '--distance 20': `--distance ${DISTANCE_MS}`,
+      'machine.js': 'auction.mjs',
+      'values.yaml': 'initial-values.yaml',
     })
-    await alice.run(`${create} --machine auction.mjs --initial-values initial-values.yaml`)
-    alice.send(CLUSTER_FILES, founders)
-    for (const operator of founders) {
-      await operator.run(commandIn(DEPLOYMENT, 'musig manifest approve'))
-      operator.send([`manifest.${operator.name}.json`], founders)
-    }
-    await dan.run(commandIn(DEPLOYMENT, 'musig manifest show manifest.json manifest'))
+    await alice.run(create)
+    alice.send([ARCHIVE], founders)
     for (const operator of founders) await deploy(operator)
-    await alice.run(commandIn(NETWORK, 'musig access add alice', { submit: 'operate' }))
-    await alice.run(commandIn('users.md', 'musig access add customers'))
-    for (const operator of founders) await installAccessFile(operator)
+    const add = (operator: Party, words: string, values = {}) =>
+      operator.run(
+        commandIn(NETWORK, `sudo musig access add erin --role submit ${words}`, { NAME: operator.name, ...values }),
+      )
+    const HEX = found(await add(alice, '--file'), /(?<=--digest )\w+/)
+    for (const operator of [bob, carol, dan]) await add(operator, '--digest', { HEX })
     alice.send(['bank/api.json'], [alice])
     await connect('manifest.json')
     const PAYLOAD = `'{"op":"setFee","user":"admin","percent":10}'`
-    const first = commandIn(DEPLOYMENT, 'musig tx submit', { '--as ann': '--as admin', PAYLOAD })
+    const first = `musig tx submit ${PAYLOAD} --deps auto --as admin --timeout 60000 --cluster bank`
     assert.deepEqual(JSON.parse(await alice.run(`${first} --json`)).receipt, { ok: true, result: { percent: 10 } })
   })
 
@@ -157,9 +158,8 @@ else {
       'bob2.pub.json=wss://bob.example:7000': eve.signer,
     })
     latestManifest = await reconfigure(propose, [alice, carol, dan])
-    alice.send(CLUSTER_FILES, [eve])
+    alice.send([ARCHIVE, 'addresses.json', 'root/etc/musig/alice/access.json'], [eve])
     await deploy(eve)
-    await installAccessFile(eve)
     eve.send(['bank/api.json'], [alice])
     await connect(latestManifest)
     // This customer has not heard of the replacement yet.

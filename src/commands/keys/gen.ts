@@ -201,11 +201,12 @@ export default class KeysGen extends MusigCommand {
 }
 
 /**
- * Suggests the next command for a new key: signing a message for a signer key; for a client key,
+ * Suggests the next command for a new key: for a signer key, sharing it or signing a message; for a client key,
  * submitting a first transaction or starting a cluster.
  */
 function nextStep(kind: KeyKind, name: string, home: string): string {
-  if (kind === 'signer') return `musig sign hello --key ${name}${homeFlagSuffix()}`
+  if (kind === 'signer')
+    return `to run a signer, send ${new Keyring(join(home, 'keys')).publicPath(name)} to the operator who runs musig manifest create; to try the key: musig sign hello --key ${name}${homeFlagSuffix()}`
   const folder = new ClusterFolder(home, process.env['MUSIG_CLUSTER'] ?? 'default')
   return folder.hasRecord() ? exampleSubmitCommand(folder, name) : `musig cluster up${clusterFlagSuffix(folder.name)}`
 }

@@ -4,7 +4,9 @@
  */
 import { basename, join } from 'node:path'
 import { Flags } from '@oclif/core'
+import { equalBytes } from '../../lib/base/bytes.js'
 import { MusigError, shellWord } from '../../lib/base/errors.js'
+import { listOf } from '../../lib/base/normalize-user-input.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfiguration.js'
 import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
@@ -18,10 +20,18 @@ import { checkJoinerAddresses } from '../../lib/cluster/reconfiguration/validate
 import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
-import { Keyring } from '../../lib/node/keys/keyring.js'
-import { approvalJson, signApproval } from '../../lib/node/keys/manifest-approvals.js'
+import { Keyring, type StoredKey } from '../../lib/node/keys/keyring.js'
+import { type ApprovalSubject, approvalJson, signApproval } from '../../lib/node/keys/manifest-approvals.js'
 import { addAddresses, readAddressBook } from '../../lib/node/process/config-files.js'
 import { writeDocument } from '../../lib/system/private-files.js'
+
+/** Returns the keyring's keys of the signers that can approve. Throws `NOT_FOUND` if there is none. */
+async function allKeysFor({ name, signers }: ApprovalSubject, ring: Keyring): Promise<StoredKey[]> {
+  const { keys } = await ring.list()
+  const found = keys.filter((key) => signers.some(({ publicKey }) => equalBytes(publicKey, key.publicKey)))
+  if (found.length > 0) return found
+  throw new MusigError('NOT_FOUND', `${ring.folder} has no key that can approve ${name}; give its folder with --keys`)
+}
 
 export default class ManifestApprove extends MusigCommand {
   static override summary = 'Approve a genesis manifest or a reconfiguration proposal with your signer’s key.'
@@ -39,6 +49,10 @@ export default class ManifestApprove extends MusigCommand {
     key: Flags.string({
       description: 'The key, by name or by the first 6 or more digits of its public key (default: the only one).',
       helpValue: 'NAME',
+    }),
+    all: Flags.boolean({
+      description: 'Approve with every key in the keyring that belongs to one of the signers.',
+      exclusive: ['key', 'out'],
     }),
     ...keysFlag,
     ...passphraseFlag,
@@ -64,33 +78,46 @@ export default class ManifestApprove extends MusigCommand {
       checkJoinerAddresses(proposal, await readAddressBook(flags.addresses, genesis))
     }
     const ring = new Keyring(flags.keys ?? join(this.home(flags), 'keys'))
-    const stored = await ring.find(flags.key, 'signer')
-    if (stored.kind !== 'signer')
-      throw new MusigError('BAD_INPUT', `${stored.name} is a client’s key; an approval needs a signer’s key`)
+    const keys = flags.all ? await allKeysFor(matter, ring) : [await ring.find(flags.key, 'signer')]
+    const client = keys.find(({ kind }) => kind !== 'signer')
+    if (client) throw new MusigError('BAD_INPUT', `${client.name} is a client’s key; an approval needs a signer’s key`)
     if (proposal?.steps.some(isMachineStep)) {
       for (const line of reconfigurationLines({ ...proposal, next: manifestAtEnd(proposal) })) this.log(line)
       const target = { home: this.home(flags), cluster: flags.cluster, api: flags.api, tokenFile: flags['token-file'] }
-      const warning = flags.force ? undefined : await checkWithOwnSigner(target, proposal, stored.publicKey)
-      if (warning !== undefined) this.warn(warning)
+      for (const { publicKey } of flags.force ? [] : keys) {
+        const warning = await checkWithOwnSigner(target, proposal, publicKey)
+        if (warning !== undefined) this.warn(warning)
+      }
     }
     const weakness = proposal && evictionWarning(proposal.manifest, manifestAtEnd(proposal))
     if (weakness) this.warn(weakness)
-    const key = await ring.open(stored, crypto, (locked) => readPassphrase(flags['passphrase-file'], locked))
-    const out = flags.out ?? `${basename(nameOf(args.file), '.json')}.${stored.name}.json`
-    await writeDocument(out, approvalJson(signApproval(crypto.bls, matter, key)))
+    const stem = basename(nameOf(args.file), '.json')
+    const files: string[] = []
+    for (const stored of keys) {
+      const key = await ring.open(stored, crypto, (locked) => readPassphrase(flags['passphrase-file'], locked))
+      const out = flags.out ?? `${stem}.${stored.name}.json`
+      await writeDocument(out, approvalJson(signApproval(crypto.bls, matter, key)))
+      files.push(out)
+    }
     const addresses = proposal?.addresses ?? []
     if (flags.addresses !== undefined) await addAddresses(flags.addresses, addresses)
     if (addresses.length > 0)
       if (flags.addresses === undefined)
         this.warn(
-          'your signer does not know the address of the new signer yet; repeat this command with --addresses FILE',
+          `your signer does not know the address of the new signer yet; repeat this command with --addresses FILE, or for containers run: musig deploy TARGET --update --proposal ${shellWord(nameOf(args.file))} --out DIR`,
         )
       else
         this.log(
           `Your signer must read this ${basename(flags.addresses)}; for a service: sudo cp ${shellWord(flags.addresses)} /etc/musig/NAME/`,
         )
-    const to = proposal ? 'to the operator who submits the reconfiguration' : 'to every operator'
-    this.log(`${stored.name} approves ${matter.name}. Next: send ${out} ${to}`)
-    return { approves: matter.name, key: stored.name, file: out }
+    const names = keys.map(({ name }) => name)
+    const submit = `musig manifest change ${shellWord(nameOf(args.file))} ${shellWord(stem)}.*.json --cluster NAME`
+    const to = proposal
+      ? `to the operator who submits the reconfiguration with: ${submit}`
+      : 'to every operator who deploys with --approvals DIR'
+    const next =
+      flags.all && proposal ? `with the approvals of a quorum, run: ${submit}` : `send ${listOf(files)} ${to}`
+    this.log(`${listOf(names)} ${keys.length === 1 ? 'approves' : 'approve'} ${matter.name}. Next: ${next}`)
+    return { approves: matter.name, key: names[0], file: files[0], ...(flags.all && { keys: names, files }) }
   }
 }

@@ -7,6 +7,7 @@ import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfig
 import { fileArg, fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { executionTimeoutFlag } from '../../lib/cli/upgrade-and-repair-flags.js'
+import { recordSuccessors } from '../../lib/cluster/deployment/register-remote-cluster.js'
 import { awaitMachineStep, haltedAgain } from '../../lib/cluster/reconfiguration/await-machine-step.js'
 import { approvalSubjectOf, readProposal } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { applyProposal, withOperatorAccess } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
@@ -68,6 +69,14 @@ export default class ManifestChange extends MusigCommand {
     }
     const next = nextStepsText(proposal)
     if (next !== undefined) this.log(next)
+    if (
+      api === undefined &&
+      proposal.addresses.length > 0 &&
+      !(await recordSuccessors(target.home, cluster, manifest, proposal))
+    )
+      this.log(
+        `Then, with the api.json of the new signer’s deployment: musig cluster connect ${cluster} --manifest ${out} --addresses api.json --token-file FILE`,
+      )
     if (proposal.steps.some(isMachineStep)) {
       const fatal = await this.interruptible((signal) =>
         withOperatorAccess(target, signal, (access) =>

@@ -3,7 +3,10 @@
 import { Args } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, pathOf } from '../../lib/cli/path-flags.js'
+import { printClusterSummary } from '../../lib/cli/print-cluster-summary.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
+import { withClusterFiles } from '../../lib/cluster/deployment/cluster-archive.js'
+import { readClusterInputs, readGenesisManifest, summarize } from '../../lib/cluster/deployment/cluster-inputs.js'
 import {
   approvalSubjectOf,
   isProposal,
@@ -20,25 +23,41 @@ import { isMachineFile, sandboxOf } from '../../lib/machines/state-machine-versi
 import { type Approvals, genesisSubject, readApprovals } from '../../lib/node/keys/manifest-approvals.js'
 
 export default class ManifestShow extends MusigCommand {
-  static override summary = 'Describe a manifest or a reconfiguration proposal.'
+  static override summary = 'Describe a cluster’s archive, a manifest or a reconfiguration proposal.'
   static override description =
     'Use this command to review a file before you approve it or start a signer with it. Two manifests with the same cluster id have the same content. All keys and proofs of possession are verified. If approvals are given, the output lists who has approved and who has not.'
   static override examples = [
+    '<%= config.bin %> manifest show bank.cluster.tar',
     '<%= config.bin %> manifest show manifest.json',
     '<%= config.bin %> manifest show manifest.json manifest.*.json',
     '<%= config.bin %> manifest show evict-bob.json approvals',
   ]
   static override strict = false
   static override args = {
-    file: fileArg({ description: 'The manifest or the reconfiguration proposal, - for stdin.', required: true }),
+    file: fileArg({
+      description: 'The archive, the manifest or the reconfiguration proposal, - for stdin.',
+      required: true,
+    }),
     approvals: Args.string({ ignoreStdin: true, description: 'The approval files, or folders that contain them.' }),
   }
 
   async run(): Promise<object> {
     const { args, argv } = await this.parse(ManifestShow)
+    if (args.file.endsWith('.tar')) return this.showArchive(args.file)
     const json = await readJsonInput(args.file)
     const paths = argv.slice(1).map((typed) => pathOf(String(typed)))
     return isProposal(json) ? this.showChange(json, paths) : this.showManifest(json, paths, nameOf(args.file))
+  }
+
+  private showArchive(archive: string): Promise<object> {
+    return withClusterFiles(archive, async (files) => {
+      const manifest = await readGenesisManifest(files.manifest, loadCrypto().bls)
+      const summary = await summarize(await readClusterInputs(manifest, files))
+      printClusterSummary(summary, { log: (line) => this.log(line), table: (head, rows) => this.table(head, rows) })
+      const { clusterId, quorum, machine } = manifest
+      const { fingerprint } = summary
+      return { clusterId, quorum, manifest: manifestToJson(manifest), sandbox: sandboxOf(machine) ?? null, fingerprint }
+    })
   }
 
   private async showManifest(json: unknown, paths: readonly string[], file: string): Promise<object> {
@@ -63,7 +82,7 @@ export default class ManifestShow extends MusigCommand {
     this.log(approvalText(approved, others.length, others))
     if (others.length === 0)
       this.log(
-        `Next, each operator: musig deploy systemd --manifest manifest.json --addresses addresses.json --out bank${isMachineFile(manifest.machine) ? ' --machine-file FILE' : ''}`,
+        `Next, each operator: musig deploy systemd --manifest manifest.json --addresses addresses.json --approvals DIR --out bank${isMachineFile(manifest.machine) ? ' --machine-file FILE' : ''}`,
       )
     return { ...document, approved, missing: others.length }
   }

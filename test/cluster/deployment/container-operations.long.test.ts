@@ -10,6 +10,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../../src/lib/client/client.js'
 import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
+import { commandIn } from '../../docs/party.js'
 import { until } from '../../until.js'
 import { type Service, Services } from '../deployment-targets.js'
 import { DeployedApplication } from './deployed-application.js'
@@ -29,9 +30,8 @@ class Containers {
     for (const command of commands) {
       const calls = await app.run(command)
       for (const call of calls) {
-        const [, kind, pod] = /^delete (pod |pvc store-)(\S+)/.exec(call) ?? []
+        const pod = /^delete pod (\S+)/.exec(call)?.[1]
         if (pod) await this.kill(pod)
-        if (pod && kind !== 'pod ') app.clearVolumes(pod)
       }
       const wanted = app.mount()
       if (app.target === 'compose' && !calls.some((call) => call.includes(' up '))) continue
@@ -132,6 +132,34 @@ async function recover(app: DeployedApplication, containers: Containers, writer:
   assert.not.ok(existsSync(mark))
 }
 
+/** Replaces the signer of bank-1 with the manual's commands, which need no `cluster connect`. */
+async function replaceInPod(app: DeployedApplication, containers: Containers): Promise<void> {
+  const own = { 'bank-3': app.signerIn(1).name, '--out bank': `--out '${app.folder}'` }
+  const manual = (start: string, ...examples: (keyof typeof own)[]) => {
+    const values = Object.fromEntries(examples.map((example) => [example, own[example]]))
+    return `cd; export MUSIG_HOME='${app.bench.home}'; ${commandIn('reference/deployment-targets.md', start, values)}`
+  }
+  await app.run(manual('musig manifest propose --replace', 'bank-3'))
+  await app.run(manual('musig manifest approve replace', 'bank-3'))
+  await app.run(manual('musig deploy kubernetes --update --proposal', 'bank-3', '--out bank'))
+  await containers.run(app.pods('apply bank-0 bank-2 bank-3'))
+  await app.run(manual('musig manifest change replace', 'bank-3'))
+  await containers.run(app.pods('replace bank-1'))
+  await containers.allReady()
+  assert.match(await app.musig('cluster', 'status', '--cluster=bank'), '4 of 4 signers respond')
+}
+
+async function replaceService(app: DeployedApplication, containers: Containers): Promise<void> {
+  const { name, address } = app.signerIn(1)
+  const replace = await approve(app, 'replace', `--evict=${name}`, `--admit=${await app.newKey('new', address)}`)
+  const steps = await app.deploy('--update')
+  await containers.run(...steps.slice(0, 2))
+  await replace()
+  await containers.run(...steps.slice(2))
+  await containers.allReady()
+  await app.connect(app.at('after-replace.json'))
+}
+
 for (const target of ['kubernetes', 'compose'] as const)
   test(`${target}: an application starts, is upgraded, and survives a lost store and a replacement`, async () => {
     const app = new DeployedApplication(target)
@@ -155,14 +183,7 @@ for (const target of ['kubernetes', 'compose'] as const)
       // From here on, a quorum needs the recovered signer.
       await containers.kill('bank-1', { isDead: true })
       await writer.continues()
-      const { name, address } = app.signerIn(1)
-      const replace = await approve(app, 'replace', `--evict=${name}`, `--admit=${await app.newKey('new', address)}`)
-      const steps = await app.deploy('--update')
-      await containers.run(...steps.slice(0, 2))
-      await replace()
-      await containers.run(...steps.slice(2))
-      await containers.allReady()
-      await app.connect(app.at('after-replace.json'))
+      await (target === 'kubernetes' ? replaceInPod : replaceService)(app, containers)
 
       // And from here on, it needs the new signer too.
       await containers.kill('bank-0', { isDead: true })

@@ -29,7 +29,8 @@ export const migrate = (key, count) => [[key, { count }]]
 
 /**
  * Runs `exec` in the pod's folder; a file `cut` there breaks the connection after 100 bytes. Other
- * calls are logged, and go to the test's own API server if it has one.
+ * calls are logged, `delete pvc` empties the pod's two volumes, and all go to the test's own API server
+ * if it has one.
  */
 const KUBECTL = `#!/bin/sh
 case $1 in --namespace=*) echo "$1" > "$ROOT/namespace"; shift ;; esac
@@ -39,6 +40,7 @@ if [ "$1 $2 $4 $5 $6" = 'exec -i -c tools --' ]; then
   if [ -e "$own/cut" ]; then head -c 100 | "$7" "$8" "$script"; else "$7" "$8" "$script"; fi
   exit
 fi
+if [ "$1 $2" = 'delete pvc' ]; then find "$ROOT/\${3#store-}/var/lib/musig" "$ROOT/\${3#store-}/var/lib/musig-history" -mindepth 1 -delete; fi
 [ "$1" = get ] || echo "$*" >> "$ROOT/calls"
 if [ -n "$TEST_KUBECONFIG" ]; then PATH=\${PATH#*:}; exec kubectl "--kubeconfig=$TEST_KUBECONFIG" "$@"; fi
 if [ "$1" = get ] && [ -e "$ROOT/$3/ready" ]; then printf True; fi
@@ -154,7 +156,7 @@ export class DeployedApplication {
         ? composeServices(this.folder, root, this.#apis)
         : kubernetesServices(this.folder, root, this.#apis, false)
     const links = this.read('config/addresses.json').replace(
-      /bank-(\d)(\.bank)?:7000/g,
+      /bank-(\d)[\w.]*:7000/g,
       (_, i) => `127.0.0.1:${this.#links[i]}`,
     )
     const flag = `--addresses=${this.bench.file('local-addresses.json', links)}`

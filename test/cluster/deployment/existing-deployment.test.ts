@@ -38,12 +38,12 @@ test('an upgrade and a replacement keep the pod template, the tokens and the oth
   assert.is(keyIn(1), readFileSync(keyFile('successor'), 'utf8'))
   assert.is(app.read(join('removed-keys', ...readdirSync(join(app.folder, 'removed-keys')))), oldKey)
   assert.is(JSON.parse(app.read('api.json'))[4].url, 'https://bank-1.bank.on.svc:7443')
-  assert.match(steps.join('\n'), /delete pod bank-1 --namespace on\n.*pods.sh join bank-1$/)
-  assert.not.match(String(await app.deploy('--update')), /delete|join/)
+  assert.match(steps.join('\n'), /pods.sh apply bank-0 bank-2 bank-3\n.*pods.sh replace bank-1$/)
+  assert.not.match(String(await app.deploy('--update')), /replace|join/)
 })
 
 test('a new folder also gives a replacement the pod with its address', async () => {
-  await app.musig(...app.deployArgs(app.at('again')), `--machine-file=${app.versions[0]}`)
+  await app.musig(...app.deployArgs(app.at('again')), `--machine-file=${app.versions[0]}`, '--namespace=on')
   assert.is(readFileSync(app.at('again/config/addresses.json'), 'utf8'), app.read('config/addresses.json'))
   assert.not.match(readFileSync(app.at('again/signers.yaml'), 'utf8'), 'LoadBalancer')
 })
@@ -76,7 +76,7 @@ test('a signer with a new address takes a vacant pod, and no pod has two signers
 test('the StatefulSet grows and shrinks at its end, and opens to the first remote signer', async () => {
   const before = app.statefulSet
   await app.listKey('fifth', 5)
-  assert.not.match(String(await app.deploy('--update')), 'delete')
+  assert.not.match(String(await app.deploy('--update')), 'replace')
   assert.equal(app.statefulSet, { ...before, replicas: 5 })
   assert.match(app.read('kustomization.yaml'), 'keys/bank-4.json')
   removeKey('fifth')

@@ -27,7 +27,7 @@ async function refused(words: string, reason: string): Promise<void> {
 }
 
 test.before(async () => {
-  await app.create('--namespace=on')
+  await app.create('--namespace=on', '--keep-history')
   app.mount()
 })
 test.after(() => app.bench.remove())
@@ -85,6 +85,43 @@ test('only a pod in which no signer has run gets a first store', async () => {
   assert.ok(await app.initialize('bank-3'))
   assert.ok(isFirstStore(store('bank-3')))
   hasVersions('bank-3', app.versions)
+})
+
+test('history copies the epochs in a gap and the newer ones, but none that were moved away', async () => {
+  const epochs = (pod: string, name = '') => app.at('containers', pod, 'var/lib/musig-epochs', name)
+  const nameOf = (epoch: number) => `${String(epoch).padStart(10, '0')}.epoch.gz`
+  for (const epoch of [7, 8, 9, 10, 11, 12]) writeFileSync(epochs('bank-0', nameOf(epoch)), `epoch ${epoch}`)
+  for (const name of [nameOf(8), '0000000009-0000000010.gap', nameOf(11)]) writeFileSync(epochs('bank-1', name), 'own')
+  await app.run(app.pods('history bank-1'))
+  const files = readdirSync(epochs('bank-1')).filter((name) => !name.endsWith('.gap'))
+  assert.equal(
+    files.sort().map((name) => textOf(epochs('bank-1', name))),
+    ['own', 'epoch 9', 'epoch 10', 'own', 'epoch 12'],
+  )
+})
+
+test('replace acts once, and only on a pod whose signer an update has replaced', async () => {
+  await refused('replace bank-2', 'has not been replaced')
+  await app.listKey('successor', app.signerIn(2).address)
+  await app.deploy('--update')
+  // The script waits with `sleep` for the old signer to stop being ready, and then for the new one to be.
+  const ready = app.bench.file('containers/bank-2/ready', '')
+  app.bench.file('bin/sleep', `#!/bin/sh\ntouch '${ready}'\n`, 0o700)
+  await refused('replace bank-2', 'has not been evicted')
+  rmSync(ready)
+  assert.match(
+    String(await app.run(app.pods('replace bank-2'))),
+    /^delete pvc store-bank-2 history-bank-2 .*,delete pod bank-2/,
+  )
+  assert.ok(await app.initialize('bank-2'))
+  assert.ok(isFirstStore(store('bank-2')))
+  assert.is(readdirSync(app.at('containers/bank-2/var/lib/musig-epochs')).length, 6)
+  await refused('replace bank-2', 'has not been replaced')
+})
+
+test('access changes the file and applies the folder', async () => {
+  assert.equal(await app.run(app.pods(`access add audit --peer ${'ab'.repeat(32)}`)), [`apply -k ${app.folder}`])
+  assert.match(app.read('config/access.json'), 'abab')
 })
 
 test('the pods of a built-in state machine start without the script', async () => {

@@ -2,6 +2,7 @@
  * Reads the folder of a Compose or Kubernetes deployment for `--update`, and replaces its files.
  */
 
+import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -21,7 +22,14 @@ export interface ExistingDeployment {
   numbers: ReadonlyMap<Id, number>
   /** The signers that the deployment runs, with the names of their containers. */
   running: readonly { publicKey: Id; name: string }[]
+  /** Whether any signer runs outside the deployment. */
+  hasRemoteSigners: boolean
+  /** Returns the public key of the signer in the container that an address names, if it names one. */
+  signerAt: (url: URL) => Id | undefined
 }
+
+/** The file with the addresses that the operators announced, from which an update starts. */
+export const ANNOUNCED_ADDRESSES = 'announced-addresses.json'
 
 /** A file that only the folders of one target have. */
 const MARKS = { compose: 'compose.yaml', kubernetes: 'pods.sh' }
@@ -51,11 +59,12 @@ export async function readExistingDeployment(
   const file = join(folder, 'config', 'manifest.json')
   if (loadManifest(await readJsonFile(file), bls, file).clusterId !== manifest.clusterId)
     throw new MusigError('BAD_INPUT', `${folder} belongs to another cluster; its genesis manifest is ${file}`)
-  const ownHost = new RegExp(`^${name}-(\\d+)${target === 'kubernetes' ? `\\.${name}` : ''}$`)
+  const ownHost = new RegExp(`^${name}-(\\d+)${target === 'kubernetes' ? `\\.${name}(\\.[a-z0-9-]+\\.svc)?` : ''}$`)
   const numbers = new Map<Id, number>()
-  const addresses = join(folder, 'config', 'addresses.json')
-  for (const [publicKey, url] of await readAddressBook(addresses, manifest)) {
-    const number = ownHost.exec(linkUrl(url, `an address in ${addresses}`).hostname)?.[1]
+  const addressFile = join(folder, 'config', 'addresses.json')
+  const addresses = await readAddressBook(addressFile, manifest)
+  for (const [publicKey, url] of addresses) {
+    const number = ownHost.exec(linkUrl(url, `an address in ${addressFile}`).hostname)?.[1]
     if (number !== undefined) numbers.set(publicKey, Number(number))
   }
   // Of several signers with the same container, the last one has replaced the others.
@@ -63,7 +72,8 @@ export async function readExistingDeployment(
   const running = [...holders]
     .map(([holder, publicKey]) => ({ publicKey, name: holder }))
     .filter((signer) => existsSync(join(folder, 'keys', `${signer.name}.json`)))
-  return { folder, numbers, running }
+  const signerAt = ({ hostname }: URL) => holders.get(`${name}-${ownHost.exec(hostname)?.[1]}`)
+  return { folder, numbers, running, hasRemoteSigners: addresses.size > numbers.size, signerAt }
 }
 
 /** Reads a YAML file that the operator may have edited. Throws `NOT_FOUND` or `BAD_INPUT`. */
@@ -81,10 +91,29 @@ export function missingPart(file: string, part: string): MusigError {
 }
 
 /**
+ * Lets `write` fill a draft, which then becomes `folder` atomically. With `leavers`, the folder
+ * exists and is updated file by file.
+ */
+export async function writeThroughDraft(
+  folder: string,
+  leavers: ExistingDeployment['running'] | undefined,
+  write: (draft: string) => Promise<void>,
+): Promise<void> {
+  const draft = join(leavers ? folder : dirname(folder), `.${randomBytes(6).toString('hex')}.new`)
+  await makePrivateFolder(draft)
+  try {
+    await write(draft)
+    await (leavers ? applyDraft(draft, folder, leavers) : rename(draft, folder))
+  } finally {
+    await rm(draft, { recursive: true, force: true })
+  }
+}
+
+/**
  * Moves the files of a draft into the deployment, each one atomically. The keys of the signers that
  * leave go to `removed-keys`, because the folder may hold their only copy.
  */
-export async function applyDraft(draft: string, folder: string, leavers: ExistingDeployment['running']): Promise<void> {
+async function applyDraft(draft: string, folder: string, leavers: ExistingDeployment['running']): Promise<void> {
   for (const { publicKey, name } of leavers) {
     await makePrivateFolder(join(folder, 'removed-keys'))
     await rename(join(folder, 'keys', `${name}.json`), join(folder, 'removed-keys', `${publicKey.slice(0, 12)}.json`))
@@ -93,6 +122,8 @@ export async function applyDraft(draft: string, folder: string, leavers: Existin
   const move = async (parent: string): Promise<void> => {
     // After a loss, the operator creates a signer's folder again, with any mode. `data` protects it.
     if (dirname(parent) === 'data' && existsSync(join(folder, parent))) return
+    // A new folder moves as a whole, so that it keeps the owner that the draft has given it.
+    if (!existsSync(join(folder, parent))) return rename(join(draft, parent), join(folder, parent))
     await makePrivateFolder(join(folder, parent))
     // The addresses in config/ move before keys/. If the command is repeated after a crash, it
     // would otherwise take the new key in a container's file for the key that leaves.

@@ -4,9 +4,11 @@ import { join } from 'node:path'
 import { type Document, isMap, isSeq } from 'yaml'
 import { present } from '../../base/errors.js'
 import { writePrivateFile } from '../../system/private-files.js'
+import { composeUser, giveMountsTo } from './compose-user.js'
 import { type ExistingDeployment, missingPart, readDocuments } from './existing-deployment.js'
 import {
   API_PORT,
+  CONTAINER_CERTIFICATE,
   type DeploymentContext,
   LINKS_PORT,
   writeContainerFiles,
@@ -16,8 +18,6 @@ import { fillTemplate, mergeDocuments, yamlText } from './yaml-template.js'
 
 const FILE = 'compose.yaml'
 const HISTORY_SINK = '--sink=history:/var/lib/musig/epochs'
-/** The user id for containers if this system has no numeric user ids. */
-const NOBODY = 65_534
 
 export async function writeCompose(work: DeploymentContext): Promise<void> {
   const { deployed, numbers, name, image, draft, existing } = work
@@ -26,7 +26,7 @@ export async function writeCompose(work: DeploymentContext): Promise<void> {
   const apis = numbers.map((_, index) => `https://127.0.0.1:${apiPortOf(index)}`)
   const secrets = await writeContainerFiles(work, addresses, apis)
   for (const signer of deployed) await mkdir(join(draft, 'data', signer.name), { recursive: true, mode: 0o700 })
-  const user = `${process.getuid?.() ?? NOBODY}:${process.getgid?.() ?? NOBODY}`
+  const user = composeUser()
   const template = await readFile(join(work.templates, 'deploy', FILE), 'utf8')
   const services = deployed.flatMap(({ name: member, index }) => {
     const documents = fillTemplate(template, { name, image, user, member, apiPort: apiPortOf(index) })
@@ -39,9 +39,7 @@ export async function writeCompose(work: DeploymentContext): Promise<void> {
   const document = existing ? await updateServices(existing, generated, names) : generated
   const machineFlags = await writeMachineFiles(join(draft, 'config'), work, '/etc/musig')
   for (const member of names) {
-    const command = document.getIn(['services', member, 'command'])
-    if (!isSeq(command)) throw missingPart(FILE, `list “command” in the service ${member}`)
-    for (const flag of machineFlags) if (!command.toJSON().includes(flag)) command.add(flag)
+    completeService(document, member, machineFlags, work.webCertificate !== undefined)
     // An update also copies the key of a running service, which may have been encrypted meanwhile.
     const volumes = document.getIn(['services', member, 'volumes'])
     for (const file of secrets)
@@ -49,6 +47,25 @@ export async function writeCompose(work: DeploymentContext): Promise<void> {
         volumes.add(`./secrets/${file}:/run/secrets/${file}:ro`)
   }
   await writePrivateFile(join(draft, FILE), yamlText([document]))
+  await giveMountsTo(document.getIn(['services', names[0], 'user']), draft)
+}
+
+/** Gives a service the flags that it lacks, and the certificate for browsers if there is one. */
+export function completeService(
+  document: Document,
+  member: string,
+  flags: readonly string[],
+  hasCertificate: boolean,
+): void {
+  const addMissing = (name: string, items: readonly string[]): void => {
+    const list = document.getIn(['services', member, name])
+    if (!isSeq(list)) throw missingPart(FILE, `list “${name}” in the service ${member}`)
+    for (const item of items) if (!list.toJSON().includes(item)) list.add(item)
+  }
+  addMissing('command', flags)
+  if (!hasCertificate) return
+  addMissing('command', [`--web-certificate=/run/${CONTAINER_CERTIFICATE}`])
+  addMissing('volumes', ['./certificate:/run/certificate:ro'])
 }
 
 /** Returns the operator's file, with a service for each of `names` and for no other signer. */
@@ -64,8 +81,10 @@ async function updateServices(
   for (const name of names.filter((one) => !services.has(one))) {
     services.set(name, generated.getIn(['services', name]))
     if (keepsHistory) services.addIn([name, 'command'], HISTORY_SINK)
-    const image = services.getIn([running[0]?.name, 'image'])
-    if (image !== undefined) services.setIn([name, 'image'], image)
+    for (const setting of ['image', 'user']) {
+      const value = services.getIn([running[0]?.name, setting])
+      if (value !== undefined) services.setIn([name, setting], value)
+    }
   }
   for (const { name } of running) if (!names.includes(name)) services.delete(name)
   return document

@@ -5,29 +5,26 @@
 
 import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
 import { type LockedKey, readFilePassphrase } from '../../base/passphrase.js'
 import type { Crypto } from '../../bls/backend.js'
 import { readToken } from '../../client/connections/cluster-file.js'
 import { credentialFor } from '../../contract/credentials.js'
-import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
+import { manifestToJson } from '../../core/model/manifest.js'
 import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { installMachineFile, listMachineFiles } from '../../execution/machine-files.js'
 import { newToken } from '../../node/api/token-digests.js'
+import { writeAccess } from '../../node/api/token-file.js'
 import type { Keyring, StoredKey } from '../../node/keys/keyring.js'
 import { keyFileText } from '../../node/keys/keystore.js'
+import { deriveOperatorToken } from '../../node/keys/operator-tokens.js'
 import { isSameAddress, socketOf } from '../../node/process/validate-advertised-addresses.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { writeJson } from '../cluster-folder.js'
-import type { ExistingDeployment } from './existing-deployment.js'
-
-/** A signer of the cluster, with the link address that its operator announced. */
-export interface SignerAddress {
-  publicKey: Uint8Array
-  url: URL
-}
+import type { ClusterInputs, SignerAddress } from './cluster-inputs.js'
+import { ANNOUNCED_ADDRESSES, type ExistingDeployment } from './existing-deployment.js'
 
 /** A signer that is part of this deployment. */
 export interface DeployedSigner {
@@ -50,14 +47,9 @@ export interface PassphraseFile {
   bytes: Uint8Array
 }
 
-export interface DeploymentContext {
-  manifest: Manifest
+export interface DeploymentContext extends ClusterInputs {
   /** The path of the verified genesis state, if the deployment has one. */
   genesisFile: string | undefined
-  /** The state machine files with which the signers start. */
-  machineFiles: readonly string[]
-  /** The signers of the manifest, then those that joined later. */
-  allSigners: readonly SignerAddress[]
   /** The cluster's name on the deployment target. */
   name: string
   deployed: readonly DeployedSigner[]
@@ -78,6 +70,8 @@ export interface DeploymentContext {
   archive?: readonly string[] | undefined
   /** Whether each deployed signer gets a history sink. */
   keepsHistory?: boolean | undefined
+  /** The path of the certificate for browsers. */
+  webCertificate?: string | undefined
   /** The folder of the templates. */
   templates: string
   /** The folder that is being written. */
@@ -88,6 +82,11 @@ export interface DeploymentContext {
 export const API_PORT = 7443
 /** The port on which a signer in a container accepts links. */
 export const LINKS_PORT = 7000
+export const WEB_CERTIFICATE = 'web.pem'
+/** The certificate of containers has its own folder, so that they see a file that was replaced. */
+export const CONTAINER_CERTIFICATE = `certificate/${WEB_CERTIFICATE}`
+/** The operator's token that the signers of all operators accept. */
+export const OPERATOR_TOKEN = 'operator.token'
 
 /**
  * Returns the cluster's signer keys that are in the keyring, except for signers whose address a
@@ -156,10 +155,15 @@ export async function writeMachineFiles(
   return listMachineFiles(folder).map(({ path }) => `--machine-file=${installed}/machines/${basename(path)}`)
 }
 
-/** Writes the manifest, its genesis state, the addresses, and an access file without tokens. */
+/** Writes the manifest, its genesis state, the addresses, and the access file. */
 export async function writeConfig(
   folder: string,
-  { manifest, genesisFile, allSigners }: Pick<DeploymentContext, 'manifest' | 'genesisFile' | 'allSigners'>,
+  {
+    manifest,
+    genesisFile,
+    allSigners,
+    access,
+  }: Pick<DeploymentContext, 'manifest' | 'genesisFile' | 'allSigners' | 'access'>,
   addresses: readonly URL[],
 ): Promise<void> {
   await makePrivateFolder(folder)
@@ -167,7 +171,7 @@ export async function writeConfig(
   if (genesisFile !== undefined) await copyPrivateFile(genesisFile, join(folder, GENESIS_FILE))
   const urls = addresses.map(({ origin }) => origin)
   await writeAddressList(join(folder, 'addresses.json'), allSigners, urls)
-  await writeJson(join(folder, 'access.json'), { schema: 1, tokens: [] })
+  await writeAccess(join(folder, 'access.json'), access)
 }
 
 /**
@@ -178,7 +182,7 @@ export async function writeConfig(
  */
 export async function writeSecrets(
   folder: string,
-  { ring, crypto, passphrase, existing }: DeploymentContext,
+  { ring, crypto, passphrase, existing, manifest, exchangeKey, draft }: DeploymentContext,
   deployed: readonly DeployedSigner[],
 ): Promise<{ token: string; hasPassphrase: boolean; opened: (DeployedSigner & { linkKey: Uint8Array })[] }> {
   const kept = existing && join(existing.folder, 'secrets', 'token')
@@ -194,6 +198,10 @@ export async function writeSecrets(
     })
     invariant(key.kind === 'signer', 'a deployed key is the key of a signer')
     opened.push({ ...signer, linkKey: key.linkKey })
+    if (exchangeKey && signer.index < manifest.n && !existsSync(join(draft, OPERATOR_TOKEN))) {
+      const derived = deriveOperatorToken(manifest.clusterId, exchangeKey, key.linkSecretKey)
+      await writePrivateFile(join(draft, OPERATOR_TOKEN), `${derived}\n`)
+    }
   }
   if (given) await writeFile(join(folder, 'passphrase'), given.bytes, { mode: 0o600, flag: 'wx' })
   return { token, hasPassphrase: given !== undefined, opened }
@@ -211,6 +219,9 @@ export async function writeContainerFiles(
   const { allSigners, deployed, draft, crypto } = work
   await writeConfig(join(draft, 'config'), work, addresses)
   await writeAddressList(join(draft, 'api.json'), allSigners, apis)
+  const announced = allSigners.map(({ url }) => url.origin)
+  await writeAddressList(join(draft, ANNOUNCED_ADDRESSES), allSigners, announced)
+  await writeContainerCertificate(work)
   await makePrivateFolder(join(draft, 'keys'))
   const { token, hasPassphrase, opened } = await writeSecrets(join(draft, 'secrets'), work, deployed)
   for (const { name, key, linkKey } of opened) {
@@ -223,9 +234,19 @@ export async function writeContainerFiles(
   return hasPassphrase ? ['passphrase'] : []
 }
 
+/** Copies the certificate for browsers, if there is one, to where containers get it from. */
+export async function writeContainerCertificate({
+  webCertificate,
+  draft,
+}: Pick<DeploymentContext, 'webCertificate' | 'draft'>): Promise<void> {
+  if (webCertificate === undefined) return
+  await makePrivateFolder(dirname(join(draft, CONTAINER_CERTIFICATE)))
+  await copyPrivateFile(webCertificate, join(draft, CONTAINER_CERTIFICATE))
+}
+
 /** Writes a template, transformed by `filled`, to a file of the same name in the deployment. */
 export async function writeTemplate(
-  { templates, draft }: DeploymentContext,
+  { templates, draft }: Pick<DeploymentContext, 'templates' | 'draft'>,
   template: string,
   filled: (text: string) => string = (text) => text,
 ): Promise<void> {

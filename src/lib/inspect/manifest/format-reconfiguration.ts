@@ -105,7 +105,7 @@ export function nextStepsText({ manifest, steps }: Pick<Reconfiguration, 'manife
       ...(removed ? [`stop ${signerName(manifest, removed)}’s signer`] : []),
       ...(added
         ? [
-            `start ${added.name}’s signer with the cluster’s genesis manifest and the new addresses (musig deploy, or musig signer init and then musig signer start --joins)`,
+            `start ${added.name}’s signer with the cluster’s genesis manifest and the new addresses (with the steps that musig deploy prints, such as pods.sh replace, or with musig signer init and then musig signer start --joins)`,
           ]
         : []),
     ]

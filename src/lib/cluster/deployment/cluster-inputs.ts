@@ -1,0 +1,162 @@
+/** Reads and checks the files from which signers and peers are deployed, and describes them. */
+import { existsSync } from 'node:fs'
+import { fromHex, toHex, utf8 } from '../../base/bytes.js'
+import { bytes, fromJson, object, uint } from '../../base/codec.js'
+import { MusigError } from '../../base/errors.js'
+import { digestOf } from '../../base/hash.js'
+import type { Bls } from '../../bls/backend.js'
+import { loadManifest, type Manifest } from '../../core/model/manifest.js'
+import { genesisFileOf, requireGenesisState } from '../../execution/genesis-state.js'
+import { machineFileName } from '../../execution/machine-code.js'
+import { manifestLines } from '../../inspect/manifest/format-manifest.js'
+import { displayName, isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
+import { accessDigestOf } from '../../node/api/access-digest.js'
+import { type Access, readAccess } from '../../node/api/token-file.js'
+import { checkAddressFile, readAddressBook, readAddresses, readJsonFile } from '../../node/process/config-files.js'
+import { requireGenesisManifest } from '../../node/signer/signer-config.js'
+import { linkUrl } from '../../system/address-validation.js'
+import { verifyExportFile } from '../state-export/verify-export.js'
+import type { ClusterFiles } from './cluster-archive.js'
+
+/** A signer of the cluster, with the link address that its operator announced. */
+export interface SignerAddress {
+  publicKey: Uint8Array
+  url: URL
+}
+
+export interface ClusterInputs {
+  manifest: Manifest
+  /** The signers of the manifest, then those that joined later. */
+  allSigners: readonly SignerAddress[]
+  /** The state machine files with which the nodes start. */
+  machineFiles: readonly string[]
+  /** The tokens and peers that the signers admit from the start. */
+  access: Access
+  /** The public key from which the operators of genesis signers derive their tokens. */
+  exchangeKey: Uint8Array | undefined
+}
+
+/** A dishonest creator could make two archives with the same fingerprint in about 2^64 steps. */
+const FINGERPRINT_BYTES = 16
+/** The maximum length of a cluster's name, leaving room for the suffixes that the targets append. */
+const MAX_NAME_LENGTH = 40
+const operatorsCodec = object({ schema: uint(1), exchangeKey: bytes(32) })
+
+/** Throws `NOT_FOUND`, `BAD_INPUT` or `BAD_ENCODING`. */
+export async function readGenesisManifest(file: string, bls: Bls): Promise<Manifest> {
+  const manifest = loadManifest(await readJsonFile(file), bls, file)
+  requireGenesisManifest(manifest, file)
+  return manifest
+}
+
+/** Reads the files that go with a manifest. Throws `NOT_FOUND`, `BAD_INPUT` or `BAD_ENCODING`. */
+export async function readClusterInputs(manifest: Manifest, files: ClusterFiles): Promise<ClusterInputs> {
+  const { machineFiles = [], access, operators } = files
+  await checkMachineFiles(manifest, machineFiles)
+  if (access !== undefined && !existsSync(access)) throw new MusigError('NOT_FOUND', `${access} does not exist`)
+  return {
+    manifest,
+    machineFiles,
+    allSigners: await readSignerAddresses(manifest, files.addresses),
+    access: access === undefined ? { tokens: [], peers: [] } : readAccess(access),
+    exchangeKey:
+      operators === undefined
+        ? undefined
+        : fromJson(operatorsCodec, await readJsonFile(operators), operators).exchangeKey,
+  }
+}
+
+/**
+ * Returns the text that operators compare. It covers all that they take from the creator: the
+ * manifest, which fixes the keys, the application and its genesis state, and the other inputs.
+ */
+export async function fingerprintOf(inputs: ClusterInputs): Promise<string> {
+  const { manifest, allSigners, machineFiles, access, exchangeKey } = inputs
+  const parts = [
+    manifest.clusterId,
+    allSigners.map(({ publicKey, url }) => `${toHex(publicKey)} ${url.origin}`).sort(),
+    [...new Set(await Promise.all(machineFiles.map(machineFileName)))].sort(),
+    accessDigestOf(access),
+    exchangeKey && toHex(exchangeKey),
+  ]
+  return toHex(digestOf(utf8(JSON.stringify(parts))).subarray(0, FINGERPRINT_BYTES)).replace(/.{4}(?!$)/g, '$& ')
+}
+
+/** What an operator reviews before running a cluster. */
+export interface ClusterSummary {
+  lines: string[]
+  /** For each signer: its name, its address and the start of its public key. */
+  signerRows: string[][]
+  /** For each token or peer: its name, its role and the origins of its pages. */
+  accessRows: string[][]
+  fingerprint: string
+}
+
+export async function summarize(inputs: ClusterInputs): Promise<ClusterSummary> {
+  const { manifest, allSigners, access } = inputs
+  return {
+    lines: manifestLines(manifest),
+    signerRows: allSigners.map(({ publicKey, url }, index) => [
+      manifest.signers[index]?.name ?? '(added later)',
+      url.origin,
+      toHex(publicKey).slice(0, 16),
+    ]),
+    accessRows: [
+      ...access.tokens.map(({ name, role, origins = [] }) => [name, role, origins.join(' ')]),
+      ...access.peers.map(({ name }) => [name, 'peer', '']),
+    ],
+    fingerprint: await fingerprintOf(inputs),
+  }
+}
+
+/**
+ * Returns the path of the manifest's genesis state, after verifying it. The file is optional for
+ * signers that join later, because they can start from a snapshot.
+ */
+export async function findGenesisState(
+  manifest: Manifest,
+  options: Pick<ClusterFiles, 'manifest' | 'genesis'>,
+  isOptional: boolean,
+): Promise<string | undefined> {
+  const file = genesisFileOf(manifest, options.manifest, options.genesis)
+  if (!manifest.genesisState) return undefined
+  if (options.genesis === undefined && !existsSync(file)) {
+    if (isOptional) return undefined
+    throw new MusigError(
+      'NOT_FOUND',
+      `“${manifest.name}” starts from a genesis state, but ${file} does not exist; give the export with --genesis FILE`,
+    )
+  }
+  requireGenesisState(manifest, await verifyExportFile(file, undefined), file)
+  return file
+}
+
+/** Throws `BAD_INPUT` unless the nodes can start with these state machine files. */
+async function checkMachineFiles({ name, machine }: Manifest, files: readonly string[]): Promise<void> {
+  const digests = await Promise.all(files.map(machineFileName))
+  if (isMachineFile(machine) && !digests.includes(parseMachineName(machine).machine))
+    throw new MusigError(
+      'BAD_INPUT',
+      `“${name}” has the custom state machine ${displayName(machine)}; give that file with --machine-file, and repeat the flag for each upgrade and repair`,
+    )
+}
+
+/** Returns the signers of the manifest, followed by those in the address file that joined later. */
+export async function readSignerAddresses(manifest: Manifest, file: string): Promise<SignerAddress[]> {
+  const urls = await readAddresses(file, manifest)
+  await checkAddressFile(file, manifest, linkUrl)
+  const genesisSigners = manifest.signers.map(({ publicKey }, i) => ({ publicKey, url: new URL(urls[i] ?? '') }))
+  const known = new Set(genesisSigners.map(({ publicKey }) => toHex(publicKey)))
+  const others = [...(await readAddressBook(file, manifest))].filter(([publicKey]) => !known.has(publicKey))
+  return [
+    ...genesisSigners,
+    ...others.map(([publicKey, url]) => ({ publicKey: fromHex(publicKey), url: new URL(url) })),
+  ]
+}
+
+/** Returns a name that all targets accept: a lower-case letter, then letters, digits and dashes. */
+export function toResourceName(name: string): string {
+  const plain = name.toLowerCase().replace(/[^a-z0-9]+/g, '-')
+  const short = plain.replace(/^[-0-9]+/, '').slice(0, MAX_NAME_LENGTH)
+  return short.replace(/-$/, '') || 'musig'
+}

@@ -1,0 +1,30 @@
+/**
+ * Gives each operator of a new cluster a token without sending a secret. The creator of the manifest
+ * agrees on a secret with each signer's link key (X25519), publishes its own half of the exchange,
+ * and forgets the rest. Only the holder of that link key can compute the token again.
+ */
+import { ed25519, x25519 } from '@noble/curves/ed25519.js'
+import { concat, fromHex, type Id, utf8 } from '../../base/bytes.js'
+import { digestOf } from '../../base/hash.js'
+import { formatToken } from '../../contract/credentials.js'
+
+/** Returns the token of each link key's holder, and the public key from which they derive it. */
+export function issueOperatorTokens(
+  clusterId: Id,
+  linkKeys: readonly Uint8Array[],
+): { exchangeKey: Uint8Array; tokens: string[] } {
+  const secretKey = x25519.utils.randomSecretKey()
+  const tokens = linkKeys.map((linkKey) =>
+    tokenOf(clusterId, x25519.getSharedSecret(secretKey, ed25519.utils.toMontgomery(linkKey))),
+  )
+  return { exchangeKey: x25519.getPublicKey(secretKey), tokens }
+}
+
+/** Returns the token that `issueOperatorTokens` has made for this link key. */
+export function deriveOperatorToken(clusterId: Id, exchangeKey: Uint8Array, linkSecretKey: Uint8Array): string {
+  return tokenOf(clusterId, x25519.getSharedSecret(ed25519.utils.toMontgomerySecret(linkSecretKey), exchangeKey))
+}
+
+function tokenOf(clusterId: Id, sharedSecret: Uint8Array): string {
+  return formatToken(digestOf(concat(utf8('musig_operator1_'), fromHex(clusterId), sharedSecret)))
+}

@@ -1,0 +1,255 @@
+// runs in CI
+/** Deploying signers and peers from the archive of `manifest create`, and the names that they get. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { get } from 'node:https'
+import { join } from 'node:path'
+import { create, extract } from 'tar'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { parse, parseAllDocuments } from 'yaml'
+import { accessDigestOf } from '../../../src/lib/node/api/access-digest.js'
+import { digestOfNewToken } from '../../../src/lib/node/api/token-digests.js'
+import { readAccess } from '../../../src/lib/node/api/token-file.js'
+import { Bench } from '../../commands/musig.js'
+import { freePorts } from '../../free-ports.js'
+import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
+import { skipped } from '../../skip.js'
+import { until } from '../../until.js'
+import { composeFaults, kubernetesFaults } from '../deployment-schemas.js'
+import { installedServices, Services } from '../deployment-targets.js'
+
+const bench = new Bench()
+const at = (...path: string[]) => join(bench.folder, ...path)
+const read = (...path: string[]) => readFileSync(at(...path), 'utf8')
+const objectsIn = (...path: string[]) => parseAllDocuments(read(...path)).map((document) => document.toJS())
+const podIn = (...path: string[]) => objectsIn(...path).find(({ kind }) => kind === 'StatefulSet').spec.template.spec
+const keyFile = (name: string) => join(bench.home, 'keys', `${name}.json`)
+const archive = at('made', 'bank.cluster.tar')
+const PODS = [0, 1, 2, 3].map((i) => `bank-${i}`)
+const database = bench.file('database-url', 'postgres://app:secret@db.example/app\n', 0o600)
+
+async function musig(...args: string[]) {
+  const { code, stdout, stderr } = await bench.here([...args, '--json'])
+  assert.is(code, 0, `${args.join(' ')}: ${stdout}${stderr}`)
+  return JSON.parse(stdout)
+}
+
+function makeCluster(out: string, addressOf: (pod: number) => string) {
+  const signers = PODS.map((name, i) => `${keyFile(`${name}.pub`)}=${addressOf(i)}`)
+  return musig('manifest', 'create', 'bank', ...signers, '--tolerance=1/3', `--out=${at(out)}`)
+}
+
+/** Returns a copy of the archive after `change` has edited its files. */
+function changed(name: string, change: (folder: string) => void): string {
+  mkdirSync(at(name))
+  extract({ file: archive, cwd: at(name), sync: true })
+  change(at(name))
+  create({ file: at(`${name}.tar`), cwd: at(name), sync: true }, readdirSync(at(name)))
+  return at(`${name}.tar`)
+}
+
+const replaceIn = (file: string, from: string, to: string) => (folder: string) =>
+  writeFileSync(join(folder, file), readFileSync(join(folder, file), 'utf8').replace(from, to))
+
+test.before(async () => {
+  await musig('keys', 'gen', '-n', '4', '--name=bank', '--insecure')
+  await makeCluster('made', (i) => `wss://host-${i}.example:7000`)
+})
+test.after(() => bench.remove())
+
+test('the fingerprint changes with an address or a right, and not with the packing', async () => {
+  const archives = [
+    archive,
+    changed('same', () => undefined),
+    changed('moved', replaceIn('addresses.json', 'host-1', 'evil')),
+    changed('lowered', replaceIn('access.json', 'operate', 'read')),
+  ]
+  const prints = []
+  for (const file of archives) prints.push((await musig('manifest', 'show', file)).fingerprint)
+  assert.equal([prints[0] === prints[1], new Set(prints).size], [true, 3])
+})
+
+test('an archive with a link, a stray file or missing parts is refused, and nothing is written', async () => {
+  const link = (folder: string) => symlinkSync('manifest.json', join(folder, 'genesis.jsonl'))
+  writeFileSync(at('cut.tar'), readFileSync(archive).subarray(0, 1500))
+  const broken = [
+    changed('link', link),
+    changed('stray', (folder) => writeFileSync(join(folder, 'install.sh'), '')),
+    at('cut.tar'),
+    at('made', 'manifest.json'),
+    bench.file('empty.tar', ''),
+  ]
+  for (const file of broken)
+    await bench.refused(['deploy', 'systemd', file, `--out=${at('no')}`], 2, 'BAD_INPUT', /is not a cluster’s archive/)
+  assert.not.ok(existsSync(at('no')))
+})
+
+test('each operator derives the listed token from its own key, and the archive holds none', async () => {
+  const tokens = []
+  for (const name of ['bank-1', 'bank-2']) {
+    mkdirSync(at(`keys-${name}`), { mode: 0o700 })
+    bench.file(`keys-${name}/mine.json`, readFileSync(keyFile(name), 'utf8'), 0o600)
+    await musig('deploy', 'systemd', archive, `--keys=${at(`keys-${name}`)}`, `--out=${at(name)}`)
+    const token = read(name, 'operator.token').trim()
+    const listed = readAccess(at(name, name, 'access.json')).tokens.find((one) => one.name === `operator-${name}`)
+    assert.equal([...(listed?.sha256 ?? [])], [...digestOfNewToken(token)])
+    assert.not.match(readFileSync(archive, 'latin1'), token.slice(-64))
+    tokens.push(token)
+  }
+  assert.is(new Set(tokens).size, 2)
+})
+
+test('the printed command gives another access file the same entry', async () => {
+  const flags = ['--role=user', '--origin=https://a.example', '--per-second=7', '--guest-bytes=9']
+  const { stdout } = await bench.here(['access', 'add', 'shop', ...flags, `--file=${at('a.json')}`, `--out=${at('t')}`])
+  const words = /^ {2}musig (access .*)/m.exec(stdout)?.[1]?.replaceAll("'", '').split(' ') ?? []
+  await musig(...words, `--file=${at('b.json')}`)
+  assert.is(accessDigestOf(readAccess(at('b.json'))), accessDigestOf(readAccess(at('a.json'))))
+  await bench.refused([...words.with(2, 'again'), `--file=${at('b.json')}`], 2, 'ALREADY_EXISTS', /lists this token/)
+})
+
+test('on every target, a key runs under its own name', async () => {
+  const files = ['manifest', 'addresses'].map((name) => `--${name}=${at('made', `${name}.json`)}`)
+  for (const target of ['systemd', 'compose', 'kubernetes']) {
+    const { signers } = await musig('deploy', target, ...files, `--out=${at(target)}`)
+    for (const { name, key } of signers) assert.is(name, key)
+  }
+  await makeCluster('crossed', (i) => `wss://bank-${3 - i}.bank:7000`)
+  const crossed = ['deploy', 'kubernetes', at('crossed', 'bank.cluster.tar'), `--out=${at('no')}`]
+  await bench.refused(crossed, 2, 'BAD_INPUT', /names another container/)
+})
+
+test('an installed key keeps its service, and a service does not silently keep another key', () => {
+  const root = at('root')
+  mkdirSync(join(root, 'etc/musig/earlier'), { recursive: true })
+  bench.file('root/etc/musig/earlier/key.json', readFileSync(keyFile('bank-1'), 'utf8'))
+  const { services } = installedServices(at('bank-1'), root)
+  assert.equal(
+    services.map(({ name }) => name),
+    ['earlier'],
+  )
+  assert.not.match(String(services[0]?.args), 'bank-1')
+  mkdirSync(join(root, 'etc/musig/bank-2'))
+  bench.file('root/etc/musig/bank-2/key.json', readFileSync(keyFile('bank-3'), 'utf8'))
+  assert.throws(() => installedServices(at('bank-2'), root), /has another key/)
+})
+
+test('Compose runs no signer as root, and its user owns what is mounted', () => {
+  const { user, volumes } = parse(read('compose', 'compose.yaml')).services['bank-0']
+  const uid = Number.parseInt(user, 10)
+  assert.is.not(uid, 0)
+  for (const path of [...volumes.map((volume: string) => volume.split(':')[0]), 'config/manifest.json'])
+    assert.is(statSync(at('compose', path)).uid, uid, path)
+})
+
+test('a namespace is created, names are full, and every container has a memory limit', async () => {
+  await musig('deploy', 'kubernetes', archive, '--namespace=prod', `--out=${at('pods')}`)
+  assert.equal(parse(read('pods', 'kustomization.yaml')).resources, ['signers.yaml', 'namespace.yaml'])
+  assert.is(parse(read('pods', 'namespace.yaml')).metadata.name, 'prod')
+  for (const { url } of JSON.parse(read('pods', 'config/addresses.json'))) assert.match(url, /\.bank\.prod\.svc:7000$/)
+  const { containers, initContainers } = podIn('pods', 'signers.yaml')
+  for (const { resources } of [...containers, ...initContainers]) assert.ok(resources.limits.memory)
+  assert.equal(readAccess(at('pods', 'config/access.json')).tokens, [])
+})
+
+test('an update adds a certificate for browsers, and later updates keep it', async () => {
+  if (!hasOpenssl()) return skipped(1, 'there is no openssl on this machine')
+  const authority = new OwnAuthority()
+  const { certificate, key } = authority.certify('DNS:host-0.example')
+  authority.remove()
+  const flag = `--web-certificate=${bench.file('web.pem', certificate + key, 0o600)}`
+  const { stderr } = await bench.here(['deploy', 'kubernetes', '--update', flag, `--out=${at('pods')}`])
+  assert.equal([/not valid for host-1/.test(stderr), /not valid for host-0/.test(stderr)], [true, false])
+  await musig('deploy', 'kubernetes', '--update', `--out=${at('pods')}`)
+  assert.is(podIn('pods', 'signers.yaml').containers[0].args.join().split('/run/secrets/web.pem').length, 2)
+  assert.match(read('pods', 'kustomization.yaml'), 'certificate/web.pem')
+  assert.is(objectsIn('pods', 'signers.yaml').filter(({ spec }) => spec.type === 'LoadBalancer').length, 4)
+  assert.match(read('pods', 'public-api.json'), 'https://host-2.example:7443')
+  await musig('deploy', 'compose', '--update', flag, `--out=${at('compose')}`)
+  assert.match(read('compose', 'compose.yaml'), /--web-certificate=\/run\/certificate\/web.pem.*\.\/certificate:/s)
+  const keyless = `--web-certificate=${bench.file('keyless.pem', certificate, 0o600)}`
+  await bench.refused(['deploy', 'systemd', archive, keyless, `--out=${at('no')}`], 2, 'BAD_INPUT', /private key/)
+})
+
+test('a peer’s containers are valid, keep their key in an update, and get secrets only as files', async () => {
+  const peer = ['--peer=reports', `--sink=postgres:@${database},content=state`, '--sink=history:epochs']
+  const { key } = await musig(
+    'deploy',
+    'kubernetes',
+    at('pods', 'config'),
+    ...peer,
+    '--namespace=prod',
+    `--out=${at('peer-pod')}`,
+  )
+  for (const object of objectsIn('peer-pod', 'peer.yaml')) assert.equal(kubernetesFaults(object), [])
+  assert.match(
+    String(podIn('peer-pod', 'peer.yaml').containers[0].args),
+    'postgres:@/run/secrets/sink-secret-1,content=state,--sink=history:/var/lib/musig/epochs',
+  )
+  assert.match(read('peer-pod', 'kustomization.yaml'), 'secrets/sink-secret-1')
+  assert.not.ok(existsSync(at('peer-pod', 'namespace.yaml')))
+  const update = ['--peer=reports', '--update', `--out=${at('peer-pod')}`]
+  assert.is((await musig('deploy', 'kubernetes', at('pods', 'config'), ...update)).key, key)
+  await musig('deploy', 'compose', at('compose', 'config'), ...peer, `--out=${at('peer-service')}`)
+  assert.equal(composeFaults(at('peer-service', 'compose.yaml')), [])
+  assert.is(parse(read('peer-service', 'compose.yaml')).networks.default.name, 'bank_default')
+  const outside = ['deploy', 'compose', archive, '--peer=p', '--sink=jsonl:../x', `--out=${at('no')}`]
+  await bench.refused(outside, 2, 'BAD_INPUT', /can write only below/)
+})
+
+test('a peer’s https API needs a token for everything but its health, and shows its certificate', async () => {
+  const [port = 0, ...links] = await freePorts(5)
+  await makeCluster('local', (i) => `wss://127.0.0.1:${links[i]}`)
+  const api = `https://127.0.0.1:${port}`
+  await musig(
+    'deploy',
+    'systemd',
+    at('local', 'bank.cluster.tar'),
+    '--peer=reports',
+    `--api=${api}`,
+    `--out=${at('peer')}`,
+  )
+  const statusOf = (path: string, token?: string) =>
+    new Promise<number | undefined>((resolve) => {
+      const options = {
+        ca: read('peer', 'api.pem'),
+        agent: false,
+        headers: token ? { authorization: `Bearer ${token}` } : {},
+      }
+      get(api + path, options, (response) => resolve(response.resume().statusCode)).on('error', () =>
+        resolve(undefined),
+      )
+    })
+  const services = new Services()
+  try {
+    for (const service of installedServices(at('peer'), at('peer-root')).services) services.start(service)
+    await until(
+      () => services.log,
+      async () => (await statusOf('/healthz')) === 503,
+      60_000,
+      100,
+    )
+    await musig(
+      'access',
+      'add',
+      'scraper',
+      '--role=read',
+      `--file=${at('peer-root/etc/musig-peer/reports/access.json')}`,
+      `--out=${at('scraper')}`,
+    )
+    await until(
+      'the new token works',
+      async () => (await statusOf('/metrics', read('scraper').trim())) === 200,
+      60_000,
+      200,
+    )
+    for (const path of ['/metrics', '/api/status']) {
+      const tokens = [undefined, read('bank-1', 'operator.token').trim(), read('peer', 'reports', 'token').trim()]
+      assert.equal(await Promise.all(tokens.map((token) => statusOf(path, token))), [401, 401, 200])
+    }
+  } finally {
+    await services.end()
+  }
+})
+
+test.run()
