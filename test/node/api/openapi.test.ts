@@ -138,6 +138,7 @@ longTest('every form of submission, and its errors', async () => {
   await check(`${peer}/api/deps`, 404, { body })
   const searches = (count: number) => ({ body: { transactions: Array(count).fill(body.transaction) } })
   await check(`${cluster.urls[0]}/api/key-searches`, 200, searches(2))
+  await check(`${cluster.urls[0]}/api/key-searches?inOrder`, 200, searches(65))
   await check(`${cluster.urls[0]}/api/key-searches`, 400, { body: utf8(JSON.stringify(searches(65).body)) })
   await check(`${cluster.urls[0]}/api/key-searches`, 401, { ...searches(2), headers: { authorization: '' } })
   await check(`${peer}/api/key-searches`, 404, searches(2))

@@ -1,13 +1,13 @@
 /**
  * Imports a file, with the result of applying its rows one by one (protocol/clients.md,
  * *Transactions in order*). The rows go in *runs*, and a run is sent when the one before it has
- * ended. `run-planner.ts` chooses a run and finds its keys. A row is signed only when its run is
- * sent, so that it cannot expire while it waits, and is saved in the retry file before that.
+ * ended. `run-planner.ts` chooses a run and finds its keys. A row is signed shortly before it is
+ * sent, so that it cannot expire while it waits, and is saved in the retry file before it is sent.
  */
 import { MusigError, present } from '../../base/errors.js'
 import { defaultAttemptsOf } from '../../client/submitting/submit-new.js'
 import { defaultExpiry } from '../../core/model/retention.js'
-import { signTransaction } from '../../core/model/transaction.js'
+import { signTransaction, type Transaction } from '../../core/model/transaction.js'
 import { nodeEd25519 } from '../../crypto/ed25519.js'
 import type { TransactionLine } from '../../machines/transaction-file-parser.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
@@ -42,6 +42,8 @@ export interface ImportOptions {
 
 /** Without a retry file, this many rows are checked first. A larger file would keep the user waiting. */
 const MAX_CHECKED_FIRST = 100_000
+/** A row that was signed while the previous run was in flight is signed again after this many seconds. */
+const MAX_SIGNATURE_AGE = 2
 
 /**
  * Submits the rows to the signer that default clients currently use, unless `to` names another
@@ -137,14 +139,17 @@ class Import {
 
   async #plan(inFlight: readonly Step[]): Promise<Step[]> {
     const rows = await this.parts.queue.peek(this.#planner.window)
-    return rows.length === 0 ? [] : this.#planner.plan(rows, inFlight)
+    const run = rows.length === 0 ? [] : await this.#planner.plan(rows, inFlight)
+    return run.map((step) =>
+      step.transaction ? { ...step, transaction: this.#sign(step.row, step.transaction) } : step,
+    )
   }
 
   async #send(run: readonly Step[]): Promise<EndedStep[]> {
     const { client } = this.connection
     const { to, wait } = this.settings
     const items = await Promise.all(
-      run.flatMap((step) => (step.transaction ? [this.#sign(step.row, step.transaction)] : [])),
+      run.flatMap((step) => (step.transaction ? [this.#save(step.row, step.transaction)] : [])),
     )
     // `--to any` asks for a race. Keys that were found in order, however, hold only in that order.
     const isRace = to === 'any' && !run.some(({ row }) => row.item.findsDeps)
@@ -165,15 +170,22 @@ class Import {
     )
   }
 
-  async #sign(row: Row, draft: Submittable['transaction']): Promise<Submittable> {
-    const { item, turn } = row
-    if (isSigned(row)) return { transaction: draft, turn, isRepeat: true }
-    const { manifest, isStopped } = this.#submitter
+  #sign(row: Row, draft: Transaction): Transaction {
+    // Once sending has stopped, the remaining rows only get their errors.
+    if (isSigned(row) || this.#submitter.isStopped) return draft
+    const { manifest } = this.#submitter
     const expiry = defaultExpiry(manifest, Math.floor(Date.now() / 1000))
-    const { secretKey } = this.parts.senders.of(item)
-    const transaction = signTransaction(nodeEd25519, manifest.clusterId, secretKey, { ...draft, expiry })
-    if (!isStopped) await this.parts.progress?.saveSigned(item, transaction)
-    return { transaction, turn, isRepeat: false }
+    if (draft.signature && (expiry ?? 0) - (draft.expiry ?? 0) <= MAX_SIGNATURE_AGE) return draft
+    const { secretKey } = this.parts.senders.of(row.item)
+    return signTransaction(nodeEd25519, manifest.clusterId, secretKey, { ...draft, expiry })
+  }
+
+  /** Resolves when the row may be sent. */
+  async #save(row: Row, draft: Transaction): Promise<Submittable> {
+    const transaction = this.#sign(row, draft)
+    const isRepeat = isSigned(row)
+    if (!isRepeat && !this.#submitter.isStopped) await this.parts.progress?.saveSigned(row.item, transaction)
+    return { transaction, turn: row.turn, isRepeat }
   }
 
   /** Reports the outcomes of a run, and tries the rows that lacked a key again. */

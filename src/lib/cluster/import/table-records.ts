@@ -24,6 +24,7 @@ export interface TableOptions {
 const DELIMITERS = [',', ';', '\t']
 /** A first line that names the delimiter. Spreadsheets do not show it as a row. */
 const DELIMITER_LINE = /^"?sep=(.)"?[,;\t]*\n/i
+const TOTAL_LABEL = /^((grand |sub)?totals?|sum|summe|gesamt):?$/i
 const SYNTAX_PROBLEMS: Partial<Record<CsvError['code'], string>> = {
   CSV_QUOTE_NOT_CLOSED: 'a quotation mark is never closed',
   CSV_MAX_RECORD_SIZE: `the row has more than ${MAX_RECORD_LENGTH} characters; look for a quotation mark that is never closed`,
@@ -39,12 +40,16 @@ export async function* readTable(
 ): Records {
   const { parse } = await import('csv-parse')
   const [hiddenLine = '', named] = DELIMITER_LINE.exec(start) ?? []
-  const delimiter = options.delimiter ?? named ?? findDelimiter(start, what)
+  const [headerLine = ''] = /^.*\S.*$/m.exec(start.slice(hiddenLine.length).replace(/"[^"]*"/g, 'x')) ?? []
+  const delimiter = options.delimiter ?? named ?? findDelimiter(headerLine, what)
+  const [, ...laterNames] = delimiter === undefined ? [] : headerLine.split(delimiter)
   const rows: string[][] = []
   const parser = parse({
     // With a single column, a cell with any of these must be quoted. A title could otherwise pass
     // for the header, and each row for one cell.
     delimiter: delimiter ?? DELIMITERS,
+    // If the header has a space after each delimiter, that space is no part of the cells either.
+    ltrim: laterNames.length > 0 && laterNames.every((name) => name.startsWith(' ')),
     record_delimiter: '\n',
     relax_column_count: true,
     max_record_size: MAX_RECORD_LENGTH,
@@ -54,13 +59,21 @@ export async function* readTable(
   parser.on('error', () => {})
   let number = 0
   let header: Header | undefined
+  /** A row that looks like a total. It is data only if another row follows. */
+  let total: JsonDocument | undefined
   const refuse = (why: string) => new MusigError('BAD_INPUT', `${what}, row ${number}: ${why}`)
   function* parsedRows(error: unknown): Generator<JsonDocument> {
     for (const cells of rows.splice(0)) {
       number++
       if (cells.every((cell) => cell.trim() === '')) continue
-      if (header) yield { json: header.objectOf(cells), number }
-      else header = new Header(cells, { ...options, delimiter }, refuse)
+      if (!header) {
+        header = new Header(cells, { ...options, delimiter }, refuse)
+        continue
+      }
+      if (total) yield total
+      const row = { json: header.objectOf(cells), number }
+      total = isTotal(cells) ? row : undefined
+      if (!total) yield row
     }
     if (!error) return
     number++
@@ -72,10 +85,17 @@ export async function* readTable(
     skipped = Math.max(0, skipped - chunk.length)
   }
   yield parsedRows(await new Promise((resolve) => parser.end(resolve)))
+  if (!total) return
+  number = total.number
+  throw refuse('the last row looks like a total; remove it, or move it up if it is data')
 }
 
-function findDelimiter(start: string, what: string): string | undefined {
-  const [header = ''] = /^.*\S.*$/m.exec(start.replace(/"[^"]*"/g, 'x')) ?? []
+function isTotal(cells: readonly string[]): boolean {
+  const start = cells.findIndex((cell) => cell.trim() !== '')
+  return TOTAL_LABEL.test(cells[start]?.trim() ?? '') && !cells.slice(start + 1).some((cell) => /\p{L}/u.test(cell))
+}
+
+function findDelimiter(header: string, what: string): string | undefined {
   const used = DELIMITERS.filter((delimiter) => header.includes(delimiter))
   if (used.length <= 1) return used[0]
   const names = used.map((delimiter) => (delimiter === '\t' ? 'tabs' : `“${delimiter}”`))
