@@ -17,6 +17,7 @@ import { until } from '../until.js'
 import { errorOf, type Shop, startShop } from './customers.js'
 
 let shop: Shop
+let serial = 0
 test.before(async () => {
   shop = await startShop()
   await shop.run(...['count/a:', 'count/b:', 'count/bid:'].map((path) => ['grant', publicKeyOf('ann'), path]))
@@ -25,13 +26,14 @@ test.after.each(() => shop.reset())
 test.after(() => shop.stop())
 
 /** Returns the paths for which signer 0 sends hints because of these calls. */
-async function hintsAfter(calls: unknown[][], isUser = true): Promise<string[]> {
+async function hintsAfter(calls: unknown[][], isUser = true, before = async () => {}): Promise<string[]> {
   const url = new URL('/api/watch?path=count/bid:&path=ann:end', shop.addresses[0])
   const socket = new WebSocket(url, isUser ? ['musig', `bearer.${shop.credentialOf('ann')}`] : [])
   const hints: string[] = []
   socket.on('message', (data) => hints.push(...(JSON.parse(String(data)).changed ?? [])))
   await until('the first hints arrive', () => hints.splice(0).length === 2)
-  await shop.run(...calls, ['set', 'ann:end', JSON.stringify([calls, isUser])])
+  await before()
+  await shop.run(...calls, ['set', 'ann:end', ++serial])
   await until('the last hint arrives', () => hints.includes('ann:end')).finally(() => socket.terminate())
   return hints.filter((path) => path !== 'ann:end')
 }
@@ -113,6 +115,28 @@ test('hints do not show a user whether a transaction has changed a value that th
   assert.equal(await hintsAfter([['set', 'bid:highest', 70]]), ['count/bid:'])
   assert.equal(await hintsAfter([['get', 'bid:highest']]), ['count/bid:'])
   assert.equal(await hintsAfter([['get', 'bid:highest']], false), [])
+})
+
+test('a transaction causes a hint for the keys that it uses, even if it fails, and for no others', async () => {
+  const hintsOf = (isOk: boolean, ...calls: unknown[][]) =>
+    hintsAfter([], true, async () => {
+      const { receipt } = await shop.operator.submitJson(calls, { deps: ['bid:x', 'other'], to: 0, timeoutMs })
+      assert.is(receipt.ok, isOk)
+    })
+  const failure = ['get', 'undeclared']
+  assert.equal(await hintsOf(true, ['set', 'other', 1]), [])
+  assert.equal(await hintsOf(false, ['get', 'other'], failure), [])
+  assert.equal(await hintsOf(false, ['get', 'bid:x'], failure), ['count/bid:'])
+  assert.equal(await hintsOf(false, ['set', 'bid:x', 1], failure), ['count/bid:'])
+})
+
+test('hints do not show which of its keys a timer has used', async () => {
+  const fire = async () => {
+    await shop.run(['setTimer', 'close', { atMs: 1, deps: ['bid:x'], value: null }])
+    const isPending = async () => JSON.stringify((await shop.run(['getTimer', 'close'])).receipt).includes('atMs')
+    await until('the timer fires', async () => !(await isPending()))
+  }
+  assert.equal(await hintsAfter([], true, fire), ['count/bid:'])
 })
 
 test('a path needs a grant, and its watch warns after a revocation and recovers', async () => {
