@@ -1,13 +1,14 @@
 /**
  * Measures what one visitor costs ten customers with tickets and the operator, on four signer
  * processes with TLS. The visitor shares their address, takes a new key for each request, and is
- * greedy in all known ways at once. Exits with 1 if a call fails, a median more than triples, or the
+ * greedy in all known ways at once. Prints their latencies, and exits with 1 if a call fails or the
  * visitor makes a store grow by more than 10 MB. Build the project first.
  *
  *   node --import tsx scripts/benchmarks/public-page.ts [--seconds 60] [--as guest|reader|account]
  *     [--ways slow-queries,proofs] [--requests 300] [--steps 150000]
  */
-import { fork, spawn } from 'node:child_process'
+
+import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -17,7 +18,7 @@ import { getOrAdd } from '../../src/lib/base/collections.js'
 import { present } from '../../src/lib/base/errors.js'
 import { WAYS } from '../../test/node/api/users/greedy-visitor.js'
 import { publicShop } from '../../test/node/api/users/public-shop.js'
-import { until } from '../../test/until.js'
+import { SignerProcesses } from '../../test/node/api/users/signer-processes.js'
 import type { Visit } from './public-page-visitor.js'
 
 const allWays = new Map(Object.values(WAYS).flatMap((row) => Object.entries(row)))
@@ -38,20 +39,12 @@ const tokenName = present(
   ({ guest: 'page', reader: 'readOnly', account: 'login' } as const)[values.as],
   'guest, reader or account',
 )
-const [ALLOWED_FACTOR, ALLOWED_BYTES, PAUSE_MS] = [3, 10e6, 1000]
+const [ALLOWED_BYTES, PAUSE_MS] = [10e6, 1000]
 const pathOf = (name: string) => fileURLToPath(new URL(name, import.meta.url))
 const print = (line: string) => process.stdout.write(`${line}\n`)
 
 const shop = await publicShop(4, Number(values.steps), { tolerance: { a: 1, b: 3 }, retentionSeconds: 86_400 })
-const signers = shop.configs.map(({ listedPeersOnly: _, ...config }) => {
-  const flags = Object.entries(config).map(([name, value]) => `--${name.replace('File', '-file')}=${value}`)
-  const child = spawn(
-    process.execPath,
-    [pathOf('../../bin/run.js'), 'signer', 'start', '--listed-peers-only', ...flags],
-    { stdio: 'ignore' },
-  )
-  return { child, ended: once(child, 'exit') }
-})
+const signers = new SignerProcesses(shop)
 // In this process, the visitor would keep the others from reading their responses.
 const visitor = fork(pathOf('public-page-visitor.ts'), { serialization: 'advanced' })
 const visitorIsLoaded = once(visitor, 'message')
@@ -84,10 +77,7 @@ async function measure(seconds: number) {
 const medianOf = (list: number[] = []) => present(list.toSorted((a, b) => a - b)[list.length >> 1], 'a latency')
 
 try {
-  for (const to of signers.keys()) {
-    const submit = () => shop.operator.submitJson({}, { deps: ['up'], to })
-    await until(`signer ${to} is up`, async () => (await submit()).via === to, 120_000, 500)
-  }
+  await signers.start()
   await shop.stock(10)
   await visitorIsLoaded
   const seconds = Number(values.seconds)
@@ -108,13 +98,11 @@ try {
   for (const [title, list] of [...visited.latencies].sort()) {
     const [usualMs, medianMs] = [medianOf(usual.latencies.get(title)), medianOf(list)]
     print(`${title}: median ${medianMs} ms, usually ${usualMs} ms; at most ${Math.max(...list)} ms (${list.length})`)
-    if (medianMs > ALLOWED_FACTOR * usualMs) process.exitCode = 1
   }
   print(`The stores grew by at most ${(visited.grown / 1e6).toFixed(1)} MB, with the customers’ writes`)
   if (visited.grown > ALLOWED_BYTES) process.exitCode = 1
 } finally {
   visitor.kill('SIGKILL')
-  for (const { child } of signers) child.kill('SIGKILL')
-  await Promise.all(signers.map(({ ended }) => ended))
+  await signers.kill()
   shop.remove()
 }

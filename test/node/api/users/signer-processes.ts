@@ -1,0 +1,39 @@
+/** Runs the signers of `public-shop.ts` as processes of the built command. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { present } from '../../../../src/lib/base/errors.js'
+import { until } from '../../../until.js'
+import type { PublicShop } from './public-shop.js'
+
+const COMMAND = fileURLToPath(new URL('../../../../bin/run.js', import.meta.url))
+
+export class SignerProcesses {
+  readonly #kills = new Map<number, () => Promise<unknown>>()
+
+  constructor(private readonly shop: PublicShop) {}
+
+  /** Resolves when each of these signers has executed a transaction. */
+  async start(signers = [...this.shop.configs.keys()]): Promise<void> {
+    for (const signer of signers) {
+      const { listedPeersOnly: _, ...config } = present(this.shop.configs[signer], 'a signer')
+      const flags = Object.entries(config).map(([name, value]) => `--${name.replace('File', '-file')}=${value}`)
+      const child = spawn(process.execPath, [COMMAND, 'signer', 'start', '--listed-peers-only', ...flags], {
+        stdio: 'ignore',
+      })
+      const ended = once(child, 'exit')
+      this.#kills.set(signer, () => {
+        child.kill('SIGKILL')
+        return ended
+      })
+    }
+    for (const to of signers) {
+      const submit = () => this.shop.operator.submitJson({}, { deps: ['up'], to })
+      await until(`signer ${to} is up`, async () => (await submit()).via === to, 120_000, 250)
+    }
+  }
+
+  async kill(signers = [...this.#kills.keys()]): Promise<void> {
+    await Promise.all(signers.map((signer) => this.#kills.get(signer)?.()))
+  }
+}
