@@ -81,7 +81,7 @@ export async function readKeyFromSigners(
   const onAgreed = (agreeing: readonly Endpoint[]) => {
     ages = new Map(agreeing.map((endpoint) => [endpoint, firstReplies.get(endpoint)?.ageMs ?? null]))
   }
-  const agreed = await readMajorityValue(signers, readFrom, timeoutMs, { needed, onAgreed })
+  const agreed = await readMajorityValue(signers, readFrom, timeoutMs, { needed, pause: nodes.pause, onAgreed })
   const { epoch, height, text } = agreed.stored
   for (const [endpoint, { stored }] of firstReplies)
     if (stored.epoch === epoch && stored.height === height && stored.text !== text)
