@@ -1,6 +1,6 @@
 // runs in CI
 /** The limits of users in `musig access`. */
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -22,6 +22,16 @@ test('quotas are written only on request, with a warning about older signers', a
   const { stdout } = await bench.here(['access', 'list', '--file', file])
   assert.match(stdout, /set\W+any bytes, 100 ms\W+16384 bytes, 7 ms/)
   assert.match(stdout, /public\W+user, read-only/)
+})
+
+test('a second token with which users can write causes a warning about bans, in either order', async () => {
+  const warns = async (name: string, ...flags: string[]) =>
+    (await add(name, '--role', 'user', ...flags)).stderr.includes('a banned customer')
+  rmSync(file)
+  assert.equal([await warns('login'), await warns('readers', '--read-only')], [false, false])
+  assert.ok(await warns('guests', '--guest-bytes', '1000'))
+  rmSync(file)
+  assert.equal([await warns('visitors', '--guest-bytes', '1000'), await warns('tickets')], [false, true])
 })
 
 test.run()
