@@ -1,12 +1,12 @@
 // runs in CI
-/** Reads and key searches wait as a busy signer tells them, within their timeout. */
+/** Reads, key searches and watches wait as a busy signer tells them, within their timeout. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
 import type { Client } from '../../src/lib/client/client.js'
 import { BusyWaits } from '../../src/lib/client/connections/busy-waits.js'
 import { readMajorityValue } from '../../src/lib/client/reading/majority-read.js'
-import { grantOwn, startUserCluster, timeoutMs } from '../node/api/users/user-cluster.js'
+import { grantOwn, startUserCluster, timeoutMs, type UserCluster } from '../node/api/users/user-cluster.js'
 
 const busy = (afterMs?: number) => new MusigError('BUSY', 'wait', { afterMs })
 
@@ -19,19 +19,31 @@ const CALLS: Record<string, [count: number, call: (client: Client, key: string) 
   search: [100, (client, key) => client.submitJson([['get', key]], { deps: 'auto', timeoutMs })],
 }
 
+let cluster: UserCluster
+test.before(async () => {
+  cluster = await startUserCluster(4)
+})
+test.after(() => cluster.stop())
+
 test('no kind of call fails because a user has exceeded its rate', async () => {
-  const cluster = await startUserCluster(4)
-  try {
-    await cluster.run(...Object.keys(CALLS).map(grantOwn))
-    const failuresByKind = Object.entries(CALLS).map(async ([name, [count, call]]) => {
-      const client = cluster.clientOf(name, cluster.tokens.limited)
-      const outcomes = await Promise.allSettled(Array.from({ length: count }, (_, i) => call(client, `${name}:${i}`)))
-      return outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? [`${name}: ${outcome.reason}`] : []))[0]
-    })
-    assert.equal((await Promise.all(failuresByKind)).filter(Boolean), [])
-  } finally {
-    await cluster.stop()
-  }
+  await cluster.run(...Object.keys(CALLS).map(grantOwn))
+  const failuresByKind = Object.entries(CALLS).map(async ([name, [count, call]]) => {
+    const client = cluster.clientOf(name, cluster.tokens.limited)
+    const outcomes = await Promise.allSettled(Array.from({ length: count }, (_, i) => call(client, `${name}:${i}`)))
+    return outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? [`${name}: ${outcome.reason}`] : []))[0]
+  })
+  assert.equal((await Promise.all(failuresByKind)).filter(Boolean), [])
+})
+
+test('a watch starts although the guests have used up their rate', async () => {
+  await cluster.run(['grant', 'all', 'news'])
+  const watch = (_: unknown, i: number) =>
+    cluster.clientOf(`guest ${i}`, cluster.tokens.limited).watch(['news'], () => {}, { from: 0, timeoutMs })
+  const outcomes = await Promise.allSettled(Array.from({ length: 50 }, watch))
+  assert.is(
+    outcomes.find(({ status }) => status === 'rejected'),
+    undefined,
+  )
 })
 
 test('the shortest wait of a round counts, and only if it fits into the timeout', () => {
