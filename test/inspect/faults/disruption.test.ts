@@ -37,12 +37,26 @@ test('two reports name a suspect by its number, and one of them cannot inflate t
   assert.not.match(text, 'cause unknown')
 })
 
-test('costly batches are listed by their root signer, but the warning names nobody', () => {
+test('costly batches at signers of an earlier release are listed, but the warning names nobody', () => {
   const status = { rootUsage: [{ signer: 1, isShrunk: true, workMs: 40_000, storedBytes: 0 }] }
   assert.match(describe(status, status), 'Some batches are held back')
   assert.not.match(describe(status, status), /signer \d/)
   const reports = [0, 1].map((by) => ({ ...status, by, numbers: [0, 1] }))
   assert.equal(mergeDisruption(reports, 1).costs.map(costText), ['40 s of execution, 0.0 MiB of records, held back'])
+})
+
+test('a held-back signer is named with the reason, as a cost and not as a fault', () => {
+  const status = { rootUsage: [{ signer: 3, heldBackFor: 'hold-up', holdUpMs: 9000 }] }
+  assert.match(describe(status, status), /batches of signer 7, because the other .* wait for them.*\n.*no proof/)
+  const reports = [0, 1].map((by) => ({ ...status, by, numbers: [0, 1, 2, 3] }))
+  assert.match(mergeDisruption(reports, 1).costs.map(costText).join(), '9 s of waiting by others, held back')
+})
+
+test('one signer can say that it holds itself back, but not that another is held back', () => {
+  const status = { rootUsage: [{ signer: 0, heldBackFor: 'disk' }] }
+  assert.match(describe(status), /^Signer 0 reports holding back the batches of signer 0, because .* nearly full/)
+  assert.is(describe({}, status), '')
+  assert.is(describe({ rootUsage: [{ signer: 0, heldBackFor: 'constructor' }] }), '')
 })
 
 test('a turn of the rota names no cause', () => {

@@ -12,7 +12,7 @@ import { until } from '../../until.js'
 import { clusterFiles } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
 
-test('slow transactions shrink the share, and a restarted signer says that it is executing them', async () => {
+test('slow transactions fill the share, and a restarted signer says that it is executing them', async () => {
   const folder = newFolder()
   const [machineFile, brake] = [join(folder, 'slow.mjs'), join(folder, 'brake')]
   writeFileSync(brake, '')
@@ -34,7 +34,7 @@ test('slow transactions shrink the share, and a restarted signer says that it is
     const { role } = first.replica
     const payload = utf8('x'.repeat(100))
     await role.submit(Array.from({ length: 1100 }, () => newTransaction(cluster.manifest, { deps: ['slow'], payload })))
-    await until('a shrunk share', () => role.rootUsage[0]?.isShrunk === true)
+    await until('a full share', () => role.rootUsage[0]?.heldBackFor === 'work' && role.rootUsage[0].workMs > 0)
     assert.is(role.signer.components.proposer.queued.length > 0, true)
     assert.ok(Number(role.rootUsage[0]?.storedBytes) > 1024 * payload.length)
     await first.stop()
@@ -48,7 +48,7 @@ test('slow transactions shrink the share, and a restarted signer says that it is
     assert.is((await fetch(`${cluster.addresses[0]}/healthz`)).status, 503)
     rmSync(brake)
     const [usage] = (await starting).replica.role.rootUsage
-    assert.equal([usage?.isShrunk, usage?.waitingTransactions, usage?.waitingBytes], [true, 0, 0])
+    assert.equal([Number(usage?.workMs) > 0, usage?.waitingTransactions, usage?.waitingBytes], [true, 0, 0])
     assert.is((await client.status({ from: 0 })).executed, 1)
   } finally {
     rmSync(brake, { force: true })

@@ -13,6 +13,14 @@ const FLOOR_BYTES_PER_MS = 32
 const BURST_BYTES = { own: 1024 * 1024, other: 4 * 1024 * 1024 }
 const BATCHES_PER_SEGMENT = 4096
 
+/**
+ * Returns the usage from which the disk of a store is running short. A large disk that is shared
+ * with other programs is not in danger at 80%.
+ */
+export function diskWarningBytes(totalBytes: number): number {
+  return Math.max(Math.ceil(0.8 * totalBytes), totalBytes - 10 * 2 ** 30)
+}
+
 /** The bytes that were written while the log grew from `from` to `to` batches, within one epoch. */
 interface Segment<Root> {
   readonly epoch: number

@@ -1,5 +1,6 @@
 /** Describes a stall, the ignored signers and costly root signers, for terminals and the explorer. */
 import { timeText } from '../../base/time.js'
+import type { HoldBackReason } from '../../core/shares/hold-back-reasons.js'
 import { signersText } from '../drawing/signer-numbers.js'
 import { shortId } from '../drawing/terminal-formatting.js'
 import type { Disruption, RootCost } from './disruption.js'
@@ -9,6 +10,13 @@ export interface DisruptionSource {
   readonly disruption?: Disruption
   readonly evidence: readonly { readonly signers: readonly number[] }[]
   readonly evicted?: readonly number[]
+}
+
+const HOLD_BACK_CAUSES: Readonly<Record<HoldBackReason, string>> = {
+  'hold-up': 'the other signers’ batches have had to wait for them',
+  disk: 'they take the most space on a disk that is nearly full',
+  memory: 'too many of them wait in memory',
+  work: 'their transactions wait for the state machine',
 }
 
 /** Returns what needs attention. `at` holds the flags that select the cluster in commands. */
@@ -40,21 +48,31 @@ export function disruptionLines({ disruption, evidence, evicted = [] }: Disrupti
       : 'An order is no evidence.'
     lines.push(`${reporting(by)} an operator’s order to ignore signer ${signer} until ${timeText(until)}. ${state}`)
   }
-  // The warning names nobody, because a busy machine makes an honest signer's batches slow too.
-  if (costs.some(isHeldBack))
+  for (const { signer, heldBack } of costs)
+    if (heldBack)
+      lines.push(
+        `${reporting(heldBack.by)} holding back the batches of signer ${signer}, because ${HOLD_BACK_CAUSES[heldBack.reason]}.`,
+      )
+  if (costs.some(({ heldBack }) => heldBack))
+    lines.push(
+      `That is a measured cost, and no proof of a fault: a client, a slow link or a small machine can cause it too. Compare the signers’ costs (musig inspect faults${at}), and see “Shutting a signer out” in docs/operating/faults.md.`,
+    )
+  // Signers of earlier releases report no reason.
+  else if (costs.some(isHeldBack))
     lines.push(
       `Some batches are held back, because they ${costs.some(({ isShrunk }) => isShrunk) ? 'are slow to execute' : 'fill the disks'}. A faulty signer, a client or a small machine can cause that. Compare the signers’ costs (musig inspect faults${at}), and see “Shutting a signer out” in docs/operating/faults.md.`,
     )
   return lines
 }
 
-export function isHeldBack({ isShrunk, isSlowed }: RootCost): boolean {
-  return isShrunk || isSlowed
+export function isHeldBack({ isShrunk, isSlowed, heldBack }: RootCost): boolean {
+  return isShrunk || isSlowed || Boolean(heldBack)
 }
 
 export function costText(cost: RootCost): string {
   const records = `${(cost.storedBytes / 2 ** 20).toFixed(1)} MiB of records`
-  return `${seconds(cost.workMs)} of execution, ${records}${isHeldBack(cost) ? ', held back' : ''}`
+  const waits = cost.holdUpMs ? `, ${seconds(cost.holdUpMs)} of waiting by others` : ''
+  return `${seconds(cost.workMs)} of execution, ${records}${waits}${isHeldBack(cost) ? ', held back' : ''}`
 }
 
 function reporting(signers: readonly number[]): string {

@@ -1,10 +1,12 @@
 /**
  * Merges what the signers report about a stall, about ignored signers, and about the cost of each root
  * signer. Any report may be a lie, so a fact counts only if more signers state it than may be
- * Byzantine. An order is the exception, because it is a signer's statement about itself.
+ * Byzantine. The exceptions are a signer's statements about itself: its operator's order, and that it
+ * holds its own batches back.
  */
 import { getOrAdd } from '../../base/collections.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { HOLD_BACK_REASONS, type HoldBackReason } from '../../core/shares/hold-back-reasons.js'
 
 /** The fields of a current signer's status, which may have any form. */
 export interface DisruptionReport {
@@ -35,6 +37,11 @@ export interface Disruption {
   readonly costs: readonly RootCost[]
 }
 
+export interface HoldBack {
+  readonly reason: HoldBackReason
+  readonly by: readonly number[]
+}
+
 export interface RootCost {
   readonly signer: number
   readonly workMs: number
@@ -42,6 +49,10 @@ export interface RootCost {
   /** Whether its batches are held back because of their work, and because of their size. */
   readonly isShrunk: boolean
   readonly isSlowed: boolean
+  /** The time for which other root signers have waited for its batches. */
+  readonly holdUpMs?: number
+  /** The share that holds its batches back, with the signers that say so, or null. */
+  readonly heldBack?: HoldBack | null
 }
 
 /** One signer's statement. */
@@ -85,9 +96,22 @@ export function mergeDisruption(reports: readonly DisruptionReport[], maxByzanti
         storedBytes: amount(entries, 'storedBytes'),
         isShrunk: isConfirmed(having(entries, 'isShrunk', true)),
         isSlowed: isConfirmed(having(entries, 'isSlowed', true)),
+        holdUpMs: amount(entries, 'holdUpMs'),
+        heldBack: mergeHoldBack(signer, entries, maxByzantine),
       }))
-      .filter(({ workMs, storedBytes }) => workMs + storedBytes > 0),
+      .filter(({ workMs, storedBytes, holdUpMs, heldBack }) => heldBack || workMs + storedBytes + holdUpMs > 0),
   }
+}
+
+/** Of the reasons that an honest signer or the root signer itself gives, the gravest is named. */
+function mergeHoldBack(root: number, entries: readonly Entry[], maxByzantine: number): HoldBack | null {
+  const reasonOf = ({ fields }: Entry) => HOLD_BACK_REASONS.find((reason) => reason === fields['heldBackFor'])
+  const isCredible = (some: readonly Entry[]) => some.length > maxByzantine || some.some(({ by }) => by === root)
+  const holding = entries.filter(reasonOf)
+  if (!isCredible(holding)) return null
+  const given = HOLD_BACK_REASONS.map((reason) => ({ reason, entries: having(holding, 'heldBackFor', reason) }))
+  const named = given.find((one) => isCredible(one.entries)) ?? given.find((one) => one.entries.length > 0)
+  return named ? { reason: named.reason, by: reportersOf(holding) } : null
 }
 
 function mergeOrders(signer: number, all: readonly Entry[]): Disruption['orders'] {

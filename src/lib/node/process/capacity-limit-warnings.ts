@@ -6,6 +6,7 @@
 
 import { timeText } from '../../base/time.js'
 import type { LimitUsage } from '../../contract/status.js'
+import { diskWarningBytes } from '../../core/shares/disk-shares.js'
 
 /** A limit that a node is about to reach, and what the operator can do. */
 export interface LimitWarning extends LimitUsage {
@@ -39,8 +40,7 @@ const NEW_CLUSTER = 'this count never decreases, so plan to move the application
 export const LIMIT_RULES = {
   'disk-space': {
     unit: 'bytes',
-    // A large disk that is shared with other programs is not in danger at 80%.
-    warnAt: (max) => Math.max(fraction(0.8)(max), max - 10 * GIB),
+    warnAt: diskWarningBytes,
     describe: (used) => `the disk of the store has ${used} in use`,
     advice: 'a node exits when its disk is full; free some space, or enlarge the disk',
   },

@@ -35,9 +35,14 @@ function registerDisruptionMetrics(metrics: Metrics, role: Voting, monitor: Back
   byRoot('musig_root_work_seconds', 'Execution time of a root signer’s batches', ({ workMs }) => workMs / 1000)
   byRoot('musig_root_stored_bytes', 'Retained records of a root signer’s batches', ({ storedBytes }) => storedBytes)
   byRoot(
+    'musig_root_hold_up_seconds',
+    'Time for which others have waited for a root signer’s batches',
+    ({ holdUpMs = 0 }) => holdUpMs / 1000,
+  )
+  byRoot(
     'musig_root_held_back',
     'Whether a root signer’s batches are held back for their cost (1) or not (0)',
-    (usage) => Number(usage.isShrunk || usage.isSlowed),
+    (usage) => Number(Boolean(usage.heldBackFor)),
   )
 }
 

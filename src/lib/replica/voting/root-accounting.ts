@@ -1,6 +1,7 @@
 /** Tells a signer's `RootShares` what its state machine and its disk do (protocol/shares.md). */
 import type { Id } from '../../base/bytes.js'
 import { checksTimestamps } from '../../core/model/batch-time.js'
+import { diskWarningBytes } from '../../core/shares/disk-shares.js'
 import { RootShares } from '../../core/shares/root-shares.js'
 import type { Signer } from '../../core/signer.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
@@ -16,7 +17,7 @@ export function openRootShares(replica: Replica, signer: () => Signer): RootShar
   const { manifest, store } = options.config
   if (!manifest.hasLockRound || manifest.order === 'fair') return undefined
   const shares = new RootShares({
-    // Without a time bound, a batch that exceeds a shrunk share could not be given up.
+    // Without a time bound, a batch that waits for its share could not be given up.
     limitsWork: () => checksTimestamps(manifest) && isMachineFile(signer().journal.manifest.machine),
     freeBytes: reuseResult(FREE_BYTES_MAX_AGE_MS, watchFreeBytes(store), () => options.clock.now()),
   })
@@ -30,15 +31,20 @@ export function openRootShares(replica: Replica, signer: () => Signer): RootShar
   return shares
 }
 
-/** Each call returns the previous measurement and starts another, so no step waits for the disk. */
-function watchFreeBytes(folder: string): () => number {
+/**
+ * Each call returns the previous measurement and starts another, so no step waits for the disk.
+ * Below the disk warning, the result is Infinity: a back end that sends all its writes to one signer
+ * would otherwise be slowed on a disk that is half empty (SHARE-4).
+ */
+export function watchFreeBytes(folder: string): () => number {
   let freeBytes = Number.POSITIVE_INFINITY
   let isMeasuring = false
   const measure = async () => {
     isMeasuring = true
     // The store reports a failing disk itself. Some file systems report no size at all.
     const space = await measureDiskSpace(folder).catch(() => undefined)
-    if (space && space.used + space.free !== 0) freeBytes = space.free
+    if (space && space.used + space.free !== 0)
+      freeBytes = space.used >= diskWarningBytes(space.used + space.free) ? space.free : Number.POSITIVE_INFINITY
     isMeasuring = false
   }
   return () => {

@@ -19,8 +19,10 @@ const MAX_DROPPED_PER_ROOT = 16_384
 const IDLE_AGE = 1.5
 /** Receipts cause a `tick`. Room that comes with time alone is noticed at this interval. */
 export const SHARE_RECHECK_MS = 250
+/** Up to this size of all copies together, the other signers are asked for a batch at once. */
+const CHEAP_COPIES_BYTES = 512 * 1024
 
-export class ShareGate {
+export class RootShareGate {
   /** By root signer. No inner map is empty. */
   readonly #waiting = new Map<number, Map<Id, Batch>>()
   /** By root signer, the batches for which there was no place among those. */
@@ -46,14 +48,36 @@ export class ShareGate {
   passes(batch: Batch): boolean {
     if (this.#fits(batch)) return true
     const waiting = getOrAdd(this.#waiting, batch.initiator, () => new Map())
-    if (waiting.size < MAX_WAITING_PER_ROOT) waiting.set(batch.id, batch)
-    else dropOldest(getOrAdd(this.#dropped, batch.initiator, () => new Set()).add(batch.id), MAX_DROPPED_PER_ROOT)
+    if (waiting.size >= MAX_WAITING_PER_ROOT)
+      dropOldest(getOrAdd(this.#dropped, batch.initiator, () => new Set()).add(batch.id), MAX_DROPPED_PER_ROOT)
+    else if (!waiting.has(batch.id)) {
+      waiting.set(batch.id, batch)
+      this.#askWhoHasAdmitted(batch)
+    }
     // The root signer counts as a holder once another signer supplies the batch (PROPOSE-12), but
     // this signer will not ask for that copy.
     this.limiter.addHolder(batch.id, batch.initiator)
     this.ctx.upcalls.rounds.onVotePostponed(batch.id)
     this.#recheckLater()
     return false
+  }
+
+  /**
+   * The others supply only batches that they have admitted, so their copies make a batch needed
+   * (SHARE-7). Without them, a signer whose state machine merely lags would vote only after a
+   * recovery timeout, and while f signers are down, every write would wait for that.
+   */
+  #askWhoHasAdmitted(batch: Batch): void {
+    const { connected, manifest, timers, now } = this.ctx
+    const ask = () => {
+      for (const signer of this.get(batch.id) ? connected : [])
+        if (signer !== batch.initiator && !this.limiter.isHolder(batch.id, signer))
+          this.ctx.send(signer, { type: 'fetch', ids: [batch.id] })
+    }
+    const isVoteRequired = connected.size < manifest.quorum
+    if (isVoteRequired || connected.size * batch.bytes.length <= CHEAP_COPIES_BYTES) ask()
+    // The others may not have had the batch yet. Or they decide it, and a large one needs no copies.
+    timers.set(`admitted ${batch.id}`, now + this.ctx.levelWaitMs(batch), ask)
   }
 
   /** Whether another copy of a batch from this signer would change nothing (SYNC-26). */
@@ -66,10 +90,9 @@ export class ShareGate {
   }
 
   onBatchArrived(batch: Batch): void {
-    const { manifest, now, self } = this.ctx
+    const { self } = this.ctx
     this.#remove(batch)
     this.#dropped.get(batch.initiator)?.delete(batch.id)
-    this.shares.onArrived(manifest, batch, now)
     if (batch.initiator !== self && isOverfilled(batch))
       this.ctx.suspect(
         batch.initiator,
@@ -95,6 +118,7 @@ export class ShareGate {
   #remove({ id, initiator }: Batch): boolean {
     const waiting = this.#waiting.get(initiator)
     if (!waiting?.delete(id)) return false
+    this.ctx.timers.clear(`admitted ${id}`)
     if (waiting.size === 0) this.#waiting.delete(initiator)
     return true
   }

@@ -36,8 +36,8 @@ function withShares(costMs: number, freeBytes = Number.POSITIVE_INFINITY) {
     submit: (root: number, count: number, keys = [`of ${root}`]) => cluster.submitAll(root, many(count, keys)),
     ordered: (root: number) =>
       executedOf(root).reduce((sum, one) => sum + one.batch.txIds.length - one.skipped.size, 0),
-    usage: (root: number) =>
-      present(rootShares[1], 'shares').usageOf(present(cluster.signers[1], 'a signer').journal, root, cluster.now),
+    usage: (root: number, at = 1) =>
+      present(rootShares[at], 'shares').usageOf(present(cluster.signers[at], 'a signer').journal, root, cluster.now),
     /** Returns a batch of signer 3, which from then on says only what the test injects. */
     forge(sequence: number, transactions: Transaction[], aheadMs = 0): Batch {
       const { manifest, keys, now } = cluster
@@ -93,62 +93,43 @@ test('SHARE-5: batches that wait for their sequence numbers do not become needed
 test('SHARE-5: private batches that recovery makes needed gain one share for each honest signer', () => {
   const { machines, many, forge, supply, ordered, usage, submit } = withShares(0)
   machines.costMsOf = ({ initiator }) => (initiator === 3 ? 500 : 0.1)
+  let mostWaiting = 0
   for (let sequence = 0; sequence < 90; sequence++) {
     supply(forge(sequence, many(BATCH, [`key ${sequence}`]), 9000), [sequence % 3])
     machines.run(sequence < 30 ? 100 : 2000)
+    mostWaiting = Math.max(mostWaiting, ordered(3) - usage(3).workMs / 500)
   }
-  assert.equal([ordered(3), usage(3).isShrunk], [3 * SHARE, true])
+  assert.ok(ordered(3) > SHARE && mostWaiting <= 3 * SHARE, `${mostWaiting} transactions waited`)
   submit(0, 10)
   machines.run(3000)
   assert.is(ordered(0), 10)
 })
 
-test('SHARE-3, SHARE-6: an honest root signer of slow transactions goes on with few, unsuspected, and recovers', () => {
+test('SHARE-6: an honest root signer of slow transactions goes on with few, unsuspected, and recovers', () => {
   const { cluster, machines, submit, ordered, usage, executedOf } = withShares(500)
   submit(0, SHARE)
   machines.run(1000)
   assert.is(ordered(0), SHARE / 2)
-  machines.run(30_000)
-  assert.ok(usage(0).isShrunk)
+  machines.run(40_000)
+  assert.ok(ordered(0) > SHARE / 2 && usage(0).waitingTransactions < 10)
+  assert.is(usage(0, 0).heldBackFor, 'work')
   machines.costMsOf = () => 0.1
   machines.run(10_000)
   assert.is(ordered(0), SHARE)
-  cluster.run(1_000_000)
   submit(0, BATCH)
-  cluster.run(200)
-  assert.equal([ordered(0), usage(0).share], [SHARE + BATCH, SHARE])
+  machines.run(1000)
+  assert.equal([ordered(0), usage(0, 0).heldBackFor], [SHARE + BATCH, null])
   assert.equal([cluster.suspicions, executedOf(0).filter(({ value }) => value.untimely)], [[], []])
 })
 
-test('SHARE-5: an old batch is decided as untimely, but not while the share is overdrawn', () => {
-  const { machines, submit, ordered, executedOf } = withShares(500)
+test('SHARE-5: an old batch passes a full share, and is decided as untimely', () => {
+  const { machines, submit, ordered, executedOf } = withShares(HALTED)
   submit(3, SHARE + BATCH)
-  machines.run(45_000)
+  machines.run(14_000)
   assert.is(executedOf(3).length, 2)
-  machines.run(60_000)
+  machines.run(30_000)
   assert.ok(executedOf(3)[2]?.value.untimely)
   assert.is(ordered(3), SHARE)
-})
-
-test('SHARE-5: one batch without keys may exceed a shrunk share, because it cannot become untimely', () => {
-  const { machines, submit, ordered } = withShares(500)
-  submit(3, SHARE + 2 * BATCH, [])
-  machines.run(200_000)
-  assert.is(ordered(3), SHARE + BATCH)
-})
-
-test('SHARE-7: a root signer that does not know of its shrunk share halves its batches', () => {
-  const { cluster, rootShares, submit, ordered, executedOf, machines } = withShares(0.1)
-  submit(0, BATCH)
-  cluster.run(200)
-  const { batch } = present(executedOf(0)[0], 'a batch')
-  for (const shares of rootShares.slice(1)) for (const _ of batch.txIds) shares.onApplied(batch.id, 1000, cluster.now)
-  // Its copy would make the batches needed.
-  cluster.crash(3)
-  submit(0, BATCH)
-  machines.run(200_000)
-  assert.ok(executedOf(0).some(({ value }) => value.untimely))
-  assert.is(ordered(0), 2 * BATCH)
 })
 
 test('a signer whose state machine lags admits a waiting batch on its certificate', () => {
@@ -191,7 +172,7 @@ test('a batch over the share is not downloaded again and again', () => {
 
 test('SHARE-2: behind a halted batch, even batches with receipts stay within the share of memory', () => {
   Object.assign(THRESHOLDS, { rootShareBytes: 100_000 })
-  const { cluster, machines, submit, executedOf } = withShares(0)
+  const { cluster, machines, submit, executedOf, usage } = withShares(0)
   machines.costMsOf = ({ initiator }) => (initiator === 0 ? HALTED : 0.1)
   submit(0, 1)
   for (let i = 0; i < 12; i++) {
@@ -199,6 +180,7 @@ test('SHARE-2: behind a halted batch, even batches with receipts stay within the
     cluster.submit(3, cluster.transaction(['junk'], 'x'.repeat(30_000)))
   }
   assert.is(executedOf(3).length, 3)
+  assert.is(usage(3).heldBackFor, 'memory')
 })
 
 test('SHARE-4: when the disk runs short, even the old batches of the largest writer wait', () => {
@@ -213,7 +195,7 @@ test('SHARE-4: when the disk runs short, even the old batches of the largest wri
   }
   for (const root of [0, 3]) submit(root, 1)
   machines.run(40_000)
-  assert.equal([usage(3).isSlowed, executedOf(3).length, ordered(0)], [true, 2, 1])
+  assert.equal([usage(3).heldBackFor, executedOf(3).length, ordered(0)], ['disk', 2, 1])
   machines.run(120_000)
   assert.is(ordered(3), 3)
 })
