@@ -8,6 +8,8 @@ import { ATTACK_NAMES } from '../../src/lib/byzantine/attack-catalog.js'
 import { timingFor } from '../../src/lib/cluster/default-timeouts.js'
 import type { Effect } from '../../src/lib/core/events-and-effects.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
+import { RootShares } from '../../src/lib/core/shares/root-shares.js'
+import { Signer } from '../../src/lib/core/signer.js'
 import { chooseByzantineSigners } from '../../src/lib/simulator/choose-byzantine-signers.js'
 import type { Fault } from '../../src/lib/simulator/fault-planning.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
@@ -79,11 +81,23 @@ function startWithFault(
   const honest: Scenario = { ...newClusterScenario(cluster.n, cluster.tolerance), delay: '5-15', ...cluster }
   const [faulty = 0] = chooseByzantineSigners({ ...honest, liars: 1 }).byzantineSigners
   const lie = ATTACK_NAMES.find((name) => name === fault)
+  // As on real signers, shares apply with the tolerance 1/3 and without fair order.
+  const hasShares = cluster.tolerance === '1/3' && cluster.order !== 'fair'
+  const shares = Array.from({ length: cluster.n }, (_, signer) =>
+    hasShares && (signer !== faulty || fault === 'none' || fault === 'slow-links') ? new RootShares() : undefined,
+  )
   const run = startRun(lie ? { ...honest, liars: 1, lie } : honest, {
     timing: timingFor(cluster.n),
     faults: outagesOf(fault, faulty, cluster.n, endMs),
     countBytes: false,
-    viewer: { sent() {}, onEffect },
+    make: (options) => new Signer({ ...options, rootShares: shares[options.self] }),
+    viewer: {
+      sent() {},
+      onEffect(host, effect) {
+        if (effect.type === 'execute') shares[host]?.onCommitted(effect.executed.batch.id)
+        onEffect(host, effect)
+      },
+    },
     wrap: (signer, index) => (fault === 'abandon' && index === faulty ? ignoreVotes(signer, index) : signer),
   })
   return { run, faulty }

@@ -121,16 +121,20 @@ const staying: SweepPlan = {
   simulate: simulateStaying,
   goal: 'executed batches',
   evaluate({ scenario }, history) {
-    const { n, jammedType, hasStock, isCostly, hasMutations, orderAfterMs } = stayingPlanOf(scenario.seed)
+    const plan = stayingPlanOf(scenario.seed)
+    const { n, jammedType, hasStock, isCostly, hasMutations, orderAfterMs } = plan
+    const isSlow = plan.slowStepMs !== undefined
     return {
       count: executedBatches(history).size,
       traits: {
         [`${n} signers`]: true,
         'an unknown attack': jammedType !== undefined,
-        'private batches': hasStock,
-        'costly batches': isCostly,
-        'an operator’s order': orderAfterMs !== undefined,
-        [MUTATING]: hasMutations,
+        'a floor on the throughput': plan.isMeasured,
+        'slow root signers': isSlow,
+        'private batches': hasStock && !isSlow,
+        'costly batches': isCostly && !isSlow,
+        'an operator’s order': orderAfterMs !== undefined && !isSlow,
+        [MUTATING]: hasMutations && !isSlow,
       },
     }
   },

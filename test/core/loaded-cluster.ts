@@ -2,7 +2,6 @@
 import type { Id } from '../../src/lib/base/bytes.js'
 import { present } from '../../src/lib/base/errors.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import type { Effect } from '../../src/lib/core/events-and-effects.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import type { OrderedBatch } from '../../src/lib/core/ordered-batch.js'
 import { RootShares, type RootUsage } from '../../src/lib/core/shares/root-shares.js'
@@ -60,8 +59,6 @@ export class LoadedCluster {
   readonly hopMs: number
   /** Functions that run after each slice of time. */
   readonly scripts = new Set<() => void>()
-  /** Receives every effect of a signer, at the end of its slice of time. */
-  onEffect: ((signer: number, effect: Effect) => void) | undefined
   readonly #shares: (RootShares | undefined)[]
   readonly #writes = new Map<Id, { receipts: number; onDone: () => void }>()
   readonly #random = new SeededRandom('clients')
@@ -91,13 +88,14 @@ export class LoadedCluster {
 
   /** Starts clients of one root signer. Returns a function that stops them. */
   addClients(root: number, count: number, costMs = 0): () => void {
-    let idle = count
+    /** When each idle client's next write arrives: a result and a request each take one hop. */
+    const dueAt = Array.from({ length: count }, () => this.cluster.now)
     const submit = () => {
-      const transactions = Array.from({ length: idle }, () => this.transaction([this.#busyKey()], costMs))
-      idle = 0
+      const due = dueAt.splice(0, dueAt.filter((at) => at <= this.cluster.now).length)
+      const transactions = due.map(() => this.transaction([this.#busyKey()], costMs))
       if (transactions.length === 0) return
       this.write(root, transactions, () => {
-        idle++
+        dueAt.push(this.cluster.now + 2 * this.hopMs)
         this.#finished++
       })
     }
@@ -113,7 +111,6 @@ export class LoadedCluster {
       cluster.run(SLICE_MS)
       for (const [signer, machine] of this.machines.entries())
         machine.runUntil(cluster.now, cluster.executed[signer] ?? [])
-      for (const { signer, effect } of cluster.done.splice(0)) this.onEffect?.(signer, effect)
       cluster.forget()
       for (const script of this.scripts) script()
     }

@@ -3,6 +3,7 @@
  * the checks use nothing else, so they can drive any kind of node. Nodes are named by their host
  * numbers, which do not change with the epoch.
  */
+import type { Id } from '../../../src/lib/base/bytes.js'
 import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
 import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
 import type { Journal } from '../../../src/lib/core/journal/journal.js'
@@ -54,8 +55,8 @@ export interface Cluster {
   cut(links: readonly [number, number][]): void
   /** Delivers a message of a Byzantine signer at once. */
   inject(from: number, to: number, message: Message): void
-  /** Adds a client that submits a transaction until it is executed. */
-  submit(host: number, keys: string[]): void
+  /** Adds a client that submits a transaction until it is executed. Returns its id. */
+  submit(host: number, keys: string[]): Id
   /** Makes the clients resubmit only to honest signers from now on. */
   avoidByzantineSigners(): void
   /** Adds an operator who repeats a step until it succeeds. `host` is the signer that leaves. */

@@ -79,13 +79,7 @@ class CoreCluster implements Cluster {
       // Signers that forward along a tree would spoil the attacker's timing.
       ...(variation.focus?.isPaced && { treeBytes: undefined }),
       ...(variation.hasIndexes && { memory: compactMemory }),
-      ...(variation.thresholds.rootShare && {
-        make: (one) =>
-          new Signer({
-            ...one,
-            ...(one.self >= 0 && { rootShares: getOrAdd(this.#shares, one.self, () => new RootShares()) }),
-          }),
-      }),
+      ...(variation.hasShares && { make: (one) => new Signer({ ...one, rootShares: this.#openShares(one.self) }) }),
       reconfigurations: [],
       delayMs: (from, to, message) => {
         const delayMs = this.scheduler.delayMs(from, to, message)
@@ -113,6 +107,11 @@ class CoreCluster implements Cluster {
     })
     this.world = this.#run.world
     this.timeline = this.world.timeline
+  }
+
+  #openShares(signer: number): RootShares | undefined {
+    if (signer < 0 || this.byzantine.has(signer)) return undefined
+    return getOrAdd(this.#shares, signer, () => new RootShares())
   }
 
   /** A rollback erases a fork from the history, so a signer that was never faulty must not need one. */
@@ -213,11 +212,12 @@ class CoreCluster implements Cluster {
     if (from !== to) hosts[to]?.deliver({ type: 'message', from, message })
   }
 
-  submit(signer: number, deps: string[]): void {
+  submit(signer: number, deps: string[]): Id {
     const [payload, nonce] = [this.#dice.bytes(24), this.#dice.bytes(16)]
     const transaction = { deps, payload, client: null, nonce, expiry: null, signature: null }
     const txId = transactionId(this.manifest.clusterId, transaction)
     this.world.clients.add({ transaction, txId, atMs: this.timeline.now, after: null, signer })
+    return txId
   }
 
   avoidByzantineSigners(): void {

@@ -1,5 +1,5 @@
 /**
- * State machines in virtual time, on which every transaction of a Byzantine root signer is slow.
+ * State machines in virtual time, on which the attackers' transactions can be slow.
  * The backstop makes private batches needed, and needed ones bypass a share, so this checks that
  * the attacker still gets no more than one share for each honest signer (protocol/shares.md).
  */
@@ -15,12 +15,15 @@ export class CostlyWork implements Observer {
   /** For each host, the costly transactions that wait. */
   readonly #queues = new Map<number, { batchId: Id; root: number }[]>()
 
-  constructor(private readonly cluster: Cluster) {}
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly isEnabled: boolean,
+  ) {}
 
   onExecuted(host: number, { batch, skipped }: ExecutedBatch): void {
     const { cluster } = this
     const count = batch.txIds.length - skipped.size
-    const isCostly = count > 0 && batch.keys.some((key) => key.startsWith('link:'))
+    const isCostly = this.isEnabled && count > 0 && batch.keys.some((key) => key.startsWith('link:'))
     if (!isCostly) return cluster.sharesOf(host)?.onCommitted(batch.id)
     const queue = getOrAdd(this.#queues, host, () => [])
     for (let i = 0; i < count; i++) queue.push({ batchId: batch.id, root: batch.initiator })

@@ -1,6 +1,7 @@
 /**
  * The sweep `staying`. It checks the bound of the backstop (protocol/backstop.md): f signers attack
- * for the whole run, and a write and their replacement each have a deadline meanwhile.
+ * for the whole run, and a write and their replacement each have a deadline meanwhile. Some
+ * runs also check how much of the throughput remains.
  */
 import { present } from '../../../src/lib/base/errors.js'
 import { isFence } from '../../../src/lib/core/model/dependency-keys.js'
@@ -15,6 +16,7 @@ import { Pacer } from './pacer.js'
 import { obtainFence } from './preparer.js'
 import type { Scheduler } from './scheduler.js'
 import { ATTACKED_KEY, Stayer } from './stayer.js'
+import { SlowRoots, ThroughputFloor } from './throughput-floor.js'
 import { type Variation, variationOf } from './variation.js'
 
 /** By the number of signers. */
@@ -28,7 +30,7 @@ export function stayingPlanOf(seed: number) {
   const dice = new Dice(`staying/${seed}`)
   const isJammed = dice.chance(0.5)
   const hasStock = !isJammed || dice.chance(0.5)
-  return {
+  const plan = {
     n: dice.pick([4, 4, 4, 4, 4, 7, 7, dice.pick([5, 6])]),
     /** Stands for an unknown attack: a signer misses these messages while it hears an attacker. */
     jammedType: isJammed ? dice.pick(['order', 'lock', 'endorse', 'accept'] as const) : undefined,
@@ -41,6 +43,11 @@ export function stayingPlanOf(seed: number) {
     /** When the operators order their signers to ignore the attackers, if they do. */
     orderAfterMs: dice.chance(0.25) ? dice.upTo(isJammed ? 60_000 : 5000) : undefined,
   }
+  // The backstop only ends an unknown attack again and again, and a fence ends the attackers' epoch.
+  const isMeasured = !isJammed && !plan.hasFence
+  /** The delay of each step, if the attackers are only slow root signers. */
+  const slowStepMs = isMeasured && dice.chance(0.5) ? dice.pick([100, 300, 600, 1000]) : undefined
+  return { ...plan, isMeasured, slowStepMs }
 }
 
 /** The bound holds for the real timeouts and limits, so only the shares are lowered. */
@@ -56,6 +63,7 @@ export function stayingVariationOf(seed: number): Variation {
       // The rota needs the wall clock. Unlike a replica, the simulator may otherwise withhold it.
       timeBoundMs: 10_000,
     },
+    hasShares: true,
     ...{ timing: {}, limits: {}, thresholds: isCostly ? { rootShare: 32 } : {} },
     moves: { ...broad.moves, hasMutations },
   }
@@ -68,16 +76,27 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   const write = (key: string) => cluster.submit(dice.pick(honestHosts(cluster)), [key])
   cluster.observers.add(new Monitor(cluster))
   cluster.avoidByzantineSigners()
-  if (plan.isCostly) {
-    const work = new CostlyWork(cluster)
-    cluster.observers.add(work)
-    spawn(cluster, work.run())
-  }
+  const work = new CostlyWork(cluster, plan.isCostly)
+  cluster.observers.add(work)
+  if (plan.isCostly) spawn(cluster, work.run())
   scheduler.heal()
   write(ATTACKED_KEY)
   // The attack may begin in any turn of the rota.
   const boundMs = present(BOUNDS_MS[plan.n], 'a bound')
   yield 10_000 + dice.upTo(boundMs)
+  const floor = plan.isMeasured ? new ThroughputFloor(cluster, dice.pick(honestHosts(cluster))) : undefined
+  // With equal delays, two measurements differ only by the attack.
+  scheduler.isStalling = plan.isMeasured
+  if (floor) yield* floor.measureHealthy()
+  if (floor && plan.slowStepMs !== undefined) {
+    const slowRoots = new SlowRoots(cluster, plan.slowStepMs)
+    cluster.observers.add(slowRoots)
+    spawn(cluster, slowRoots.run())
+    spawn(cluster, checkSuspects(cluster))
+    yield* floor.check()
+    cluster.reconfigure('replace', dice.pick([...cluster.byzantine]))
+    return yield* serves(cluster, KNOWN_ATTACK_MS, 'during the attack')
+  }
   const forger = present(adversary.forger, 'a Byzantine signer')
   // The adversary's own attacks leave evidence, which spares the honest signers the rota.
   cluster.observers.add(plan.hasMutations ? adversary : forger)
@@ -90,6 +109,8 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
     spawn(cluster, attack.run())
   }
   spawn(cluster, checkSuspects(cluster))
+  if (floor) yield* floor.check()
+  scheduler.isStalling = false
   yield dice.upTo(plan.isCostly ? 40_000 : 6000)
   const limitMs = plan.jammedType ? boundMs : KNOWN_ATTACK_MS
   if (plan.hasFence) {

@@ -64,7 +64,10 @@ test('a debt that more than f root signers share, or all that have batches, does
   const [many, all] = [debtsAmong(1), debtsAmong(2)]
   many.run(60_000, [1, 2])
   all.run(60_000, [1, 2], [1, 2])
-  assert.equal([1, 2].flatMap((root) => [many.debtOf(root), all.debtOf(root)]), [0, 0, 0, 0])
+  assert.equal(
+    [1, 2].flatMap((root) => [many.debtOf(root), all.debtOf(root)]),
+    [0, 0, 0, 0],
+  )
 })
 
 test('a debt ends when nobody else has had a batch for half a minute', () => {

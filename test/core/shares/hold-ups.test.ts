@@ -17,10 +17,10 @@ test.after.each(() => void Object.assign(THRESHOLDS, real))
 
 /** Starts eight clients of signer 0, and measures them in the healthy cluster. */
 function loaded(options: LoadedClusterOptions = {}) {
-  const load = new LoadedCluster({ hopMs: 40, ...options })
+  const load = new LoadedCluster({ hopMs: 50, ...options })
   const stop = load.addClients(0, 8)
   load.run(500)
-  const healthy = load.run(1500)
+  const healthy = load.run(2000)
   return { load, stop, partLeftIn: (ms: number) => load.run(ms) / healthy }
 }
 
@@ -32,7 +32,7 @@ function underAttack(options: LoadedClusterOptions, plan: Attack, ms = 15_000) {
   return { load, left: partLeftIn(ms) }
 }
 
-const LATE_STEPS = { stepMs: 600, size: 200 }
+const LATE_STEPS = { stepMs: 1200 }
 const COSTLY_BURSTS = { size: 10, costMs: 100 }
 const TWO_OF_SEVEN = { n: 7, attackers: 2 }
 
@@ -53,7 +53,7 @@ test('nor does it escape by being punctual towards one signer', () => checkFloor
 
 test('costly bursts between cheap batches leave a fifth', () => checkFloor({}, COSTLY_BURSTS, 40_000))
 
-test('two slow root signers of seven leave a fifth', () => checkFloor(TWO_OF_SEVEN, { stepMs: 200 }))
+test('two slow root signers of seven leave a fifth', () => checkFloor(TWO_OF_SEVEN, { stepMs: 600 }))
 
 longTest('every delay of the steps and of the votes leaves a fifth', () => {
   for (const options of [{ hopMs: 5 }, { hopMs: 20 }, { hopMs: 20, ...TWO_OF_SEVEN }])
@@ -69,7 +69,7 @@ test('a slow job holds its signer back for a few seconds at most, even if others
   const { load, stop, partLeftIn } = loaded()
   stop()
   const stopOthers = load.addClients(1, 2)
-  let left = 300
+  let left = 200
   load.write(
     0,
     Array.from({ length: left }, () => load.transaction(['report'], 100)),
@@ -86,11 +86,11 @@ test('a slow job holds its signer back for a few seconds at most, even if others
   let imported = 0
   load.write(
     0,
-    Array.from({ length: 1000 }, () => load.transaction(['import'])),
+    Array.from({ length: 400 }, () => load.transaction(['import'])),
     () => imported++,
   )
-  load.run(3000)
-  assert.is(imported, 1000)
+  load.run(1500)
+  assert.is(imported, 400)
 })
 
 test('with two of seven down, a signer whose state machine stands still keeps voting', () => {
@@ -108,7 +108,7 @@ test('with two of seven down, a signer whose state machine stands still keeps vo
 test('saturated signers that contend for the same keys lose nothing, and owe nothing afterwards', () => {
   const [without, withShares] = [false, true].map((hasShares) => {
     const load = new LoadedCluster({ hasShares })
-    const stops = [0, 1, 2].map((root) => load.addClients(root, 20, 10))
+    const stops = [0, 1, 2].map((root) => load.addClients(root, 10, 40))
     const perSecond = load.run(10_000)
     for (const stop of stops) stop()
     return { load, perSecond }
@@ -124,9 +124,9 @@ test('saturated signers that contend for the same keys lose nothing, and owe not
 
 test('an import beside other clients keeps the state machine busy, and its signer is free afterwards', () => {
   const load = new LoadedCluster()
-  const stop = load.addClients(0, 1000, 1)
+  const stop = load.addClients(0, 100, 10)
   load.addClients(1, 1)
-  assert.ok(load.run(8000) > 700)
+  assert.ok(load.run(8000) > 70)
   stop()
   load.run(3000)
   assert.equal(load.heldBack(), [])
@@ -136,7 +136,7 @@ test('a starved signer is free soon after its links have recovered', () => {
   const { load, partLeftIn } = loaded()
   load.addClients(1, 2)
   load.cluster.delay = ({ from }) => (from === 0 ? 600 : load.hopMs)
-  load.run(20_000)
+  load.run(15_000)
   load.cluster.delay = () => load.hopMs
   load.run(7000)
   assert.equal(load.heldBack(), [])

@@ -64,5 +64,8 @@ function forceSlowPath({ cluster }: LoadedCluster, root: number): void {
   const { voter } = present(cluster.signers[root], 'an attacker').components
   const withVerdict = voter.withVerdict.bind(voter)
   voter.withVerdict = (batch, view) =>
-    withVerdict(batch, view && batch.initiator === root ? { ...view, pending: [...view.pending, 'f'.repeat(64)] } : view)
+    withVerdict(
+      batch,
+      view && batch.initiator === root ? { ...view, pending: [...view.pending, 'f'.repeat(64)] } : view,
+    )
 }

@@ -9,7 +9,7 @@ import { type CertifiedResults, ResultCertificate } from './result-certificate.j
 import { RESULT_LIMITS, type ResultContext } from './result-context.js'
 import type { Audience, CertifyCallback, CertifyFailure, LinkSigning } from './result-host.js'
 import { addSalts, MAX_SALTED_SUBJECTS, needsSalts } from './salts.js'
-import { ShareCollector, SignerPreference } from './share-collector.js'
+import { ResultShareCollector, SignerPreference } from './share-collector.js'
 import { isSameSummary, type Subtree, subjectName } from './subjects.js'
 import { ValueCertificates } from './value-certificates.js'
 
@@ -29,7 +29,7 @@ interface Call {
 
 interface Request {
   calls: Call[]
-  collector: ShareCollector
+  collector: ResultShareCollector
   /** The subtrees of the salts by name, if the request has salts. */
   salts: Map<string, Subtree> | undefined
   /** Whether the request has been repeated. It then holds up no other request. */
@@ -144,7 +144,7 @@ export class CertificateRequester {
     const wanted = [...new Map(calls.flatMap((call) => [...call.subjects])).values()]
     const salted = needsSalts(calls) ? addSalts(this.ctx.host, wanted) : undefined
     const subjects = salted?.subjects ?? wanted
-    const collector = new ShareCollector(this.ctx, this.#preference, subjects, () => this.#advance(request), this.link)
+    const collector = new ResultShareCollector(this.ctx, this.#preference, subjects, () => this.#advance(request), this.link)
     const request = { calls, collector, salts: salted?.salts, isOverdue: false }
     this.#scheduleRetry(request)
     if (collector.canSucceed(this.#isReachable)) collector.start()

@@ -13,7 +13,7 @@ import { resultsDigest, validateResultSigners } from './proof.js'
 import type { CertifiedResults } from './result-certificate.js'
 import { type ResultContext, standsByResults } from './result-context.js'
 import type { Divergence } from './result-host.js'
-import { ShareCollector, SignerPreference } from './share-collector.js'
+import { ResultShareCollector, SignerPreference } from './share-collector.js'
 import { certifiedTree, isSameSummary, requestId, type Subtree, subjectName, writesSubtree } from './subjects.js'
 
 /** How often a diverged node asks the signers for the leaves, or for their shares. */
@@ -26,7 +26,7 @@ export class DivergenceDetector {
   /** While the certified leaves are missing: what they must hash to, and this node's subtree. */
   #search: { certified: SubjectSummary; own: Subtree; unanswered: Set<number> } | undefined
   /** While a difference in pages awaits the certificate of the single receipts. */
-  #collector: ShareCollector | undefined
+  #collector: ResultShareCollector | undefined
   #cancelTimer: (() => void) | undefined
 
   constructor(
@@ -103,7 +103,7 @@ export class DivergenceDetector {
    */
   #certifyReceipts(subject: Subject, own: Subtree): void {
     const { ctx } = this
-    const collector = new ShareCollector(ctx, new SignerPreference(ctx), [subject], () => {
+    const collector = new ResultShareCollector(ctx, new SignerPreference(ctx), [subject], () => {
       if (!collector.certified || this.#collector !== collector) return
       this.stop()
       const { epoch, summaries, signers } = collector.certified

@@ -1,0 +1,91 @@
+/**
+ * Checks that attackers leave the clients a fifth of their throughput (protocol/shares.md). Without
+ * this, a cluster that serves one write just before each deadline would pass the sweep `staying`.
+ */
+import type { Id } from '../../../src/lib/base/bytes.js'
+import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
+import type { Message } from '../../../src/lib/core/model/message.js'
+import { type Cluster, type Observer, type Script, spawn } from './cluster.js'
+import { ATTACKED_KEY } from './stayer.js'
+
+const FLOOR = 0.2
+const HEALTHY_MS = 3000
+/** The attackers' first long hold-up is forgiven, so the measurement begins after it. */
+const WARM_UP_MS = 20_000
+const ATTACKED_MS = 60_000
+const STEPS: ReadonlySet<Message['type']> = new Set(['order', 'lock', 'certificate'])
+
+/** One client that keeps a write on the attacked key in flight. */
+export class ThroughputFloor implements Observer {
+  #inFlight: Id | undefined
+  #finished = 0
+  #healthyPerSecond = 0
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly host: number,
+  ) {
+    cluster.observers.add(this)
+  }
+
+  *measureHealthy(): Script {
+    this.#healthyPerSecond = yield* this.#measure(0, HEALTHY_MS)
+  }
+
+  *check(): Script {
+    const left = (yield* this.#measure(WARM_UP_MS, ATTACKED_MS)) / this.#healthyPerSecond
+    if (left >= FLOOR) return
+    this.cluster.report({ id: 'L1', text: `the attackers leave ${(100 * left).toFixed(1)} % of the throughput` })
+  }
+
+  *#measure(warmUpMs: number, durationMs: number): Script<number> {
+    this.#write()
+    yield warmUpMs
+    const before = this.#finished
+    yield durationMs
+    this.#inFlight = undefined
+    return (1000 * (this.#finished - before)) / durationMs
+  }
+
+  #write(): void {
+    this.#inFlight = this.cluster.submit(this.host, [ATTACKED_KEY])
+  }
+
+  onExecuted(host: number, { batch, value }: ExecutedBatch): void {
+    const txId = this.#inFlight
+    if (host !== this.host || value.untimely || txId === undefined || !batch.txIds.includes(txId)) return
+    this.#finished++
+    this.cluster.timeline.after(0, () => this.#inFlight === txId && this.#write())
+  }
+}
+
+/** Attackers that break no rule: they write to the attacked key, and send each step late. */
+export class SlowRoots implements Observer {
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly stepMs: number,
+  ) {}
+
+  *run(): Script {
+    const { cluster } = this
+    for (const { epoch } = cluster.manifest; cluster.manifest.epoch === epoch; yield this.stepMs)
+      for (const host of cluster.byzantine) if (!this.#hasUndecided(host)) cluster.submit(host, [ATTACKED_KEY])
+  }
+
+  #hasUndecided(host: number): boolean {
+    const journal = this.cluster.journalOf(host)
+    const self = journal && this.cluster.hostsOf(journal.manifest).indexOf(host)
+    return [...(journal?.undecided ?? [])].some((batchId) => journal?.get(batchId)?.batch.initiator === self)
+  }
+
+  intercept(from: number, to: number, message: Message): boolean {
+    if (!STEPS.has(message.type)) return false
+    spawn(this.cluster, this.#sendLate(from, to, message))
+    return true
+  }
+
+  *#sendLate(from: number, to: number, message: Message): Script {
+    yield this.stepMs
+    this.cluster.inject(from, to, message)
+  }
+}
