@@ -32,7 +32,7 @@ function underAttack(options: LoadedClusterOptions, plan: Attack, ms = 15_000) {
   return { load, left: partLeftIn(ms) }
 }
 
-const LATE_STEPS = { stepMs: 1200 }
+const LATE_STEPS = { stepMs: 2500, size: 1024 }
 const COSTLY_BURSTS = { size: 10, costMs: 100 }
 const TWO_OF_SEVEN = { n: 7, attackers: 2 }
 
@@ -46,7 +46,7 @@ function checkFloor(options: LoadedClusterOptions, plan: Attack, ms?: number): v
 test('a root signer that sends each step just before the timers leaves a fifth', () => checkFloor({}, LATE_STEPS))
 
 test('without the shares, it does not', () => {
-  assert.ok(underAttack({ hasShares: false }, LATE_STEPS).left < FLOOR / 2)
+  assert.ok(underAttack({ hasShares: false }, LATE_STEPS, 8000).left < FLOOR / 2)
 })
 
 test('nor does it escape by being punctual towards one signer', () => checkFloor({}, { ...LATE_STEPS, favourite: 1 }))
@@ -100,7 +100,7 @@ test('with two of seven down, a signer whose state machine stands still keeps vo
   load.run(1000)
   const before = partLeftIn(3000)
   present(load.machines[1], 'a machine').isHalted = true
-  load.run(2000)
+  load.run(4000)
   assert.ok(load.usageOf(0, 1).waitingTransactions > THRESHOLDS.rootShare)
   assert.ok(partLeftIn(5000) > before / 2)
 })

@@ -50,7 +50,9 @@ export function attack(load: LoadedCluster, { stepMs = 0, favourite, size = 1, c
       if ([...journal.undecided].some((id) => journal.get(id)?.batch.initiator === root)) busyAt = cluster.now
       if (cluster.now <= busyAt + stepMs - hopMs || cluster.now === busyAt) return
       const cost = batches++ % 2 === 0 ? costMs : 0
-      const transactions: Transaction[] = Array.from({ length: size }, () => load.transaction(BUSY_KEYS, cost))
+      const transactions: Transaction[] = Array.from({ length: size }, (_, i) =>
+        load.transaction(i === 0 ? BUSY_KEYS : ['k0'], cost),
+      )
       // An empty submission sets the signer's clock, and the second one sends the proposal.
       cluster.submitAll(root, [])
       components.proposer.propose({ transactions })

@@ -144,7 +144,13 @@ export class CertificateRequester {
     const wanted = [...new Map(calls.flatMap((call) => [...call.subjects])).values()]
     const salted = needsSalts(calls) ? addSalts(this.ctx.host, wanted) : undefined
     const subjects = salted?.subjects ?? wanted
-    const collector = new ResultShareCollector(this.ctx, this.#preference, subjects, () => this.#advance(request), this.link)
+    const collector = new ResultShareCollector(
+      this.ctx,
+      this.#preference,
+      subjects,
+      () => this.#advance(request),
+      this.link,
+    )
     const request = { calls, collector, salts: salted?.salts, isOverdue: false }
     this.#scheduleRetry(request)
     if (collector.canSucceed(this.#isReachable)) collector.start()
