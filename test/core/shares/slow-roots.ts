@@ -25,12 +25,17 @@ export interface Attack {
 export function attack(load: LoadedCluster, { stepMs = 0, favourite, size = 1, costMs = 0, voteMs = 0 }: Attack): void {
   const { cluster, attackers, hopMs } = load
   const late: { at: number; from: number; to: number; message: Message }[] = []
+  const isOfAttacker = (at: number, message: Message) =>
+    attackers.includes(cluster.signers[at]?.journal.get(batchIdOf(message) ?? '')?.batch.initiator ?? -1)
   // A link keeps its order, so the delayed messages are taken out of it and injected later.
   cluster.delay = ({ at, from, to, message }) => {
+    // Without one honest vote, the others cannot add up their endorsements among themselves (LOCK-19).
+    if (stepMs > 0 && from === load.honest.at(-1) && attackers.includes(to) && message.type === 'vote') return undefined
     if (!attackers.includes(from)) return hopMs
+    if (stepMs > 0 && (message.type === 'endorse' || message.type === 'accept') && isOfAttacker(from, message))
+      return attackers.includes(to) ? hopMs : undefined
     if (WITHHELD.has(message.type)) return undefined
-    const isOwn = cluster.signers[from]?.journal.get(batchIdOf(message) ?? '')?.batch.initiator === from
-    const isStep = isOwn && STEPS.has(message.type) && to !== favourite
+    const isStep = isOfAttacker(from, message) && STEPS.has(message.type) && to !== favourite
     const delayMs = isStep ? stepMs : message.type === 'vote' ? voteMs : 0
     if (delayMs === 0) return hopMs
     late.push({ at: at + hopMs + delayMs, from, to, message })
