@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert'
 import { createAgents, send } from '../../src/lib/client/platform/node-http.js'
 import { PARTS_TYPE } from '../../src/lib/contract/api-constants.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
-import { tlsOptionsFor } from '../../src/lib/crypto/link-agent.js'
+import { LinkAgent, tlsOptionsFor } from '../../src/lib/crypto/link-agent.js'
 import { until } from '../until.js'
 
 const SECRET = new Uint8Array(32).fill(1)
@@ -65,6 +65,19 @@ test('requests behind stalled handshakes end with their timeout, or with the age
   assert.equal(await waiting, ['unsent'])
   await until('no connection is left', () => sockets.every(({ destroyed }) => destroyed))
   assert.ok(sockets.length <= 8, `${sockets.length} connections`)
+})
+
+test('a handshake outlasts the time limit of either side while a call waits for it', async () => {
+  const signer = createHttpsServer(tlsOptionsFor(SECRET), (_, response) => response.end('{}'))
+  const busy = createServer({ pauseOnConnect: true }, (socket) => {
+    // The signer gives up on the first handshake, and is late with the second.
+    setTimeout(() => (sockets.length === 1 ? socket.destroy() : signer.emit('connection', socket)), 200)
+  })
+  const { url, sockets } = await connectTo(busy, 1)
+  const agent = new LinkAgent(url, undefined, nodeEd25519.publicKey(SECRET), 50)
+  stops.push(() => agent.destroy())
+  assert.equal(await send({ url, agent, method: 'GET', timeoutMs: 600_000 }), {})
+  assert.ok(sockets.length >= 2)
 })
 
 test('a call that is aborted at the last part of its response causes no unhandled error', async () => {

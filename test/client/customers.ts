@@ -3,6 +3,7 @@ import type { MusigError } from '../../src/lib/base/errors.js'
 import { Client, type ClientOptions } from '../../src/lib/client/client.js'
 import { grantOwn, secretKeyOf, startUserCluster } from '../node/api/users/user-cluster.js'
 import { LyingProxy } from '../node/lying-proxy.js'
+import { webSocketFor } from './transport.js'
 
 export type Shop = Awaited<ReturnType<typeof startShop>>
 
@@ -17,7 +18,13 @@ export async function startShop() {
     /** Returns a client of Ann. */
     connect(user: Partial<ClientOptions['user']> = {}, token = user.fetchTicket ? undefined : cluster.tokens.page) {
       const [addresses, { manifest }] = [proxies.map(({ url }) => url), cluster]
-      const client = new Client({ addresses, manifest, token, user: { secretKey: secretKeyOf('ann'), ...user } })
+      const client = new Client({
+        addresses,
+        manifest,
+        token,
+        webSocket: webSocketFor('user'),
+        user: { secretKey: secretKeyOf('ann'), ...user },
+      })
       clients.push(client)
       return client
     },

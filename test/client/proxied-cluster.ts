@@ -6,6 +6,7 @@ import type { Json } from '../../src/lib/machines/deterministic-json.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../node/cluster-fixture.js'
 import { LyingProxy } from '../node/lying-proxy.js'
 import { startSigner } from '../node/signers-fixture.js'
+import { webSocketFor } from './transport.js'
 
 export type ProxiedCluster = Awaited<ReturnType<typeof startProxiedCluster>>
 
@@ -32,6 +33,7 @@ export async function startProxiedCluster(
       manifest,
       token: TOKEN,
       onCulprit,
+      webSocket: webSocketFor('service'),
       ...options,
     })
     clients.push(client)

@@ -44,4 +44,24 @@ test('a signer in a later renewal confirms an epoch, and so does the only signer
   assert.is(await epochWith([5]), 5)
 })
 
+test('a transaction is prepared with one signer, although the epoch has been renewed', async () => {
+  const asked = new Set<number>()
+  const servers = [0, 1, 2].map((signer) =>
+    createServer((_, response) => {
+      asked.add(signer)
+      response.end(JSON.stringify(manifestToJson(renewedManifest(genesis, 5))))
+    }).listen(0, '127.0.0.1'),
+  )
+  await Promise.all(servers.map((server) => once(server, 'listening')))
+  const addresses = servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  const client = new Client({ addresses, manifest: genesis })
+  try {
+    await client.prepare({ deps: ['a'], payload: new Uint8Array() }, { timeoutMs: 60_000 })
+    assert.equal([...asked], [0])
+  } finally {
+    client.close()
+    for (const server of servers) server.close()
+  }
+})
+
 test.run()

@@ -54,4 +54,16 @@ test('a named signer comes first, followed by each other signer once', () => {
   assert.equal([...tried].sort(), [0, 1, 2, 3])
 })
 
+test('an active client probes the signer of the next turn once, before that turn', async () => {
+  const probed: number[] = []
+  const selector = new SignerSelector(
+    () => [0, 1, 2, 3],
+    async (signer) => probed.push(signer) > 0,
+  )
+  for (let writes = 0; writes < 10; writes++) selector.connectAhead(19_500)
+  await until('a signer is probed', () => probed.length > 0)
+  assert.equal(probed, [selector.next({ to: undefined, tried: new Set() }, 20_000)])
+  selector.close()
+})
+
 test.run()

@@ -25,6 +25,7 @@ import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
+import { RawCalls } from '../raw-calls.js'
 import { startSigner } from '../signers-fixture.js'
 
 const PAGE = 'https://app.example'
@@ -163,6 +164,17 @@ test('every route rejects callers without a valid token, and pages from other or
     const { token, origin } = asking
     const headers = { ...(token && { authorization: `Bearer ${token}` }), ...(origin && { origin }) }
     assert.is(await subscribed(headers), status, `${who}: /api/subscribe`)
+    const options = { rejectUnauthorized: false, ...(origin && { origin }) }
+    assert.match(await RawCalls.open(url, token, options).then(() => 'open', String), `${status}`, `${who}: /api/calls`)
+    if (token === undefined || origin === FOREIGN) continue
+    // A socket that was opened with a valid token grants nothing to another one.
+    const calls = await RawCalls.open(url, forPages, options)
+    const asked = tried.filter(([method]) => method !== 'DELETE')
+    const answers = await Promise.all(
+      asked.map(([method, path]) => calls.ask(path, method === 'POST' ? {} : undefined, token)),
+    )
+    calls.close()
+    assert.equal(new Set(answers.map((answer) => answer.status)), new Set([status]), `${who}, on a socket`)
   }
   assert.is(await subscribed({ authorization: `Bearer ${forPages}`, origin: PAGE }), 101)
   for (const [method, path] of routes()) {

@@ -2,13 +2,14 @@
 import { MusigError } from '../../base/errors.js'
 import { noble, nobleEd25519 } from '../../bls/noble-backend.js'
 import { createAgents, send } from './browser-http.js'
-import { openSocket } from './browser-websocket.js'
+import { openCallConnection, openSocket } from './browser-websocket.js'
 import type { Platform } from './platform.js'
 
 export const platform: Platform = {
   createAgents,
   send,
   openSocket,
+  openCallConnection,
   readsNeedToken: true,
   watchCluster(file) {
     throw new MusigError('BAD_INPUT', `a web page cannot read ${file}; give the options “addresses” and “manifest”`)

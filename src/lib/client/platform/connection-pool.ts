@@ -4,6 +4,7 @@
  */
 import type { ClientRequest, Agent as HttpAgent } from 'node:http'
 import { MusigError } from '../../base/errors.js'
+import { ConnectionFailed } from '../connections/http-response.js'
 import type { Agent } from './platform.js'
 
 /** More handshakes at once would only delay each other, until all of them time out. */
@@ -66,7 +67,8 @@ export class ConnectionPool implements Agent {
       this.#startWaiting()
     })
     request.once('error', (error) => {
-      const wasAbandoned = error instanceof MusigError || error.name === 'AbortError'
+      const wasAbandoned =
+        error instanceof MusigError || error instanceof ConnectionFailed || error.name === 'AbortError'
       // Each waiting request would otherwise find out by itself that the node cannot be reached,
       // a few at a time, before it turns to another node.
       if (!wasAbandoned && this.#connecting.size === this.#running.size) this.#failWaiting(error)

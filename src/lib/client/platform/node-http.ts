@@ -1,17 +1,29 @@
 /** Sends an HTTP request with Node.js, and determines whether a failed one can have arrived. */
-import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request, STATUS_CODES } from 'node:http'
+import {
+  type ClientRequest,
+  Agent as HttpAgent,
+  type IncomingMessage,
+  type RequestOptions,
+  request,
+  STATUS_CODES,
+} from 'node:http'
 import { request as secureRequest } from 'node:https'
 import type { Socket } from 'node:net'
 import { MusigError } from '../../base/errors.js'
 import { API_LIMITS, CBOR_TYPE } from '../../contract/api-constants.js'
-import { LinkAgent } from '../../crypto/link-agent.js'
+import { type HandshakeOptions, LinkAgent } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
-import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../connections/http-response.js'
+import {
+  ConnectionFailed,
+  HANDSHAKE_MS,
+  NO_RESPONSE,
+  readResponse,
+  timedOut,
+  unconnectedError,
+} from '../connections/http-response.js'
 import { ConnectionPool } from './connection-pool.js'
 import type { Agent, Agents, AgentsOptions, CallOptions } from './platform.js'
 
-/** How long a TLS handshake may take. */
-const HANDSHAKE_MS = 5_000
 /** How long a node keeps an idle connection if a response does not say, as behind some proxies. */
 const DEFAULT_IDLE_MS = 10_000
 /** A connection is not reused if the node will close it within this time. */
@@ -70,7 +82,9 @@ export function send(options: CallOptions): Promise<unknown> {
   return new Promise((resolve, reject) => {
     let sent: ClientRequest | undefined
     let mayHaveArrived = false
+    let isFinished = false
     const finish = () => {
+      isFinished = true
       clearTimeout(timer)
       signal?.removeEventListener('abort', abort)
       pool?.remove(waiting)
@@ -86,8 +100,9 @@ export function send(options: CallOptions): Promise<unknown> {
       fail(error)
     }
     const abort = () => abandon(new DOMException(NO_RESPONSE, 'AbortError'))
+    const expire = () => abandon(sent && !mayHaveArrived ? unconnectedError(options) : timedOut(options))
     const start = () => {
-      const started = startRequest(options, () => {
+      const started = startRequest(options, { isAwaited: () => !isFinished }, () => {
         mayHaveArrived = true
       })
       sent = started
@@ -107,7 +122,7 @@ export function send(options: CallOptions): Promise<unknown> {
     const waiting = { start, fail }
     // After the event loop was blocked, timers fire before pending responses are read.
     // `setImmediate` lets those responses be read first.
-    const timer = setTimeout(() => setImmediate(() => abandon(timedOut(options))), timeoutMs)
+    const timer = setTimeout(() => setImmediate(expire), timeoutMs)
     if (isBackground) timer.unref()
     signal?.addEventListener('abort', abort)
     if (signal?.aborted) abort()
@@ -117,7 +132,11 @@ export function send(options: CallOptions): Promise<unknown> {
 }
 
 /** Calls `connected` when the request can leave. */
-function startRequest(options: CallOptions, connected: () => void): ClientRequest {
+function startRequest(
+  options: CallOptions,
+  { isAwaited }: Required<HandshakeOptions>,
+  connected: () => void,
+): ClientRequest {
   const { url, method, body, token, whenConnected, isBackground } = options
   const agent = nodeAgent(options.agent)
   if (agent) closeIdleConnections(agent)
@@ -127,7 +146,8 @@ function startRequest(options: CallOptions, connected: () => void): ClientReques
     ...(content && { 'content-type': isCbor ? CBOR_TYPE : 'application/json', 'content-length': content.length }),
     ...(token !== undefined && { authorization: `Bearer ${token}` }),
   }
-  const sent = (url.protocol === 'https:' ? secureRequest : request)(url, { method, agent, headers })
+  const settings: RequestOptions & HandshakeOptions = { method, agent, headers, isAwaited }
+  const sent = (url.protocol === 'https:' ? secureRequest : request)(url, settings)
   sent.on('socket', (socket) => {
     if (isBackground) socket.unref()
     sent.once('response', (response) =>

@@ -4,6 +4,7 @@
  * and responses. Requests are authenticated before they are routed.
  */
 
+import { CALLS_PATH } from '../../contract/calls.js'
 import { manifestToJson } from '../../core/model/manifest.js'
 import { serveDryRun } from './dry-run.js'
 import { checkDeps, suggestAllDeps, suggestDeps } from './find-deps.js'
@@ -41,12 +42,12 @@ export interface Route {
   path: string
   /** One line for the API reference. */
   summary: string
-  /**
-   * `websocket` marks the route that is opened by an upgrade; `subscription-server.ts` serves it.
-   */
+  /** `websocket` marks the routes that only an upgrade opens. */
   handler: Handler | 'websocket'
   /** Opens the route to callers with the role `user`, under this check. */
   forUsers?: UserGuard
+  /** Whether its response is not JSON, so that a call on a WebSocket cannot carry it. */
+  needsHttp?: true
   /** Whether the route is unavailable on a node that has stopped executing. */
   needsCurrentState?: true
   /** Whether the route is unavailable on a node that has diverged. */
@@ -136,6 +137,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/watch',
     summary: 'Receive the proved values of keys whenever they change.',
     handler: ({ watchers }) => ({ send: (response) => watchers.sendEvents(response) }),
+    needsHttp: true,
     forUsers: checkedByHandler,
     servesResults: true,
     needsCurrentState: true,
@@ -145,6 +147,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/state',
     summary: 'Export the whole state of the state machine.',
     handler: ({ exports, request }) => exports.respondTo(request),
+    needsHttp: true,
     servesResults: true,
     needsCurrentState: true,
   },
@@ -169,8 +172,16 @@ export const ROUTES: readonly Route[] = [
     path: '/api/events',
     summary: 'Receive executed transactions as Server-Sent Events.',
     handler: ({ subscribers }) => ({ send: (response) => subscribers.sendEvents(response) }),
+    needsHttp: true,
     servesResults: true,
     needsCurrentState: true,
+  },
+  {
+    method: 'GET',
+    path: CALLS_PATH,
+    summary: 'Make many requests over one WebSocket.',
+    handler: 'websocket',
+    forUsers: checkedByHandler,
   },
   {
     method: 'GET',
@@ -289,12 +300,14 @@ export const ROUTES: readonly Route[] = [
     path: '/metrics',
     summary: 'Get the metrics in the text format of Prometheus.',
     handler: showMetrics,
+    needsHttp: true,
   },
   {
     method: 'GET',
     path: '/',
     summary: 'Get a line of text that points people to the explorer.',
     handler: showGuidance,
+    needsHttp: true,
   },
 ]
 

@@ -3,11 +3,12 @@
  * An export holds a snapshot or a view of the value store, so their number is limited, and a client
  * that stops reading is disconnected.
  */
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import { CURSOR_HEADER } from '../../contract/api-constants.js'
 import { encodeExport, type OpenState } from '../../contract/state-export.js'
+import type { RequestHead } from './request-validation.js'
 import { API_LIMITS, PARTS_TYPE } from './request-validation.js'
 
 /** A response that writes itself. */
@@ -17,7 +18,7 @@ export interface ExportResponse {
 
 interface StateExportsOptions {
   /** Throws if a request may not export the state. */
-  authorize: (request: IncomingMessage) => void
+  authorize: (request: RequestHead) => void
   capture: () => Promise<OpenState>
   /** How long a client may accept no data, in milliseconds. */
   stallMs: number
@@ -30,7 +31,7 @@ export class StateExports {
 
   constructor(private readonly options: StateExportsOptions) {}
 
-  respondTo(request: IncomingMessage): ExportResponse {
+  respondTo(request: RequestHead): ExportResponse {
     this.options.authorize(request)
     if (request.method === 'HEAD') return { send: async (response) => void response.writeHead(200, HEADERS).end() }
     return { send: (response) => this.#send(response) }

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createSecureContext } from 'node:tls'
 import { newTransaction, transactionToJson } from '../../../../src/index.js'
 import { utf8 } from '../../../../src/lib/base/bytes.js'
+import { getOrAdd } from '../../../../src/lib/base/collections.js'
 import { present } from '../../../../src/lib/base/errors.js'
 import { API_LIMITS } from '../../../../src/lib/contract/api-constants.js'
 import {
@@ -17,6 +18,7 @@ import {
 } from '../../../../src/lib/contract/credentials.js'
 import { signTransaction } from '../../../../src/lib/core/model/transaction.js'
 import { nodeEd25519 } from '../../../../src/lib/crypto/ed25519.js'
+import { RawCalls } from '../../raw-calls.js'
 import type { PublicShop } from './public-shop.js'
 
 export interface Way {
@@ -27,11 +29,14 @@ export interface Way {
   deps?: string[]
   withholdsBody?: true
   neverReads?: true
+  /** Whether the requests are calls on a few WebSockets. */
+  usesSockets?: true
   /** Whether each request keeps a worker from other reads for long. */
   isSlow?: true
 }
 
 const LONG = 'timeoutMs=300000'
+const SOCKETS = 4
 const UNKNOWN_ID = 'ab'.repeat(32)
 const MANY_KEYS = Array.from({ length: 63 }, (_, i) => `key=item:${i}`).join('&')
 const LARGE = { padding: randomBytes(190_000).toString('base64') }
@@ -68,6 +73,11 @@ export const WAYS: Readonly<Record<string, Readonly<Record<string, Way>>>> = {
     watches: { target: `/api/watch?${MANY_KEYS}&key=photo`, neverReads: true },
     'live-lists': { target: '/api/watch?path=count' },
   },
+  'GET /api/calls': {
+    'waiting-calls': { target: `/api/deps/${UNKNOWN_ID}?${LONG}`, usesSockets: true },
+    'unread-calls': { target: '/api/values?key=photo', neverReads: true, usesSockets: true },
+    'health-calls': { target: '/healthz', usesSockets: true },
+  },
   'GET /api/manifest': { manifests: { target: '/api/manifest' } },
   'GET /api/reconfigurations': { reconfigurations: { target: '/api/reconfigurations' } },
   'GET /healthz': { 'health-checks': { target: '/healthz' } },
@@ -85,6 +95,8 @@ export class Visitor {
   readonly counts: Record<number, number> = {}
   readonly #agent: Agent
   readonly #silent = new Set<{ destroy(): void }>()
+  readonly #sockets = new Map<number, Promise<RawCalls | undefined>>()
+  #calls = 0
   #hasLeft = false
 
   constructor(
@@ -122,6 +134,7 @@ export class Visitor {
           scope,
           nodeEd25519,
         )
+    if (way.usesSockets) return this.#call(url, credential, way)
     const headers = {
       authorization: `Bearer ${credential}`,
       'content-type': 'application/json',
@@ -146,6 +159,21 @@ export class Visitor {
   leave(): void {
     this.#hasLeft = true
     for (const open of [this.#agent, ...this.#silent]) open.destroy()
+    for (const opening of this.#sockets.values()) void opening.then((calls) => calls?.close())
+  }
+
+  async #call({ origin, pathname, search }: URL, credential: string, { neverReads }: Way) {
+    const index = this.#calls++ % SOCKETS
+    const open = () => RawCalls.open(origin, credential, { agent: this.#agent }).catch(() => undefined)
+    const opening = getOrAdd(this.#sockets, index, open)
+    const calls = await opening
+    if (this.#hasLeft) calls?.close()
+    if (!calls?.isOpen) {
+      if (this.#sockets.get(index) === opening) this.#sockets.delete(index)
+      return { status: 0, text: '' }
+    }
+    calls.confirmsPieces = !neverReads
+    return calls.ask(pathname + search, undefined, credential)
   }
 
   async #staySilent({ hostname, port }: URL): Promise<{ status: number; text: string }> {

@@ -16,6 +16,7 @@ import { type Duplex, duplexPair } from 'node:stream'
 import { json, text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { WebSocket, WebSocketServer } from 'ws'
+import { CALLS_PATH } from '../../../contract/calls.js'
 import { fullTarget, QUERY_HEADER } from '../../../contract/query-header.js'
 import { PARTS_TYPE, REACHED_HEADER } from '../../api/request-validation.js'
 import type { JsonResponse } from '../../api/route-handlers.js'
@@ -48,7 +49,9 @@ export class ForgingProxy {
   ) {
     outer.on('request', (request: IncomingMessage, response: ServerResponse) => this.#forward(request, response))
     outer.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
-      if (!isLinkTarget(request.url ?? '')) this.#forwardSubscription(request, socket, head)
+      // The forgeries apply to HTTP responses, to which a client falls back.
+      if (request.url === CALLS_PATH) socket.destroy()
+      else if (!isLinkTarget(request.url ?? '')) this.#forwardSubscription(request, socket, head)
     })
   }
 

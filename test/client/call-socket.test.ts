@@ -1,0 +1,118 @@
+/** What a client does when a node breaks the rules of the socket for calls, or goes silent. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { type WebSocket, WebSocketServer } from 'ws'
+import { CallChannel } from '../../src/lib/client/connections/call-channel.js'
+import { ConnectionFailed } from '../../src/lib/client/connections/http-response.js'
+import { platform } from '../../src/lib/client/platform/node.js'
+import type { CallOptions } from '../../src/lib/client/platform/platform.js'
+import { CALL_LIMITS, HELLO, readCallHead } from '../../src/lib/contract/calls.js'
+import { until } from '../until.js'
+
+type Respond = (id: number, socket: WebSocket) => void
+const answer: Respond = (id, socket) => socket.send(`${id} 200  {"over":"socket"}`)
+
+async function withNode(
+  work: (
+    send: (options?: Partial<CallOptions>) => Promise<unknown>,
+    node: { respond: Respond; sockets: WebSocket[]; messages: string[] },
+  ) => Promise<void>,
+  connections = 64,
+): Promise<void> {
+  const node = { respond: answer, sockets: [] as WebSocket[], messages: [] as string[] }
+  const server = createServer((_, response) => response.end('{"over":"http"}')).listen(0, '127.0.0.1')
+  new WebSocketServer({ server }).on('connection', (socket) => {
+    node.sockets.push(socket.on('error', () => {}))
+    socket.on('message', (data) => {
+      const [line = ''] = String(data).split('\n')
+      const head = readCallHead(line)
+      node.messages.push(line)
+      if (line === HELLO) socket.send('0 headers  {}')
+      else if (head) node.respond(head.id, socket)
+    })
+  })
+  await once(server, 'listening')
+  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}/api/status`)
+  const { agent, copyAgent } = platform.createAgents({ url, name: 'node', linkKey: undefined, connections })
+  const channel = new CallChannel({ url, agent: copyAgent, connections, experience: { isBlocked: false } })
+  const send = (options?: Partial<CallOptions>) =>
+    channel.send({ url, agent, method: 'GET', timeoutMs: 60_000, ...options }, undefined)
+  try {
+    await until('the socket works', async () => JSON.stringify(await send()).includes('socket'))
+    await work(send, node)
+  } finally {
+    for (const one of [channel, agent, copyAgent]) one.destroy()
+    server.close()
+  }
+}
+
+const failureOf = (call: Promise<unknown>) =>
+  call.then(
+    () => new Error('no error'),
+    (error: Error) => error,
+  )
+
+const LIES: Record<string, Respond> = {
+  'a response to a call that was never made': (id, socket) => socket.send(`${id + 1} 200  {}`),
+  'a malformed message': (_, socket) => socket.send('nonsense'),
+  'a second reply to hello': (_, socket) => socket.send('0 headers  {}'),
+  'a message that is too large': (id, socket) => socket.send(`${id} 200  ${' '.repeat(CALL_LIMITS.messageBytes)}{}`),
+  'the end of a stream in place of a document': (id, socket) => socket.send(`${id} end  `),
+  'a lost call': (id, socket) => socket.send(`${id} lost  `),
+}
+
+for (const [lie, respond] of Object.entries(LIES))
+  test(`after ${lie}, the call fails and may have arrived`, () =>
+    withNode(async (send, node) => {
+      node.respond = respond
+      const error = await failureOf(send())
+      assert.ok(error instanceof ConnectionFailed && error.mayHaveArrived, error.message)
+    }))
+
+test('endless pieces end a probe at its size limit, and then the socket', () =>
+  withNode(async (send, node) => {
+    node.respond = (id, socket) => {
+      for (let i = 0; i < 3_000; i++) socket.send(`${id} piece  ${'x'.repeat(100)}`)
+    }
+    assert.match((await failureOf(send({ isBackground: true }))).message, 'is larger than')
+    await until('the socket is closed', () => node.sockets.every(({ readyState, CLOSED }) => readyState === CLOSED))
+  }))
+
+test('calls beyond the limit wait and have not arrived, but a probe passes them', () =>
+  withNode(async (send, node) => {
+    node.respond = () => {}
+    const [first, second] = [new AbortController(), new AbortController()]
+    const calls = [first, second].map(({ signal }) => failureOf(send({ signal })))
+    await until('the first call has arrived', () => node.messages.at(-1)?.startsWith('2 ') === true)
+    node.respond = answer
+    assert.equal(await send({ isBackground: true }), { over: 'socket' })
+    for (const controller of [second, first]) controller.abort()
+    const errors = (await Promise.all(calls)) as ConnectionFailed[]
+    assert.equal(
+      errors.map(({ mayHaveArrived }) => mayHaveArrived),
+      [true, false],
+    )
+    await until('the first call is cancelled', () => node.messages.includes('2 cancel'))
+  }, 1))
+
+test('a timeout replaces the socket only if it has been silent for long', () =>
+  withNode(async (send, node) => {
+    const realNow = performance.now
+    node.respond = () => {}
+    await failureOf(send({ timeoutMs: 1 }))
+    performance.now = () => realNow.call(performance) + 10_000
+    try {
+      assert.match((await failureOf(send({ timeoutMs: 1 }))).message, 'did not respond')
+      assert.is(node.sockets.length, 1)
+      node.respond = answer
+      await send()
+      await until('there is a second socket', () => node.sockets.length === 2)
+    } finally {
+      performance.now = realNow
+    }
+  }))
+
+test.run()

@@ -1,0 +1,5 @@
+/** Runs the tests of the same name with the other transport. */
+import { swapTransports } from '../transport.js'
+
+swapTransports()
+await import('../auto-deps.test.js')
