@@ -7,6 +7,17 @@
  * Exits with 0 if every quantity levelled off, the signer returned, all signers agree, and no
  * acknowledged transaction was lost or executed twice; with 1 otherwise; with 2 on a usage error.
  *
+ * A quantity has not levelled off if it rises twice, each time by more than 10% and more than its
+ * usual noise. LevelDB's `MANIFEST` and `LOG` fail only above 128 MiB. Other processes stretch a
+ * pause of the event loop, so each pause is multiplied by the share of the sampling interval's
+ * runnable time in which Linux gave the main thread a core.
+ *
+ * A run of a few minutes can fail because buffers are still filling. At 100 transactions a second,
+ * the cache of recent changes fills in 11 minutes, `values/` grows for about 8 minutes between
+ * compactions, and the heap grows for about 25 minutes. The heap is sampled without a forced
+ * garbage collection, so a run cannot rule out a small leak. An hour is too short for a store to be
+ * reopened, and the memory of clients and of the explorer is not measured.
+ *
  *   npm run soak:retention -- --minutes 60 --retention 10
  */
 import { writeFileSync } from 'node:fs'

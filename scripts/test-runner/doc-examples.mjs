@@ -42,7 +42,7 @@ function pagesWithCommands() {
   const docs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .sort()
     .map((name) => `docs/${name}`)
-  return [README, ...docs, 'examples/python/README.md'].filter(
+  return [README, ...docs, 'examples/front-running.md', 'examples/python/README.md'].filter(
     (page) => page.endsWith('.md') && !SKIPPED.includes(page) && /^```sh$/m.test(textOf(page)),
   )
 }

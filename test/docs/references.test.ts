@@ -29,6 +29,7 @@ function placesOf(page: string, file: string): string[] {
   return [
     join(root, 'docs', inDocs),
     join(root, dirname(file), page),
+    ...(page.includes('/') ? [join(root, page)] : []),
     ...(isGenerated ? [join(root, 'docs/reference', page)] : []),
   ]
 }

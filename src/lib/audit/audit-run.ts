@@ -1,4 +1,4 @@
-/** One run of the verifier over a history (reference/history-files.md, *What is verified*). */
+/** One run of the verifier over a history (operating/history.md, *What is verified*). */
 import { writeFile } from 'node:fs/promises'
 import { MusigError, reasonOf } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'

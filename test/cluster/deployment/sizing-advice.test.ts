@@ -48,7 +48,7 @@ test('only an eviction that leaves no tolerance gets a warning', () => {
 })
 
 test('the settings in the manual have the stated bounds, and get no warning', () => {
-  const rows = pageText('operating/sizing.md').match(/^\| \d.*/gm) ?? []
+  const rows = pageText('guarantees.md').match(/^\| \d.*/gm) ?? []
   assert.ok(rows.length > 0)
   for (const row of rows) {
     const [n = 0, a = 0, b = 0, ...stated] = (row.match(/\d+/g) ?? []).map(Number)

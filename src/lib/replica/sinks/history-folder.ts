@@ -1,5 +1,5 @@
 /**
- * Reads and writes the folder of a history sink (reference/history-files.md). Every call is
+ * Reads and writes the folder of a history sink (reference/files.md). Every call is
  * asynchronous and watched, because the folder may be on a network disk that hangs.
  */
 import { dirname, join } from 'node:path'
