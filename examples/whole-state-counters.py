@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """
-A whole-state machine (docs/whole-state-machines.md): counters that never go below zero.
+A whole-state machine (docs/reference/outside-the-sandbox.md): counters that never go below zero.
 
 Every signer runs this program as a subprocess and applies transactions that share a key in the
 same order. The code must therefore be deterministic: no clock, random numbers, files or network,

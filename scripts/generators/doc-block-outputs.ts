@@ -3,7 +3,8 @@
  * one program, `sh` blocks are commands, and a `text` block directly after either is its output. A
  * test does the same and expects an unchanged page.
  *
- *   node --import tsx scripts/generators/doc-block-outputs.ts docs/reading-a-certificate.md examples/certificates
+ *   node --import tsx scripts/generators/doc-block-outputs.ts \
+ *     docs/protocol/reading-a-certificate.md examples/certificates
  */
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -24,7 +24,7 @@ const PAGE_TIME_LIMIT_MS = 1_200_000
 const [README, INSTALL_HEADING] = ['README.md', '\n## Install']
 const SKIPPED = [
   // A test runs this page and compares its output.
-  'docs/reading-a-certificate.md',
+  'docs/protocol/reading-a-certificate.md',
   // This page is generated, and its examples are fragments.
   'docs/reference/library.md',
 ]

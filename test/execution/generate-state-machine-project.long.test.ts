@@ -151,7 +151,8 @@ else {
   })
 
   test('Python: the whole-state example responds as in the transcript of its page', () => {
-    const guide = readFileSync(fileURLToPath(new URL('../../docs/whole-state-machines.md', import.meta.url)), 'utf8')
+    const page = readFileSync(new URL('../../docs/reference/outside-the-sandbox.md', import.meta.url), 'utf8')
+    const [, guide = ''] = page.split('### Whole-state programs\n')
     const lines = (arrow: string) =>
       [...guide.matchAll(new RegExp(`^${arrow} (.*)$`, 'gm'))].map(([, line]) => line ?? '')
     const [calls, answers] = [lines('→'), lines('←')]

@@ -1,7 +1,7 @@
 // time limit: 600 s
 /**
- * Every block of docs/reading-a-certificate.md runs, with the packed package, and prints what the
- * page shows.
+ * Every block of docs/protocol/reading-a-certificate.md runs, with the packed package, and prints
+ * what the page shows.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,7 +11,10 @@ import * as assert from 'uvu/assert'
 import { withOutputs } from '../../scripts/generators/doc-block-outputs.js'
 import { Project } from './packed.js'
 
-const page = readFileSync(fileURLToPath(new URL('../../docs/reading-a-certificate.md', import.meta.url)), 'utf8')
+const page = readFileSync(
+  fileURLToPath(new URL('../../docs/protocol/reading-a-certificate.md', import.meta.url)),
+  'utf8',
+)
 const project = new Project()
 test.after(() => project.remove())
 const renewed = (text: string) =>
@@ -23,7 +26,7 @@ test('the chapter matches the output of its code', () => {
   assert.is(
     again,
     page,
-    'if this is meant: node --import tsx scripts/generators/doc-block-outputs.ts docs/reading-a-certificate.md examples/certificates',
+    'if this is meant: node --import tsx scripts/generators/doc-block-outputs.ts docs/protocol/reading-a-certificate.md examples/certificates',
   )
 })
 

@@ -62,7 +62,7 @@ const certificateFields = { epoch: [count, 'The epoch of the signers.'], batchId
 
 named<unknown>(
   'Certificate',
-  'Proves the decision about a batch. [Reading a certificate](docs/reading-a-certificate.md) verifies one.',
+  'Proves the decision about a batch. [Reading a certificate](docs/protocol/reading-a-certificate.md) verifies one.',
   anyOf(
     untypedComponent('FastCertificate', 'The votes of a quorum that agrees on the order.', {
       type: [oneOf('fast'), 'The path.'],

@@ -1,5 +1,5 @@
 /**
- * The digest of a table as the root of a hash tree (reference/value-store.md). A change costs
+ * The digest of a table as the root of a hash tree (protocol/state.md). A change costs
  * one path of the tree, whose length is logarithmic in the size of the table.
  *
  * The SHA-256 of an entry's key selects its path, two bits for each level. A node is a leaf exactly

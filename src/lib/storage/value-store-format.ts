@@ -1,5 +1,5 @@
 /**
- * The keys and records of the value store's database (reference/value-store.md).
+ * The keys and records of the value store's database (adr/0049-value-store.md, *The database*).
  *
  * Every key except those of the head and of pieces starts with the number of a *generation*. A generation holds either
  * one complete set of values or one log of batches. Its number is never used again, so a set of

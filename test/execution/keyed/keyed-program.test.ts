@@ -1,5 +1,8 @@
 // runs in CI
-/** Tests the protocol of keyed programs (keyed-programs.md), and migrations of both kinds of file. */
+/**
+ * Tests the protocol of keyed programs (reference/outside-the-sandbox.md, *Keyed programs*), and
+ * migrations of both kinds of file.
+ */
 import { appendFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,6 +1,7 @@
 /**
- * Gives a keyed module and a keyed program (keyed-programs.md) the same functions. The responses of
- * a program pass through the same guard as the results of a module, so both follow the same rules.
+ * Gives a keyed module and a keyed program (reference/outside-the-sandbox.md) the same functions.
+ * The responses of a program pass through the same guard as the results of a module, so both follow
+ * the same rules.
  */
 
 import { toHex } from '../../base/bytes.js'
