@@ -1,15 +1,17 @@
 /** `musig machine new`: writes a project for a new state machine. */
-import { join } from 'node:path'
+import { lstatSync } from 'node:fs'
+import { join, sep } from 'node:path'
 import { Args, Flags } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
-import { MACHINE_LANGUAGES, writeMachineProject } from '../../lib/execution/starter-project.js'
+import { MACHINE_LANGUAGES, PROJECT_TEMPLATES, writeMachineProject } from '../../lib/execution/starter-project.js'
 
 export default class MachineNew extends MusigCommand {
   static override summary = 'Create a project for a keyed state machine, with example code, tests and instructions.'
   static override description =
-    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project includes the compliance tests that every state machine must pass. Its README explains how to run it, and docs/state-machines.md is the full guide.'
+    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project’s README explains how to test and run it. The full guides are docs/applications.md for the template “app”, and docs/state-machines.md for “plain”.'
   static override examples = [
+    '<%= config.bin %> machine new bookings --template app',
     '<%= config.bin %> machine new counters',
     '<%= config.bin %> machine new counters --language python',
   ]
@@ -22,9 +24,15 @@ export default class MachineNew extends MusigCommand {
       options: MACHINE_LANGUAGES,
       default: 'ts' as const,
     })(),
+    template: Flags.option({
+      description:
+        '“app” is a whole product in TypeScript, with tables, accounts, a page and a login server. “plain” is a small state machine without a library.',
+      options: PROJECT_TEMPLATES,
+      default: 'plain' as const,
+    })(),
     package: fileFlag({
       description:
-        'The source of the project’s musig-paxos dependency: an npm version, a file or a folder (default: the package that runs this command).',
+        'The source of the project’s musig-paxos dependency: an npm version, a file or a folder (default: the package that runs this command, which an installed musig packs into the project’s folder vendor).',
       helpValue: 'SPEC',
     }),
   }
@@ -32,15 +40,17 @@ export default class MachineNew extends MusigCommand {
   async run(): Promise<object> {
     const { args, flags } = await this.parse(MachineNew)
     const { root } = this.config
-    const { language } = flags
+    const { language, template } = flags
     const templates = join(root, 'templates', 'machine')
     const musig = flags.package ?? root
     const { folder, files } = await writeMachineProject({
       name: args.name,
       language,
+      template,
       parent: process.cwd(),
       templates,
       musig,
+      packsMusig: flags.package === undefined && isInstalled(root),
     })
     const up = `npx musig cluster up --cluster ${args.name} -n 4 --tolerance 1/3 --retention 1d --machine`
     const steps = {
@@ -51,9 +61,18 @@ export default class MachineNew extends MusigCommand {
       ],
       python: ['npm test', `${up} machine.py`],
     }
-    const next = [`cd ${args.name}`, 'npm install', ...steps[language]]
+    const next = [`cd ${args.name}`, 'npm install', ...(template === 'app' ? ['npm run dev'] : steps[language])]
     this.log(`Wrote ${folder}: ${files.join(', ')}.`)
     this.log(`Next: ${next.join(' && ')}`)
-    return { name: args.name, language, folder, files, next }
+    return { name: args.name, language, template, folder, files, next }
   }
+}
+
+/**
+ * Whether npm has installed this command, in a place that other machines do not have. A clone that is
+ * installed globally stays where it is, and is started through a link.
+ */
+function isInstalled(root: string): boolean {
+  const isStartedByLink = lstatSync(process.argv[1] ?? '', { throwIfNoEntry: false })?.isSymbolicLink() === true
+  return isStartedByLink || root.split(sep).includes('node_modules')
 }

@@ -7,7 +7,13 @@ type Operations<A extends App> = NonNullable<A['types']>['operations']
 type Collections<A extends App> = NonNullable<A['types']>['collections']
 type OperationTypes<A extends App, Name extends OperationName<A>> = NonNullable<Operations<A>[Name]['types']>
 type Named<A extends App, Name> = Extract<Collections<A>, { name: Name }>
-type Starts<K> = K extends readonly [...infer Head, unknown] ? Readonly<Head> | Starts<Head> : never
+type Starts<K> = K extends readonly [...infer Head, unknown]
+  ? Readonly<Head> | Starts<Head>
+  : K extends readonly unknown[]
+    ? number extends K['length']
+      ? K
+      : never
+    : never
 
 /** The names of an application's operations. */
 export type OperationName<A extends App> = keyof Operations<A> & string

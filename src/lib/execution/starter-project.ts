@@ -2,10 +2,12 @@
  * Creates a project for a custom state machine from a template: validates the name, fills in the
  * placeholders, and writes either all files or none. Never overwrites an existing file.
  */
+import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { chmod, lstat, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
+import { promisify } from 'node:util'
 import { MusigError, reasonOf } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import { systemCode } from '../system/private-files.js'
@@ -13,16 +15,23 @@ import { systemCode } from '../system/private-files.js'
 /** Languages that have a template. */
 export const MACHINE_LANGUAGES = ['ts', 'python'] as const
 
+/** `plain` has the bare interface of a state machine, and `app` is built on `musig-paxos/app`. */
+export const PROJECT_TEMPLATES = ['plain', 'app'] as const
+
 export interface ProjectOptions {
   /** The name of the project and of its folder. */
   name: string
   language: (typeof MACHINE_LANGUAGES)[number]
+  /** `plain` by default. */
+  template?: (typeof PROJECT_TEMPLATES)[number]
   /** The folder in which the project folder is created. */
   parent: string
   /** The folder with a template for each language. */
   templates: string
   /** The source of the project's musig-paxos dependency: a version or range, a file or a folder. */
   musig: string
+  /** Packs the folder `musig` into the project, so that it installs on other machines too. */
+  packsMusig?: boolean
 }
 
 /** The project that was written. */
@@ -37,6 +46,9 @@ const NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/
 const SPEC = /^[\x21-\x7e]{1,200}$/
 /** Reserved names: npm does not install a dependency into a package of the same name. */
 const RESERVED_NAMES = ['musig-paxos', 'typescript', 'node_modules']
+const RESERVED_APP_NAMES = ['esbuild', 'hono', 'oidc-provider', 'openid-client', 'zod']
+/** The files that the template `app` takes from another one. */
+const BORROWED_BY_APP = { 'src/machine/sandbox.d.ts': 'ts/src/sandbox.d.ts' }
 
 /**
  * Writes the project. Throws `BAD_INPUT` if the name is invalid or the files cannot be written, and
@@ -45,16 +57,21 @@ const RESERVED_NAMES = ['musig-paxos', 'typescript', 'node_modules']
 export async function writeMachineProject({
   name,
   language,
+  template = 'plain',
   parent,
   templates,
   musig,
+  packsMusig = false,
 }: ProjectOptions): Promise<MachineProject> {
   if (!NAME.test(name) || name.endsWith('.lock'))
     throw new MusigError(
       'BAD_INPUT',
       `“${excerpt(name, name.search(/[^a-z0-9._-]/))}” is not a valid project name; use up to 64 of a–z, 0–9, “.”, “_” and “-”, starting with a letter or digit`,
     )
-  if (RESERVED_NAMES.includes(name))
+  const isApp = template === 'app'
+  if (isApp && language !== 'ts')
+    throw new MusigError('BAD_INPUT', `the template “app” is in TypeScript, not in ${language}; leave out --language`)
+  if (RESERVED_NAMES.includes(name) || (isApp && RESERVED_APP_NAMES.includes(name)))
     throw new MusigError(
       'BAD_INPUT',
       `“${name}” is reserved, because the project uses a package or folder of that name; choose another name`,
@@ -62,33 +79,57 @@ export async function writeMachineProject({
   const folder = join(resolve(parent), name)
   if (await exists(folder))
     throw new MusigError('ALREADY_EXISTS', `${folder} exists already; choose another name, or remove it first`)
-  const filled = { name, musig: specOf(musig, folder) }
-  const template = join(templates, language)
   const draft = join(dirname(folder), `.${name}.${randomBytes(6).toString('hex')}.new`)
   try {
-    const files = await fill(template, draft, filled)
+    await mkdir(draft)
+    const archive = packsMusig ? await packInto(draft, musig) : undefined
+    const filled = { name, musig: archive === undefined ? specOf(musig, folder) : `file:${archive}` }
+    const files = await fill(await sourcesOf(templates, isApp ? 'app' : language), draft, filled)
     await rename(draft, folder)
-    return { folder, files }
+    return { folder, files: [...files, ...(archive === undefined ? [] : [archive])].sort() }
   } catch (error) {
     await rm(draft, { recursive: true, force: true })
     if (systemCode(error) === 'ENOTEMPTY' || systemCode(error) === 'EEXIST')
       throw new MusigError('ALREADY_EXISTS', `${folder} exists already; choose another name, or remove it first`, {
         cause: error,
       })
-    if (systemCode(error) === undefined) throw error
+    if (error instanceof MusigError || systemCode(error) === undefined) throw error
     throw new MusigError('BAD_INPUT', `cannot write ${folder}: ${reasonOf(error)}`, { cause: error })
   }
 }
 
-async function fill(template: string, draft: string, filled: Record<string, string>): Promise<string[]> {
+/** Maps each path in the project to the file from which it is made. */
+async function sourcesOf(templates: string, name: string): Promise<Map<string, string>> {
+  const template = join(templates, name)
   const entries = await readdir(template, { recursive: true, withFileTypes: true })
-  const paths = entries
-    .filter((entry) => entry.isFile())
-    .map((entry) => relative(template, join(entry.parentPath, entry.name)))
+  const files = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name))
+  const sources = new Map(files.map((file) => [relative(template, file), file]))
+  if (name === 'app')
+    for (const [path, file] of Object.entries(BORROWED_BY_APP)) sources.set(path, join(templates, file))
+  return sources
+}
+
+/** Returns the path of the package's archive, relative to the project. */
+async function packInto(project: string, packageFolder: string): Promise<string> {
+  const vendor = join(project, 'vendor')
+  await mkdir(vendor)
+  // The package is built already, and an installed copy could not build itself.
+  const args = ['pack', '--ignore-scripts', '--offline', '--silent', '--pack-destination', vendor]
+  await promisify(execFile)('npm', args, { cwd: packageFolder }).catch((cause: unknown) => {
+    throw new MusigError(
+      'BAD_INPUT',
+      `cannot pack ${packageFolder} with npm (${excerpt(reasonOf(cause))}); give its archive or version with --package`,
+      { cause },
+    )
+  })
+  const [archive] = await readdir(vendor)
+  return `vendor/${archive}`
+}
+
+async function fill(sources: Map<string, string>, draft: string, filled: Record<string, string>): Promise<string[]> {
   const files: string[] = []
-  await mkdir(draft)
-  for (const path of paths) {
-    const text = (await readFile(join(template, path), 'utf8')).replace(
+  for (const [path, source] of sources) {
+    const text = (await readFile(source, 'utf8')).replace(
       /\{\{(\w+)\}\}/g,
       (whole, word: string) => filled[word] ?? whole,
     )
@@ -100,7 +141,7 @@ async function fill(template: string, draft: string, filled: Record<string, stri
     if (text.startsWith('#!')) await chmod(join(draft, target), 0o755)
     files.push(target)
   }
-  return files.sort()
+  return files
 }
 
 /**

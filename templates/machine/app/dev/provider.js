@@ -1,0 +1,30 @@
+/** An OpenID Connect provider for development. It accepts any name with any password. */
+import { once } from 'node:events'
+import Provider from 'oidc-provider'
+
+/**
+ * Starts the provider with a client for each shop, and returns the environment variables with which
+ * a shop's login server reaches it.
+ *
+ * @param {number} port
+ * @param {{ name: string, origin: string }[]} shops
+ */
+export async function startProvider(port, shops) {
+  const url = `http://localhost:${port}`
+  const secret = 'only for development'
+  const provider = new Provider(url, {
+    clients: shops.map(({ name, origin }) => ({
+      client_id: name,
+      client_secret: secret,
+      redirect_uris: [`${origin}/callback`],
+    })),
+    cookies: { keys: [secret] },
+    findAccount: (_context, accountId) => ({ accountId, claims: () => ({ sub: accountId }) }),
+    ttl: { AccessToken: 600, Grant: 86_400, IdToken: 600, Interaction: 600, Session: 86_400 },
+  })
+  const server = provider.listen(port, '127.0.0.1')
+  await once(server, 'listening')
+  /** @param {string} shop */
+  const settingsOf = (shop) => ({ OIDC_ISSUER: url, OIDC_CLIENT_ID: shop, OIDC_CLIENT_SECRET: secret })
+  return { server, settingsOf }
+}
