@@ -3,12 +3,9 @@
 //   musig cluster up
 //   musig access add page --origin http://localhost:8080 --file CLUSTER_FOLDER/access.json
 //   node serve.mjs CLUSTER_FOLDER page.token [PORT] [PAGE_FOLDER]
-//
-// If the page's folder has a login.mjs, the token stays here, and the page gets tickets.
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join, resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 
 const [folder, tokenFile, port = '8080', pageFolder = import.meta.dirname] = process.argv.slice(2)
@@ -25,9 +22,8 @@ const addresses = manifest.signers.map(
   ({ publicKey }) => cluster.signers.find((one) => one.publicKey === publicKey).url,
 )
 const token = readFileSync(tokenFile, 'utf8').trim()
-const login = existsSync(own('login.mjs')) && (await import(pathToFileURL(own('login.mjs'))))
 // The token is in the HTML and not in the script, because any other page may load a script.
-const settings = JSON.stringify({ addresses, manifest, token: login ? undefined : token })
+const settings = JSON.stringify({ addresses, manifest, token })
 const page = readFileSync(own('page.html'), 'utf8').replace('"SETTINGS"', () => settings.replaceAll('<', '\\u003c'))
 
 const { outputFiles } = await build({
@@ -40,10 +36,9 @@ const { outputFiles } = await build({
 })
 
 createServer((request, response) => {
-  const { method, url, headers } = request
+  const { url, headers } = request
   if (headers.host !== `localhost:${port}`) response.writeHead(403).end(`Open http://localhost:${port}`)
   else if (url.split('?')[0] === '/') response.writeHead(200, { 'content-type': 'text/html' }).end(page)
   else if (url === '/page.js') response.writeHead(200, { 'content-type': 'text/javascript' }).end(outputFiles[0].text)
-  else if (login && method === 'POST' && url === '/ticket') login.issueTicket(request, response, token)
   else response.writeHead(404).end()
 }).listen(Number(port), '127.0.0.1', () => console.log(`http://localhost:${port}`))

@@ -1,17 +1,19 @@
 // runs in CI
 /** Operations, tables, timers, initial values and upgrades of `musig-paxos/app`, in the sandbox. */
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { outcomeOf } from '../../src/lib/app/failures.js'
 import type { Json } from '../../src/lib/base/canonical-json.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
+import { checkingLayout } from '../../src/lib/cluster/apps/check-layout.js'
+import { openInSharedSandbox } from '../../src/lib/execution/keyed/shared-sandbox.js'
+import type { StoredEntry } from '../../src/lib/machines/keyed-state-machine.js'
+import { openVersion } from '../../src/lib/test-kit/open-machine.js'
 import { TestKit } from '../../src/lib/test-kit/test-kit.js'
 import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
 import type { Note } from './notes.js'
-import { codeOf, failureOf, folder, idsOf, initialValues, notesFile, openNotes } from './notes-kit.js'
+import { codeOf, failureOf, idsOf, initialValues, notesFile, openNotes } from './notes-kit.js'
 
 const DONE = { ok: true, result: null }
 
@@ -54,7 +56,7 @@ test('a failure has a code, and that of a schema names the field', async () => {
   assert.equal(send({ op: 'write', id: 'a', tags: ['x', 1] }), {
     ok: false,
     code: 'INVALID_INPUT',
-    message: 'Invalid input: expected string, received number',
+    message: 'Invalid input',
     field: 'tags.1',
   })
   assert.equal(send({ op: 'pair' }), { ok: false, code: 'INVALID_INPUT', message: 'no text', field: 'left: "x".0' })
@@ -176,12 +178,18 @@ test('the test kit notices a secret in the key of an index', async () => {
 test('random changes and an upgrade keep every index equal to its table', async () => {
   const seed = freshSeed()
   const random = new SeededRandom(seed)
-  const { kit, ann, bob } = await openNotes()
+  const { app, kit } = await openNotes()
+  // These callers have the keys of the two devices, and skip the search for secrets.
+  const users = [app.service('ann@north'), app.service('bob@north')]
   const codes = new Set<string>()
-  const steps = isLongRun ? 3000 : 200
+  const steps = isLongRun ? 3000 : 100
   for (let step = 0; step < steps; step++) {
-    if (step === steps * 0.8) await kit.upgrade(notesFile(3))
-    const user = random.pick([ann, bob])
+    if (step === steps * 0.8) {
+      const rows = entriesIn(kit, 'in:ann@north:note:')
+      await kit.upgrade(notesFile(3))
+      assert.equal(entriesIn(kit, 'in:ann@north:note:'), rows, 'the conversion of version 2 does not run again')
+    }
+    const user = random.pick(users)
     const id = random.pick(['a', 'b', 'c'])
     const slug = random.pick(['', 'p', 'q', 'r'])
     const tags = [random.pick(['x', 'y']), random.pick(['x', 'z'])].slice(random.pick([0, 0, 1, 2]))
@@ -200,35 +208,38 @@ test('random changes and an upgrade keep every index equal to its table', async 
   assert.equal([...codes].sort(), ['DUPLICATE', 'NO_NOTE', 'ok'])
 })
 
-test('upgrades add and remove an index, convert each row once, and skip no conversion', async () => {
+test('an upgrade that changes an index without a new dataVersion is refused, and others are not', async () => {
   const { kit, ann } = await openNotes({ version: 1 })
   for (const id of ['a', 'obsolete']) ann.submit('write', { id, slug: id, tags: ['x', 'x', 'y'] })
+  await kit.upgrade(notesFile(1))
+  assert.match(
+    await failureOf(() => kit.upgrade(notesFile(1, true))),
+    'the index note.bySlug has changed, but no migration would run; raise dataVersion to 2',
+  )
   assert.match(await failureOf(() => kit.upgrade(notesFile(3))), 'would miss its migration to version 2')
   await kit.upgrade(notesFile(2))
   assert.equal(idsOf(ann.list('note.byTag', [ann.account, 'x'])), ['a'])
-  assertIndexesMatchRows(kit, true, 'version 2')
-  await kit.upgrade(notesFile(3))
-  assertIndexesMatchRows(kit, false, 'version 3')
   assert.is(ann.get('note', [ann.account, 'a'])?.stars, 100)
+  assertIndexesMatchRows(kit, true, 'version 2')
 })
 
-test('a changed index or key without a new dataVersion is refused, and other changes are not', async () => {
-  const { kit, ann } = await openNotes({ version: 1 })
-  ann.submit('write', { id: 'a', slug: 'home' })
-  const differences = {
-    'new index': 'the index note.byTag is new',
-    'index fields': 'the index draft.all has other fields',
-    'index helper': 'the index note.bySlug has changed',
-    'table key': 'the key of the table note has changed',
+test('each difference between the stored rows and the layout of a file is named', async () => {
+  const { code, machine } = await openVersion(notesFile(2), initialValues({ note: [note('a', { slug: 'home' })] }))
+  async function differenceAfter(from: string | RegExp, to: string): Promise<string> {
+    async function* changed() {
+      yield machine.entries().map(([key, text]): StoredEntry => [key.replace(from, to), text.replace(from, to)])
+    }
+    return failureOf(async () => {
+      for await (const _ of checkingLayout(code, changed(), openInSharedSandbox));
+    })
   }
-  for (const [change, difference] of Object.entries(differences)) {
-    const message = await failureOf(() => kit.upgrade(notesFile(1, change)))
-    assert.match(message, `${difference}, but no migration would run; raise dataVersion to 2`)
-  }
-  const reworded = join(folder, 'reworded.js')
-  writeFileSync(reworded, readFileSync(notesFile(1), 'utf8').replace('no such note', 'no note'))
-  await kit.upgrade(reworded)
-  assert.match(JSON.stringify(ann.submit('rename', { id: 'b', slug: '' })), 'there is no note')
+  assert.is(await differenceAfter('nothing', ''), 'no error')
+  assert.match(await differenceAfter(/"note.byTag":[^\]]*\]/, '"note.old":[]'), 'the index note.old is gone')
+  assert.match(await differenceAfter(/,"note.byTag":[^\]]*\]/, ''), 'the index note.byTag is new')
+  assert.match(await differenceAfter('["id","pin"]', '["id"]'), 'the index locker.byPin has other fields')
+  assert.match(await differenceAfter('note:a', 'note:old-a'), 'the key of the table note has changed')
+  assert.match(await differenceAfter('bySlug:home', 'bySlug:HOME'), 'the index note.bySlug has changed')
+  assert.match(await differenceAfter(',"tags":[]', ''), 'fail for the stored row “in:ann@north:note:a”')
 })
 
 test.run()

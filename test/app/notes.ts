@@ -2,7 +2,7 @@
  * An application that uses all of the library. The tests bundle it in several variants: version 2
  * converts the rows and adds an index, which version 3 removes.
  */
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import {
   type Account,
   addToGroup,
@@ -20,14 +20,12 @@ import {
 } from '../../src/app.js'
 
 declare const VERSION: number
-/** A change that needs a migration. */
-declare const CHANGE: 'none' | 'new index' | 'index fields' | 'index helper' | 'table key'
+/** Changes an index through a function that it calls. */
+declare const HAS_OTHER_SLUGS: boolean
 
 export type Note = { scope: Account | Group; id: string; slug: string; tags: string[]; rank: number; stars: number }
 
-z.config({ jitless: true })
-
-const slugKey = (slug: string) => (CHANGE === 'index helper' ? slug.toUpperCase() : slug)
+const slugKey = (slug: string) => (HAS_OTHER_SLUGS ? slug.toUpperCase() : slug)
 
 const admins = table('admin', (_: { publicKey: string }) => ['private'])
 const counters = table('counter', (counter: { name: string; value: number }) => ['private', counter.name])
@@ -36,18 +34,13 @@ const lockers = table('locker', (locker: { id: string; pin: number }) => ['priva
   ['id', 'pin'],
   ({ pin }) => [['private', pin]],
 )
-const untagged = table('note', (note: Note) => [note.scope, CHANGE === 'table key' ? `n${note.id}` : note.id])
+const untagged = table('note', (note: Note) => [note.scope, note.id])
   .index('bySlug', ['slug', 'id'], ({ slug }) => (slug ? [['private', slugKey(slug)]] : []))
   .index('byRank', ['scope', 'id', 'rank'], ({ scope, id, rank }) => [[scope, rank, id]])
 const tagged = () =>
   untagged.index('byTag', ['scope', 'id', 'tags'], ({ scope, id, tags }) => tags.map((tag) => [scope, tag, id]))
-const notes = (VERSION === 2 || CHANGE === 'new index' ? tagged() : untagged) as ReturnType<typeof tagged>
+const notes = (VERSION === 2 ? tagged() : untagged) as ReturnType<typeof tagged>
 if (VERSION >= 2) notes.migrate(2, (old) => (old.id === 'obsolete' ? null : { ...old, stars: old.stars + 100 }))
-table('draft', (draft: { id: string; title: string }) => ['private', draft.id]).index(
-  'all',
-  CHANGE === 'index fields' ? ['id', 'title'] : ['id'],
-  ({ id }) => [['public', id]],
-)
 
 const text = z.string()
 const account = z.custom<Account>(isAccount)
@@ -102,10 +95,10 @@ const app = defineApp({
     write: signedIn(
       z.object({
         id: text,
-        team: text.optional(),
-        slug: text.default(''),
-        tags: z.array(text).default([]),
-        rank: z.int().default(0),
+        team: z.optional(text),
+        slug: z._default(text, ''),
+        tags: z._default(z.array(text), []),
+        rank: z._default(z.int(), 0),
       }),
       (context, { team: name, ...note }) => notes.put({ ...note, scope: scopeOf(context.account, name), stars: 0 }),
     ),
@@ -132,7 +125,7 @@ const app = defineApp({
     startRestless: signedIn(z.object({}), ({ timeMs }) => restless.set(timeMs + 1000)),
     openLocker: signedIn(z.object({ id: text }), (_, { id }) => lockers.get('private', id) !== undefined),
     clearLocker: signedIn(z.object({ id: text }), (_, { id }) => lockers.delete('private', id)),
-    setIssuer: anyKey(z.object({ name: text, publicKey: text.nullable() }), ({ sender }, { name, publicKey }) => {
+    setIssuer: anyKey(z.object({ name: text, publicKey: z.nullable(text) }), ({ sender }, { name, publicKey }) => {
       if (admins.get('private')?.publicKey !== sender) fail('FORBIDDEN', 'only the administrator may set an issuer')
       setIssuer(name, publicKey)
     }),

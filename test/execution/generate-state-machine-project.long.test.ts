@@ -79,6 +79,7 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
   const { code, stdout } = await musig('machine', 'new', 'counters', '--json')
   assert.is(code, 0, stdout)
   const { files, next } = JSON.parse(stdout)
+  const archive = `vendor/musig-paxos-${own.version}.tgz`
   assert.equal(files, [
     '.gitignore',
     'README.md',
@@ -91,6 +92,7 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
     'src/sandbox.d.ts',
     'tsconfig.json',
     'tsconfig.test.json',
+    archive,
     'workload.js',
   ])
   assert.match(
@@ -100,7 +102,8 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
   const folder = join(project.folder, 'counters')
   const { name, devDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
   assert.is(name, 'counters')
-  assert.is(devDependencies['musig-paxos'], 'file:../node_modules/musig-paxos')
+  assert.is(devDependencies['musig-paxos'], `file:${archive}`)
+  assert.match(spawnSync('tar', ['-tzf', join(folder, archive)], { encoding: 'utf8' }).stdout, 'package/dist/index.js')
   // The compiler that these tests run is the one that a user gets.
   assert.is(devDependencies.typescript, `^${own.devDependencies.typescript}`)
   assert.is(devDependencies.esbuild, `^${own.devDependencies.esbuild}`)
@@ -142,7 +145,7 @@ else {
     assert.is(code, 0, stdout)
     assert.match(
       stdout,
-      /^Wrote .*pycounters: \.gitignore, README\.md, machine\.py, machine\.test\.js, package\.json\.\nNext: cd pycounters && npm install && npm test && npx/,
+      /^Wrote .*pycounters: \.gitignore, README\.md, machine\.py, machine\.test\.js, package\.json, vendor\/musig-paxos-.*\.tgz\.\nNext: cd pycounters && npm install && npm test && npx/,
     )
     assert.ok((statSync(join(project.folder, 'pycounters/machine.py')).mode & 0o111) === 0o111)
     const tested = await project.node(['--test', 'pycounters/machine.test.js'])
@@ -170,6 +173,26 @@ else {
     )
   })
 }
+
+test('a clone that is installed globally is packed too, and one that is run directly is linked', () => {
+  const folder = mkdtempSync(join(project.folder, 'global-'))
+  const bin = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
+  symlinkSync(bin, join(folder, 'musig'))
+  function dependencyFrom(program: string, name: string): string {
+    const { status, stderr } = spawnSync(process.execPath, [program, 'machine', 'new', name, '--template', 'app'], {
+      cwd: folder,
+      encoding: 'utf8',
+    })
+    assert.is(status, 0, stderr)
+    return JSON.parse(readFileSync(join(folder, name, 'package.json'), 'utf8')).dependencies['musig-paxos']
+  }
+  assert.is(dependencyFrom(join(folder, 'musig'), 'packed'), `file:vendor/musig-paxos-${own.version}.tgz`)
+  assert.match(dependencyFrom(bin, 'linked'), /^file:\.\./)
+})
+
+test('the template app exists only in TypeScript', async () => {
+  await refused(write('snake', { template: 'app', language: 'python' }), 'BAD_INPUT', /leave out --language/)
+})
 
 test('existing files are never overwritten', async () => {
   await write('first')

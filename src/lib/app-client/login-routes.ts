@@ -9,6 +9,9 @@ export const DEFAULT_LOGIN_PATH = '/musig'
  */
 export const PUBLIC_KEY_HEADER = 'musig-public-key'
 
+/** Carries the account that the page shows. Another tab may have signed in as somebody else since. */
+export const ACCOUNT_HEADER = 'musig-account'
+
 export const LOGIN_STATUS = { signedOut: 401, keyRefused: 410 }
 
 /** The answer to `GET …/settings`. */
