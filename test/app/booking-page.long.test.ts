@@ -46,7 +46,7 @@ async function accountOn(page: Page): Promise<Account> {
 
 async function newDevice(browser: Browser, { origin }: Shop, name: string): Promise<Page> {
   const page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage()
-  page.setDefaultTimeout(Number(process.env["TMPT"] ?? 90_000))
+  page.setDefaultTimeout(90_000)
   page.on('pageerror', (error) => errors.push(String(error)))
   page.on('websocket', (socket) => signerUrls.add(socket.url()))
   await page.goto(origin)
@@ -110,8 +110,6 @@ async function serveCustomers(browser: Browser, service: BookingService): Promis
   const press = { id: 'press', shop: 'north', title: '<b>Drill</b> press', lateFee: 1 }
   await new AppClient(service.client()).submit('addItem', press, { ...patient, secretKey: secretKeyOf('north-staff') })
   await bob.getByText(press.title).waitFor()
-  const screenshot = process.env['MUSIG_TEST_SCREENSHOT']
-  if (screenshot) await laptop.screenshot({ path: screenshot })
 
   const [, phonesDevice] = await north.issuer.devicesOf(userOf(ann))
   await lieAbout(ann, present(phonesDevice, 'the phone').publicKey, service)

@@ -19,7 +19,11 @@ let dev: ChildProcess
 let output = ''
 
 async function printed(text: string): Promise<void> {
-  await until(() => `“${text}” is in: ${output}`, () => output.includes(text), 180_000)
+  await until(
+    () => `“${text}” is in: ${output}`,
+    () => output.includes(text),
+    180_000,
+  )
   output = output.slice(output.indexOf(text) + text.length)
 }
 
@@ -39,7 +43,7 @@ test.after(async () => {
 test('it starts a cluster with the settings for production, which imports the README’s items', async () => {
   await startDev()
   const manifest = JSON.parse(project.read('.musig/clusters/bookings/manifest.json'))
-  assert.equal([manifest.signers.length, manifest.tolerance, manifest.retentionSeconds], [4, { a: 1, b: 3 }, 86_400])
+  assert.equal([manifest.signers.length, manifest.tolerance, manifest.retentionSeconds], [4, '1/3', 86_400])
   for (const [, words = ''] of project.read('README.md').matchAll(/^npx musig (.*)$/gm)) await musig(words)
   assert.match(await musig(`query 'in:public:item.search:dri*' --fresh`), /Hammer drill.*Drill press/s)
 })
@@ -49,7 +53,12 @@ test('a saved file upgrades the application, but a changed index only with a new
   await printed('the index item.search has changed, but no migration would run; raise dataVersion to 2')
   assert.match(await musig(`query 'in:public:item.search:saw*' --fresh`), 'Circular saw')
   project.edit('src/machine/machine.ts', 'dataVersion: 1', 'dataVersion: 2')
-  await until('the layout is new', async () => /"dataVersion": ?2/.test(await musig('query app:layout --json')), 180_000, 2000)
+  await until(
+    'the layout is new',
+    async () => /"dataVersion": ?2/.test(await musig('query app:layout --json')),
+    180_000,
+    2000,
+  )
   assert.not.match(await musig(`query 'in:public:item.search:saw*' --fresh`), 'Circular saw')
 })
 

@@ -2,11 +2,13 @@
 import type { App } from './define-app.js'
 import type { Outcome } from './failures.js'
 import type { Key } from './keys.js'
+import type { Collection } from './tables.js'
 
 type Operations<A extends App> = NonNullable<A['types']>['operations']
 type Collections<A extends App> = NonNullable<A['types']>['collections']
 type OperationTypes<A extends App, Name extends OperationName<A>> = NonNullable<Operations<A>[Name]['types']>
-type Named<A extends App, Name> = Extract<Collections<A>, { name: Name }>
+type Named<A extends App, Name> = WithName<Collections<A>, Name>
+type WithName<C, Name> = C extends Collection ? (Name extends C['name'] ? C : never) : never
 type Starts<K> = K extends readonly [...infer Head, unknown]
   ? Readonly<Head> | Starts<Head>
   : K extends readonly unknown[]
