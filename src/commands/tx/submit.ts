@@ -45,7 +45,7 @@ With --batch, the command imports a file of JSON or a table (CSV). In JSON, each
 
 While nothing else writes, the result is that of applying the rows one by one in the order of the file. A row that was executed after a later one with a common key is reported as out of order, and has “overtakenBy” in JSON. --to any gives up that order for rows with known keys, and lets them race through all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first, with their whole reasons. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
 
---rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved unsigned. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains. With --rest, the whole input is checked before anything is sent; without it, the first 100,000 transactions are.`
+--rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved unsigned. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains. The first 100,000 transactions are checked before any is sent; a later one that is malformed stops the import.`
   static override examples = [
     `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":100}' --deps acct:alice`,
     `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps auto`,
@@ -203,7 +203,9 @@ While nothing else writes, the result is that of applying the rows one by one in
     if (rest && rest.left > 0)
       this.log(`The remaining transactions are in ${rest.path}; submit them again with --batch and --rest`)
     if (failure) {
-      const advice = rest ? '' : `; the first ${tally.count} transactions were submitted, so leave them out next time`
+      const advice = rest
+        ? `; go on with ${rest.path} instead of ${source.name}`
+        : `; the first ${tally.count} transactions were submitted, so leave them out next time`
       throw new MusigError(failure.code, failure.message + advice, { cause: failure })
     }
     const unsent = total === undefined ? `all but the first ${tally.count}` : `${total - tally.count} of ${total}`

@@ -63,7 +63,7 @@ export class ImportProgress {
     await this.file.finish((text, index) => {
       // A row that no later one has passed can be tried again without changing the order.
       const mayRetry = isComplete || (index >= this.#lastApplied && index < this.#lastEnded)
-      if (!mayRetry || !text.includes(`"${FAILURE_FIELD}":`)) return text
+      if (!mayRetry || !text.startsWith('{') || !text.includes(`"${FAILURE_FIELD}":`)) return text
       const { [FAILURE_FIELD]: _, ...json } = parseExactly(text)
       return JSON.stringify(json)
     })

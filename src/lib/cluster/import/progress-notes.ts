@@ -45,7 +45,7 @@ export function formatNote(digest: string, replacements: readonly Replacement[])
 
 /** Returns the input with its notes applied, if it has any. Throws `BAD_INPUT`. */
 export async function applyNotes(text: Text, what: string): Promise<Text> {
-  if (!(await hasNotes(text))) return text
+  if (!(await hasLineThatStarts(text, NOTE_START))) return text
   const digest = new LinesDigest()
   const notes: string[] = []
   for await (const lines of splitLines(text(), what, MAX_NOTE_LENGTH))
@@ -88,11 +88,11 @@ export async function* replaceLines(
   }
 }
 
-async function hasNotes(text: Text): Promise<boolean> {
-  let tail = ''
+export async function hasLineThatStarts(text: Text, start: string): Promise<boolean> {
+  let tail = '\n'
   for await (const chunk of text()) {
-    if ((tail + chunk).includes(`\n${NOTE_START}`)) return true
-    tail = (tail + chunk.slice(-NOTE_START.length)).slice(-NOTE_START.length)
+    if ((tail + chunk).includes(`\n${start}`)) return true
+    tail = (tail + chunk.slice(-start.length)).slice(-start.length)
   }
   return false
 }

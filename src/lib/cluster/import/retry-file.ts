@@ -19,6 +19,7 @@ const NOTE_BYTES = { spare: 1024 * 1024, max: 16 * 1024 * 1024 }
 
 /** An item, and the index of its line. */
 export type IndexedItem = readonly [index: number, item: unknown]
+type Items = AsyncIterable<Iterable<IndexedItem>>
 
 export class RetryFile {
   /** The new texts of lines, by index. A line is empty once its item has succeeded. */
@@ -51,22 +52,27 @@ export class RetryFile {
   }
 
   /**
-   * Writes the items, whose indexes must ascend, with empty lines in the gaps. An error of `items`
-   * leaves the file as it was. Like the other methods, it throws `BAD_INPUT` if it cannot write.
+   * Writes the items, whose indexes must ascend, with empty lines in the gaps, and then any lines of
+   * `end`. An error of `items` leaves the file as it was. Like the other methods, it throws
+   * `BAD_INPUT` if it cannot write.
    */
-  begin(items: AsyncIterable<Iterable<IndexedItem>>): Promise<void> {
-    async function* linesOfItems(): AsyncGenerator<string[]> {
-      let count = 0
-      for await (const group of items) {
-        const lines: string[] = []
-        for (const [index, item] of group) {
-          while (count++ < index) lines.push('')
-          lines.push(JSON.stringify(item))
-        }
-        yield lines
-      }
+  begin(items: Items, end?: () => AsyncIterable<string[]> | undefined): Promise<void> {
+    async function* lines(): AsyncGenerator<string[]> {
+      yield* linesOf(items, 0)
+      yield* end?.() ?? []
     }
-    return this.#write(linesOfItems())
+    return this.#write(lines())
+  }
+
+  /** Like `begin`, but keeps the first `count` lines. No item may be set meanwhile. */
+  async replaceEnd(count: number, items: Items): Promise<void> {
+    await this.#saving
+    const kept = this.#currentLines(count)
+    async function* lines(): AsyncGenerator<string[]> {
+      yield* kept
+      yield* linesOf(items, count)
+    }
+    await this.#write(lines())
   }
 
   /** Replaces an item, or removes it. Resolves when that is durable. Concurrent calls share a write. */
@@ -110,8 +116,8 @@ export class RetryFile {
     return this.#written.bytesLeft < 0 ? this.#write(this.#currentLines()) : appendDurably(this.path, note)
   }
 
-  async *#currentLines(): AsyncGenerator<string[]> {
-    yield* replaceLines(createReadStream(this.path, 'utf8'), this.path, this.#written.lineCount, this.#noted)
+  async *#currentLines(count = this.#written.lineCount): AsyncGenerator<string[]> {
+    yield* replaceLines(createReadStream(this.path, 'utf8'), this.path, count, this.#noted)
   }
 
   /** The empty note marks where the lines end, even if a crash cuts the next one short. */
@@ -133,6 +139,18 @@ export class RetryFile {
     await writePrivateFile(this.path, text(), { replace: true })
     this.#written = written
     this.#noted.clear()
+  }
+}
+
+async function* linesOf(items: Items, firstIndex: number): AsyncGenerator<string[]> {
+  let count = firstIndex
+  for await (const group of items) {
+    const lines: string[] = []
+    for (const [index, item] of group) {
+      while (count++ < index) lines.push('')
+      lines.push(JSON.stringify(item))
+    }
+    yield lines
   }
 }
 

@@ -4,7 +4,7 @@
  * ended. `run-planner.ts` chooses a run and finds its keys. A row is signed shortly before it is
  * sent, so that it cannot expire while it waits, and is saved in the retry file before it is sent.
  */
-import { MusigError, present } from '../../base/errors.js'
+import { present } from '../../base/errors.js'
 import { defaultAttemptsOf } from '../../client/submitting/submit-new.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction } from '../../core/model/transaction.js'
@@ -15,6 +15,7 @@ import { findCurrentMachine } from '../submission/find-current-machine.js'
 import type { SubmitSettings } from '../submission/submit-one.js'
 import { ImportProgress } from './import-progress.js'
 import type { ImportSource } from './import-source.js'
+import { InputCheck } from './input-check.js'
 import { type ExecutedRow, findOvertaken } from './overtaking.js'
 import type { RetryFile } from './retry-file.js'
 import { type Outcome, RetryingSubmitter, type Submittable } from './retrying-submitter.js'
@@ -32,7 +33,9 @@ export interface ImportOptions {
   source: ImportSource
   /** The file for rows that must be submitted again. */
   rest?: RetryFile | undefined
-  /** Called for each row that is checked before the first one is sent. */
+  /** How many rows are checked before the first one is sent. */
+  checkedFirst?: number | undefined
+  /** Called for each row that is checked ahead of its turn. */
   onChecked(item: TransactionLine): void
   /** Called before the first row is sent. The number of rows is unknown unless all were checked. */
   onStart(rowCount: number | undefined): void
@@ -40,48 +43,34 @@ export interface ImportOptions {
   onOutcome(outcome: RowOutcome): void
 }
 
-/** Without a retry file, this many rows are checked first. A larger file would keep the user waiting. */
-const MAX_CHECKED_FIRST = 100_000
+/** Checking more rows first would keep the user waiting. */
+const CHECKED_FIRST = 100_000
 /** A row that was signed while the previous run was in flight is signed again after this many seconds. */
 const MAX_SIGNATURE_AGE = 2
 
 /**
  * Submits the rows to the signer that default clients currently use, unless `to` names another
  * signer. Sending stops when the signal aborts, when no result has arrived for `timeoutMs`, or at a
- * malformed row, whose `BAD_INPUT` is thrown after the earlier rows have their outcomes.
+ * malformed row, whose `BAD_INPUT` is thrown after the rows in flight have their outcomes.
  */
 export function runImport(settings: SubmitSettings, options: ImportOptions): Promise<void> {
-  const { source, rest } = options
+  const { source, rest, onChecked, onOutcome } = options
   // With a retry file, the requests in flight may finish after an interruption. Otherwise their
   // outcomes would be unknown permanently if the import is resumed after their receipts are pruned.
   return withCluster({ ...settings, signal: rest ? undefined : settings.signal }, async (connection) => {
     const machine = await findCurrentMachine(connection)
     const senders = await Senders.open(connection, settings)
     const progress = rest && new ImportProgress(rest, senders)
-    let rowCount = 0
-    async function* checkedGroups() {
-      for await (const group of source.read(machine)) {
-        settings.signal?.throwIfAborted()
-        const items = [...group]
-        for (const item of items) {
-          if (senders.isUnknown(item)) await senders.openFor(item)
-          options.onChecked(item)
-        }
-        rowCount += items.length
-        yield progress ? items.map((item) => progress.initialEntryOf(item)) : []
-      }
-      if (rowCount === 0) throw new MusigError('BAD_INPUT', `${source.name} holds no transactions`)
-    }
-    if (rest) await rest.begin(checkedGroups())
-    else for await (const _ of checkedGroups()) if (rowCount > MAX_CHECKED_FIRST) break
-    options.onStart(rest || rowCount <= MAX_CHECKED_FIRST ? rowCount : undefined)
+    const check = new InputCheck({ source, machine, senders, progress, rest, signal: settings.signal, onChecked })
+    options.onStart(await check.begin(options.checkedFirst ?? CHECKED_FIRST))
     const queue = new RowQueue(source.read(machine), senders)
-    await new Import(connection, settings, { queue, senders, progress, onOutcome: options.onOutcome }).run()
+    await new Import(connection, settings, { queue, check, senders, progress, onOutcome }).run()
   })
 }
 
 interface ImportParts extends Pick<ImportOptions, 'onOutcome'> {
   queue: RowQueue
+  check: InputCheck
   senders: Senders
   progress: ImportProgress | undefined
 }
@@ -119,11 +108,17 @@ class Import {
   }
 
   async #sendRuns(): Promise<void> {
-    const { queue } = this.parts
+    const { queue, check } = this.parts
     let next: Step[] = []
     while (!this.settings.signal?.aborted) {
       const run = next.length > 0 ? next : await this.#plan([])
-      if (run.length === 0) return
+      const last = run.at(-1)
+      if (!last) return
+      // Ctrl-C ends a long check, and the rows so far are still reported.
+      await check.reach(last.row.item.line).catch((error: unknown) => {
+        if (!this.settings.signal?.aborted) throw error
+      })
+      if (this.settings.signal?.aborted) return
       await queue.remove(run.length)
       const sending = this.#send(run)
       // If the rows of this run depend on one another, those of the next one probably depend on them.

@@ -24,7 +24,8 @@ export class Senders {
   private constructor(
     private readonly connection: ClusterConnection,
     private readonly settings: SubmitSettings,
-    private readonly given: Sender,
+    /** The key of `--as`, or the default key. */
+    readonly given: Sender,
   ) {}
 
   static async open(connection: ClusterConnection, settings: SubmitSettings): Promise<Senders> {
