@@ -203,10 +203,9 @@ While nothing else writes, the result is that of applying the rows one by one in
     if (rest && rest.left > 0)
       this.log(`The remaining transactions are in ${rest.path}; submit them again with --batch and --rest`)
     if (failure) {
-      const advice = rest
-        ? `; go on with ${rest.path} instead of ${source.name}`
-        : `; the first ${tally.count} transactions were submitted, so leave them out next time`
-      throw new MusigError(failure.code, failure.message + advice, { cause: failure })
+      const advice = rest ? `go on with ${rest.path}` : 'leave them out next time'
+      const message = `${failure.message}; the first ${tally.count} transactions were submitted, so ${advice}`
+      throw new MusigError(failure.code, message, { cause: failure })
     }
     const unsent = total === undefined ? `all but the first ${tally.count}` : `${total - tally.count} of ${total}`
     if (isStopped) this.stopped(undefined, `${unsent} transactions were not sent`)

@@ -28,7 +28,7 @@ export class InputCheck {
 
   constructor(private readonly parts: InputCheckParts) {}
 
-  /** Checks at least `count` rows. Returns the number of rows, if those were all. */
+  /** Checks up to `count` rows. Returns the number of rows, if those were all. */
   async begin(count: number): Promise<number | undefined> {
     const { source, rest, senders } = this.parts
     const entries = this.#check(source.canBeCopied ? count : Number.POSITIVE_INFINITY)
@@ -46,10 +46,10 @@ export class InputCheck {
   async *#check(maxCount: number): AsyncGenerator<IndexedItem[]> {
     const { source, machine, senders, progress, signal, onChecked } = this.parts
     for await (const group of source.read(machine, this.#lastLine)) {
-      if (this.#count > maxCount) return
       signal?.throwIfAborted()
       const entries: IndexedItem[] = []
       for (const item of group) {
+        if (this.#count === maxCount) return yield entries
         if (senders.isUnknown(item)) await senders.openFor(item)
         onChecked(item)
         if (progress) entries.push(progress.initialEntryOf(item))
