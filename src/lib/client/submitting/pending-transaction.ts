@@ -31,6 +31,11 @@ export interface SendOptions {
  */
 export const MAX_TRANSACTIONS_PER_REQUEST = 1000
 const MAX_REQUEST_BYTES = 512 * 1024
+/**
+ * A sequence is not split at the usual limit, because its second half would bring the first half
+ * along again. This limit leaves room for missing predecessors.
+ */
+const MAX_SEQUENCED_PER_REQUEST = MAX_TRANSACTIONS_PER_REQUEST / 2
 /** Transactions share a request only if their remaining times differ by at most this fraction. */
 const DEADLINE_TOLERANCE = 0.1
 
@@ -180,8 +185,7 @@ export function takeNextRequest(queue: PendingTransaction[], limit: number): Pen
       first &&
       pending.wait === first.wait &&
       Math.abs(pending.deadline - first.deadline) <= DEADLINE_TOLERANCE * Math.abs(first.deadline - now)
-    // The second half of a sequence would bring the first half along again.
-    const isFull = taken.length >= limit && !isSequenced(pending.transaction)
+    const isFull = taken.length >= (isSequenced(pending.transaction) ? MAX_SEQUENCED_PER_REQUEST : limit)
     if (pending !== first && (!isCompatible || isFull || bytes > MAX_REQUEST_BYTES)) break
     taken.push(pending)
   }
