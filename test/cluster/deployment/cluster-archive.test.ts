@@ -81,6 +81,9 @@ test('an archive with a link, a stray file or missing parts is refused, and noth
   ]
   for (const file of broken)
     await bench.refused(['deploy', 'systemd', file, `--out=${at('no')}`], 2, 'BAD_INPUT', /is not a cluster’s archive/)
+  const operators = JSON.stringify({ schema: 1, exchangeKey: '00'.repeat(32) })
+  const weak = changed('weak', (folder) => writeFileSync(join(folder, 'operators.json'), operators))
+  await bench.refused(['deploy', 'systemd', weak, `--out=${at('no')}`], 2, 'BAD_INPUT', /not a valid public key/)
   assert.not.ok(existsSync(at('no')))
 })
 

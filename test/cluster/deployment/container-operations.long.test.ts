@@ -28,6 +28,8 @@ class Containers {
   async run(...commands: string[]): Promise<void> {
     const { app } = this
     for (const command of commands) {
+      // `pods.sh apply` waits until the pods see the folder's files.
+      app.mount()
       const calls = await app.run(command)
       for (const call of calls) {
         const pod = /^delete pod (\S+)/.exec(call)?.[1]
@@ -118,7 +120,7 @@ async function recover(app: DeployedApplication, containers: Containers, writer:
   await writer.continues()
   const mark = app.volume('bank-2', 'store/accept-lost-history')
   if (app.target === 'kubernetes') {
-    app.clearVolumes('bank-2')
+    await app.run('kubectl delete pvc store-bank-2 history-bank-2')
     await containers.run(app.pods('recover bank-2'))
   } else {
     rmSync(join(app.folder, 'data/bank-2'), { recursive: true })
@@ -130,6 +132,19 @@ async function recover(app: DeployedApplication, containers: Containers, writer:
   const service = containers.running.get('bank-2')
   assert.match(service ? containers.services.logOf(service) : '', 'loss of records accepted:')
   assert.not.ok(existsSync(mark))
+  if (app.target !== 'kubernetes') return
+  app.bench.file('containers/bank-2/ready', '')
+  await app.run(app.pods('history bank-2'))
+  await awaitHealthy(app)
+}
+
+async function awaitHealthy(app: DeployedApplication): Promise<void> {
+  let status = ''
+  const isHealthy = async () => {
+    status = (await app.bench.here(['cluster', 'status', '--cluster=bank'])).stdout
+    return /^Healthy\n.*4 of 4 signers respond/.test(status)
+  }
+  await until(() => `the cluster is healthy\n${status}`, isHealthy, LIMIT_MS, 1000)
 }
 
 /** Replaces the signer of bank-1 with the manual's commands, which need no `cluster connect`. */
@@ -144,9 +159,17 @@ async function replaceInPod(app: DeployedApplication, containers: Containers): P
   await app.run(manual('musig deploy kubernetes --update --proposal', 'bank-3', '--out bank'))
   await containers.run(app.pods('apply bank-0 bank-2 bank-3'))
   await app.run(manual('musig manifest change replace', 'bank-3'))
-  await containers.run(app.pods('replace bank-1'))
+  // The script ends only after the new pod is ready, so the pod must start meanwhile.
+  const replacing = app.run(app.pods('replace bank-1'))
+  await Promise.race([
+    replacing,
+    until('the new store', () => existsSync(app.volume('bank-1', 'store.next')), LIMIT_MS),
+  ])
+  await containers.run('true')
   await containers.allReady()
-  assert.match(await app.musig('cluster', 'status', '--cluster=bank'), '4 of 4 signers respond')
+  app.bench.file('containers/bank-1/ready', '')
+  await replacing
+  await awaitHealthy(app)
 }
 
 async function replaceService(app: DeployedApplication, containers: Containers): Promise<void> {
@@ -167,7 +190,9 @@ for (const target of ['kubernetes', 'compose'] as const)
     const connect = () => new Client({ clusterFile: new ClusterFolder(app.bench.home, 'bank').file })
     let writer: Writer | undefined
     try {
-      await containers.run(...(await app.create()).filter((command) => !command.startsWith('musig cluster connect')))
+      await containers.run(
+        ...(await app.create('--keep-history')).filter((command) => !command.startsWith('musig cluster connect')),
+      )
       await containers.allReady()
       await app.connect(app.at('manifest.json'))
       writer = new Writer(connect())

@@ -3,8 +3,8 @@
  * the other operators need, and no secret (reference/files.md, *The cluster's archive*).
  */
 import { existsSync } from 'node:fs'
-import { rm, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { rm, stat, symlink } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
 import { create, extract, type ReadEntry } from 'tar'
 import { toHex } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
@@ -12,7 +12,7 @@ import { excerpt } from '../../base/normalize-user-input.js'
 import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { installMachineFile, listMachineFiles } from '../../execution/machine-files.js'
 import { type Access, writeAccess } from '../../node/api/token-file.js'
-import { copyPrivateFile, writePrivateFile } from '../../system/private-files.js'
+import { writePrivateFile } from '../../system/private-files.js'
 import { makeTemporaryFolder } from '../../system/temporary-folder.js'
 import { writeJson } from '../cluster-folder.js'
 
@@ -43,17 +43,18 @@ const MACHINE_FILE = /^machines\/[0-9a-f]{64}(\.mjs)?$/
 export async function writeClusterArchive(
   archive: string,
   files: ClusterFiles,
-  { access, exchangeKey }: { access: Access; exchangeKey: Uint8Array },
+  { access, exchangeKey }: { access: Access; exchangeKey: Uint8Array | undefined },
 ): Promise<void> {
   const folder = makeTemporaryFolder('musig-archive-')
   try {
+    // A genesis state may be too large for the temporary folder.
     for (const kind of ['manifest', 'addresses', 'genesis'] as const)
-      if (files[kind] !== undefined) await copyPrivateFile(files[kind], join(folder, NAMES[kind]))
+      if (files[kind] !== undefined) await symlink(resolve(files[kind]), join(folder, NAMES[kind]))
     for (const file of files.machineFiles ?? []) await installMachineFile(folder, file)
     await writeAccess(join(folder, NAMES.access), access)
-    await writeJson(join(folder, NAMES.operators), { schema: 1, exchangeKey: toHex(exchangeKey) })
+    if (exchangeKey) await writeJson(join(folder, NAMES.operators), { schema: 1, exchangeKey: toHex(exchangeKey) })
     const entries = [...Object.values(NAMES), 'machines'].filter((name) => existsSync(join(folder, name)))
-    await writePrivateFile(archive, create({ cwd: folder, portable: true }, entries), { replace: true })
+    await writePrivateFile(archive, create({ cwd: folder, portable: true, follow: true }, entries), { replace: true })
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

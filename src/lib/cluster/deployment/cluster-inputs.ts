@@ -142,7 +142,7 @@ async function checkMachineFiles({ name, machine }: Manifest, files: readonly st
 }
 
 /** Returns the signers of the manifest, followed by those in the address file that joined later. */
-export async function readSignerAddresses(manifest: Manifest, file: string): Promise<SignerAddress[]> {
+async function readSignerAddresses(manifest: Manifest, file: string): Promise<SignerAddress[]> {
   const urls = await readAddresses(file, manifest)
   await checkAddressFile(file, manifest, linkUrl)
   const genesisSigners = manifest.signers.map(({ publicKey }, i) => ({ publicKey, url: new URL(urls[i] ?? '') }))

@@ -3,7 +3,13 @@ import { toHex } from '../../base/bytes.js'
 import { present } from '../../base/errors.js'
 import type { Manifest, SignerEntry } from '../../core/model/manifest.js'
 import { digestOfNewToken, newToken } from '../../node/api/token-digests.js'
-import { type Access, checkNewToken, DEFAULT_PER_SECOND, type KnownToken } from '../../node/api/token-file.js'
+import {
+  ACCESS_LIMITS,
+  type Access,
+  checkNewToken,
+  DEFAULT_PER_SECOND,
+  type KnownToken,
+} from '../../node/api/token-file.js'
 import { issueOperatorTokens } from '../../node/keys/operator-tokens.js'
 
 /** The name of the token for web pages. */
@@ -33,11 +39,16 @@ export function newPageToken(origins: readonly string[]): { token: string; entry
   return { token, entry }
 }
 
-/** Returns an access file with a token for each operator, and the key from which they derive them. */
+/**
+ * Returns an access file with a token for each operator, and the key from which they derive them.
+ * The operators get none if there are more of them than the file can hold.
+ */
 export function firstAccess(
   { clusterId, signers }: Manifest,
   others: readonly KnownToken[],
-): { access: Access; exchangeKey: Uint8Array } {
+): { access: Access; exchangeKey: Uint8Array | undefined } {
+  if (signers.length + others.length > ACCESS_LIMITS.tokens)
+    return { access: { tokens: [...others], peers: [] }, exchangeKey: undefined }
   const { exchangeKey, tokens } = issueOperatorTokens(
     clusterId,
     signers.map(({ linkKey }) => linkKey),
