@@ -158,6 +158,19 @@ test('a large response leaves in pieces, which other responses overtake', async 
   assert.is(await cluster.clientOf('ann', tokens.page).query('ann:large0', { timeoutMs }), LARGE)
 })
 
+test('a client that leaves a response unread loses its socket, although it makes other calls', async () => {
+  const { requestMs } = API_LIMITS
+  const calls = await open()
+  calls.confirmsPieces = false
+  void calls.ask(READ_LARGE)
+  Object.assign(API_LIMITS, { requestMs: 200 })
+  try {
+    await until('the socket is closed', async () => (await calls.ask('/healthz')).status === 0, 30_000)
+  } finally {
+    Object.assign(API_LIMITS, { requestMs })
+  }
+})
+
 test('streams and text are refused, and a service can make calls too', async () => {
   const calls = await open(TOKEN)
   for (const path of ['/api/events', '/api/watch?key=a', '/api/state', '/metrics', '/'])

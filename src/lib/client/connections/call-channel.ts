@@ -72,7 +72,7 @@ export class CallChannel {
     this.#socket = new CallSocket({
       url,
       agent,
-      token: typeof credential === 'object' ? credential.obtain() : Promise.resolve(credential),
+      token: typeof credential === 'object' ? credential.obtain('background') : Promise.resolve(credential),
       maxCalls: Math.min(connections, MAX_CALLS),
       sendOverHttp: async (options) => {
         const document = await platform.send(options)
