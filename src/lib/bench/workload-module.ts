@@ -1,5 +1,6 @@
 /**
- * Takes the transactions of a benchmark from a user's module (performance.md, *Your application*).
+ * Takes the transactions of a benchmark from a user's module (testing.md, *Measuring your
+ * application*).
  */
 import { statSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'

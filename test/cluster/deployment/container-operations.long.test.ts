@@ -1,6 +1,6 @@
 // time limit: 1200 s
 /**
- * The operations of reference/deployment-targets.md on the generated files, with the printed
+ * The operations of operating/deployment-targets.md on the generated files, with the printed
  * commands. Signers run as processes, and a client writes throughout.
  */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -152,7 +152,7 @@ async function replaceInPod(app: DeployedApplication, containers: Containers): P
   const own = { 'bank-3': app.signerIn(1).name, '--out bank': `--out '${app.folder}'` }
   const manual = (start: string, ...examples: (keyof typeof own)[]) => {
     const values = Object.fromEntries(examples.map((example) => [example, own[example]]))
-    return `cd; export MUSIG_HOME='${app.bench.home}'; ${commandIn('reference/deployment-targets.md', start, values)}`
+    return `cd; export MUSIG_HOME='${app.bench.home}'; ${commandIn('operating/deployment-targets.md', start, values)}`
   }
   await app.run(manual('musig manifest propose --replace', 'bank-3'))
   await app.run(manual('musig manifest approve replace', 'bank-3'))
