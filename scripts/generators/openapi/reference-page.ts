@@ -163,7 +163,7 @@ export function referencePage(): string {
     const title = `${method} ${path}`
     return [
       `[\`${title}\`](#${anchorOf(title)})`,
-      role ? `\`${role}\`${forUsers ? ' or [`user`](docs/reference/users.md#routes)' : ''}` : 'none',
+      role ? `\`${role}\`${forUsers ? ' or [`user`](docs/api.md#routes-for-users)' : ''}` : 'none',
     ]
   })
   const blocks = [

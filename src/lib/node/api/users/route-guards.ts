@@ -1,4 +1,4 @@
-/** The checks under which `routes.ts` opens a route to users (reference/users.md, *Routes*). */
+/** The checks under which `routes.ts` opens a route to users (api.md, *Routes for users*). */
 import { type Id, toHex } from '../../../base/bytes.js'
 import { MusigError } from '../../../base/errors.js'
 import { ID_DIGITS, idPrefix } from '../../../base/normalize-user-input.js'
