@@ -9,6 +9,7 @@ import { RootShares } from '../../src/lib/core/shares/root-shares.js'
 
 const UNKNOWN_ATTACK = 10_000_000_014
 const COSTLY_BATCHES = 10_000_000_001
+const SLOW_ROOT_SIGNER = 10_000_000_126
 
 function run(first: number, options: Partial<SweepOptions> = {}) {
   return runSweep(present(SWEEPS['staying'], 'the sweep'), { first, seeds: 1, priority: 'epoch', ...options })
@@ -17,6 +18,7 @@ function run(first: number, options: Partial<SweepOptions> = {}) {
 for (const [seed, attack] of [
   [UNKNOWN_ATTACK, 'an unknown attack'],
   [COSTLY_BATCHES, 'private and costly batches'],
+  [SLOW_ROOT_SIGNER, 'a root signer that sends each step late'],
   [10_000_000_029, 'a fence, until the operators ignore its author'],
 ] as const)
   test(`a write and the attacker’s replacement finish despite ${attack}`, async () => {
@@ -29,14 +31,18 @@ test('the unknown attack succeeds without the backstop', async () => {
   assert.match(String(failures[0]?.violations), '150 s during the attack')
 })
 
-test('costly batches pile up without the shares', async () => {
-  const { hasRoomFor } = RootShares.prototype
-  RootShares.prototype.hasRoomFor = () => true
-  try {
-    assert.match(String((await run(COSTLY_BATCHES)).failures[0]?.violations), 'costly transactions of one root signer')
-  } finally {
-    RootShares.prototype.hasRoomFor = hasRoomFor
-  }
-})
+for (const [seed, harm, violation] of [
+  [COSTLY_BATCHES, 'costly batches pile up', 'costly transactions of one root signer'],
+  [SLOW_ROOT_SIGNER, 'a slow root signer takes most of the throughput', '% of the throughput'],
+] as const)
+  test(`${harm} without the shares`, async () => {
+    const { hasRoomFor } = RootShares.prototype
+    RootShares.prototype.hasRoomFor = () => true
+    try {
+      assert.match(String((await run(seed)).failures[0]?.violations), violation)
+    } finally {
+      RootShares.prototype.hasRoomFor = hasRoomFor
+    }
+  })
 
 test.run()

@@ -52,14 +52,15 @@ export function stayingPlanOf(seed: number) {
 
 /** The bound holds for the real timeouts and limits, so only the shares are lowered. */
 export function stayingVariationOf(seed: number): Variation {
-  const { n, hasMutations, isCostly } = stayingPlanOf(seed)
+  const { n, hasMutations, isCostly, isMeasured } = stayingPlanOf(seed)
   const broad = variationOf(seed, true, n)
   return {
     ...broad,
     scenario: {
       ...broad.scenario,
       ...{ liars: Math.floor((n - 1) / 3), lie: 'mislead-peers', order: 'default' },
-      ...{ retentionSeconds: isCostly || seed % 2 === 0 ? 0 : 86_400, peers: 0 },
+      // With retention, a client replaces its transaction, so the measurement could not follow it.
+      ...{ retentionSeconds: isCostly || isMeasured || seed % 2 === 0 ? 0 : 86_400, peers: 0 },
       // The rota needs the wall clock. Unlike a replica, the simulator may otherwise withhold it.
       timeBoundMs: 10_000,
     },

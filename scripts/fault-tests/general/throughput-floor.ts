@@ -11,9 +11,11 @@ import { ATTACKED_KEY } from './stayer.js'
 const FLOOR = 0.2
 const HEALTHY_MS = 3000
 /** The attackers' first long hold-up is forgiven, so the measurement begins after it. */
-const WARM_UP_MS = 20_000
-const ATTACKED_MS = 60_000
+const WARM_UP_MS = 15_000
+const ATTACKED_MS = 40_000
 const STEPS: ReadonlySet<Message['type']> = new Set(['order', 'lock', 'certificate'])
+/** These would show the others that a batch is decided. */
+const WITHHELD: ReadonlySet<Message['type']> = new Set(['sync', 'page', 'have', 'heard', 'certified'])
 
 /** One client that keeps a write on the attacked key in flight. */
 export class ThroughputFloor implements Observer {
@@ -68,7 +70,7 @@ export class SlowRoots implements Observer {
 
   *run(): Script {
     const { cluster } = this
-    for (const { epoch } = cluster.manifest; cluster.manifest.epoch === epoch; yield this.stepMs)
+    for (const { epoch } = cluster.manifest; cluster.manifest.epoch === epoch; yield this.stepMs / 2)
       for (const host of cluster.byzantine) if (!this.#hasUndecided(host)) cluster.submit(host, [ATTACKED_KEY])
   }
 
@@ -79,7 +81,7 @@ export class SlowRoots implements Observer {
   }
 
   intercept(from: number, to: number, message: Message): boolean {
-    if (!STEPS.has(message.type)) return false
+    if (!STEPS.has(message.type)) return WITHHELD.has(message.type)
     spawn(this.cluster, this.#sendLate(from, to, message))
     return true
   }
