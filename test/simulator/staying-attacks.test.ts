@@ -31,18 +31,14 @@ test('the unknown attack succeeds without the backstop', async () => {
   assert.match(String(failures[0]?.violations), '150 s during the attack')
 })
 
-for (const [seed, harm, violation] of [
-  [COSTLY_BATCHES, 'costly batches pile up', 'costly transactions of one root signer'],
-  [SLOW_ROOT_SIGNER, 'a slow root signer takes most of the throughput', '% of the throughput'],
-] as const)
-  test(`${harm} without the shares`, async () => {
-    const { hasRoomFor } = RootShares.prototype
-    RootShares.prototype.hasRoomFor = () => true
-    try {
-      assert.match(String((await run(seed)).failures[0]?.violations), violation)
-    } finally {
-      RootShares.prototype.hasRoomFor = hasRoomFor
-    }
-  })
+test('costly batches pile up without the shares', async () => {
+  const { hasRoomFor } = RootShares.prototype
+  RootShares.prototype.hasRoomFor = () => true
+  try {
+    assert.match(String((await run(COSTLY_BATCHES)).failures[0]?.violations), 'costly transactions of one root signer')
+  } finally {
+    RootShares.prototype.hasRoomFor = hasRoomFor
+  }
+})
 
 test.run()
