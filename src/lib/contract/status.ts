@@ -118,7 +118,7 @@ export interface NodeStatus {
   storeBytes: number
   /** How much of each limit the node has used. Nodes of earlier releases do not report it. */
   limits?: LimitUsage[]
-  /** A [digest](docs/reference/status.md#comparing-nodes) of the order on every key. */
+  /** A [digest](docs/api.md#comparing-nodes) of the order on every key. */
   orderDigest: Id
   /** A digest of the order of the current epoch’s batches. */
   epochOrderDigest?: Id
