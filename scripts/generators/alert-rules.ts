@@ -1,6 +1,7 @@
 /**
  * Writes templates/alerts.yml: the Prometheus alert rules, with one alert for each limit about
- * which a node warns. A test fails when the file is stale.
+ * which a node warns. Also writes their table in docs/reference/alerts.md. A test fails when either
+ * is stale.
  *
  *   node --import tsx scripts/generators/alert-rules.ts
  */
@@ -9,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { stringify } from 'yaml'
 import { SKEW_WARNING_MS } from '../../src/lib/base/time.js'
 import { LIMIT_RULES, type LimitRule } from '../../src/lib/node/process/capacity-limit-warnings.js'
+import { type ReferenceTable, writeTables } from './reference-table.js'
 
 const HEADER = `# Prometheus alert rules for musig. List this file under rule_files in prometheus.yml.
 # docs/operating/monitoring.md explains the alerts. scripts/generators/alert-rules.ts generates it.
@@ -25,10 +27,21 @@ const VALUES: Record<LimitRule['unit'], string> = {
 const DISK = '{limit="disk-space"}'
 const ENOUGH_SIGNERS = 'quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))'
 
+/** A rule in the format of Prometheus, with its condition in words for the reference. */
+interface Alert {
+  alert: string
+  condition: string
+  expr: string
+  for?: string
+  labels: { severity: 'warning' | 'critical' }
+  annotations: { summary: string; description: string }
+}
+
 /** The alerts that do not follow from a node's own warnings. */
-const OTHER_ALERTS = [
+const OTHER_ALERTS: Alert[] = [
   {
     alert: 'MusigDiskFillsSoon',
+    condition: 'The trend of the last six hours predicts a full disk within two days.',
     // The last condition excludes a new node, whose first minutes say little about the trend.
     expr: `musig_limit_max${DISK} - musig_limit_used${DISK} and predict_linear(musig_limit_used${DISK}[6h], 2 * 86400) > musig_limit_max${DISK} and musig_limit_used${DISK} offset 1h`,
     for: '1h',
@@ -40,6 +53,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigMachineHalted',
+    condition: 'A signer or peer is [halted](../operating/monitoring.md#a-node-is-halted).',
     expr: 'musig_machine_halted == 1',
     for: '1m',
     labels: { severity: 'critical' },
@@ -51,6 +65,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigTimerFailed',
+    condition: 'A [timer has failed](../timers.md#when-a-timer-fails) in the last hour.',
     // A timer can fail before the first scrape, so that the counter is never seen to rise.
     expr: 'increase(musig_timer_failures_total[1h]) > 0 or (musig_timer_failures_total > 0 unless last_over_time(musig_timer_failures_total[1d] offset 1h))',
     labels: { severity: 'critical' },
@@ -61,6 +76,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigTimerOverdue',
+    condition: 'The next timer to fire is more than a minute late.',
     expr: 'musig_timer_overdue_seconds > 60',
     for: '5m',
     labels: { severity: 'warning' },
@@ -71,6 +87,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigDiverged',
+    condition: 'A signer or peer has [diverged](../operating/monitoring.md#a-node-has-diverged).',
     expr: 'musig_diverged == 1',
     for: '1m',
     labels: { severity: 'critical' },
@@ -81,6 +98,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigClockSkew',
+    condition: 'A signer’s [clock](../operating/monitoring.md#a-clock-is-wrong) is a second or more from cluster time.',
     expr: `abs(musig_clock_skew_seconds) >= ${SKEW_WARNING_MS / 1000}`,
     for: '5m',
     labels: { severity: 'warning' },
@@ -91,6 +109,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigUntimelyBatches',
+    condition: 'Batches of one signer keep missing the [time bound](../operating/sizing.md#the-time-bound).',
     expr: 'increase(musig_untimely_batches_total[5m]) > 0',
     for: '15m',
     labels: { severity: 'warning' },
@@ -101,6 +120,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigSignerNotReady',
+    condition: 'A running signer is unable to commit.',
     expr: 'musig_ready == 0',
     for: '5m',
     labels: { severity: 'critical' },
@@ -111,6 +131,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigNodeDown',
+    condition: 'A signer or peer does not respond to Prometheus.',
     // The rules do not know the name of the scrape job, so a node is recognized by one of its
     // metrics. Once that metric is too old, the alert itself identifies the node.
     expr: 'up == 0 and on (job, instance) (last_over_time(musig_diverged[1h]) or last_over_time(ALERTS{alertname="MusigNodeDown"}[1h]))',
@@ -124,6 +145,8 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigStalled',
+    condition:
+      'The cluster is [stalled](../operating/monitoring.md#the-cluster-is-stalled). The job must scrape enough signers to confirm that.',
     // Each target counts once, whatever series it exports, and the threshold is their median.
     expr: `count by (job) (max by (job, instance) (musig_overdue) == 1) >= ${ENOUGH_SIGNERS}`,
     for: '1m',
@@ -136,6 +159,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigRecentStall',
+    condition: 'Enough signers have seen a stall in the last 30 minutes.',
     // The backstop ends most stalls before MusigStalled fires, but their cause remains.
     expr: `count by (job) (max by (job, instance) (increase(musig_stalls_total[30m])) > 0) >= ${ENOUGH_SIGNERS}`,
     labels: { severity: 'warning' },
@@ -146,6 +170,8 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigCostlyBatches',
+    condition:
+      'Enough signers [hold back](../operating/monitoring.md#a-signer-is-held-back) one root signer’s batches.',
     expr: `count by (job, root) (max by (job, instance, root) (musig_root_held_back) == 1) >= on (job) group_left () ${ENOUGH_SIGNERS}`,
     for: '1m',
     labels: { severity: 'warning' },
@@ -156,6 +182,8 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigOrderSkipped',
+    condition:
+      'A signer needs [a signer that it should ignore](../operating/faults.md#shutting-a-signer-out) for a quorum.',
     expr: 'musig_skipped_orders > 0',
     for: '1m',
     labels: { severity: 'warning' },
@@ -166,6 +194,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigNoProgress',
+    condition: 'A signer has undecided batches, and has executed none in the last five minutes.',
     // `unless` also covers a signer that has executed nothing since its start, and has no counter.
     expr: 'musig_undecided_batches > 0 unless on (job, instance) rate(musig_batches_total[5m]) > 0',
     for: '5m',
@@ -177,6 +206,8 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigFaultySigner',
+    condition:
+      'A signer has [evidence](../operating/faults.md) against a current signer. The alert ends with the eviction. If the job has only peers, it ends when the reporting node restarts.',
     // Peers and earlier releases have only the counter, which also covers evicted signers.
     expr: 'musig_faulty_signers > 0 or (musig_evidence_total > 0 unless on (job) musig_faulty_signers)',
     labels: { severity: 'critical' },
@@ -187,6 +218,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigPeerBehind',
+    condition: 'A peer is more than 30 seconds behind, or has never caught up.',
     // `unless` also covers NaN, the value of a peer that has never caught up.
     expr: 'musig_behind_seconds unless musig_behind_seconds <= 30',
     for: '10m',
@@ -198,6 +230,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigSinkNotReady',
+    condition: 'No node delivers to the [sink](../sinks.md) of that name.',
     // A node that stands by while another one writes to the same sink is not ready either.
     // Each writer of a history has its own copy, so none of them stands by.
     expr: 'musig_sink_ready == 0 unless on (job, sink) musig_sink_ready{sink!~"history.*"} == 1',
@@ -210,6 +243,7 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigProofsUnavailable',
+    condition: 'Most requests for a [proof](../api.md#when-a-node-has-no-proof) at a node get none.',
     expr: 'rate(musig_proofs_unavailable_total[5m]) > rate(musig_proofs_total[5m])',
     for: '15m',
     labels: { severity: 'warning' },
@@ -226,11 +260,11 @@ export function alertNameOf(limit: string): string {
   return `Musig${limit.replace(/(?:^|-)(\w)/g, (_, letter: string) => letter.toUpperCase())}`
 }
 
-/** Returns the text of templates/alerts.yml. */
-export function alertRules(): string {
-  const limitAlerts = Object.entries<LimitRule>(LIMIT_RULES).map(([limit, rule]) => {
-    return {
+function allAlerts(): Alert[] {
+  const limitAlerts = Object.entries<LimitRule>(LIMIT_RULES).map(
+    ([limit, rule]): Alert => ({
       alert: alertNameOf(limit),
+      condition: `A node warns about the limit \`${limit}\`.`,
       expr: `musig_limit_used{limit="${limit}"} >= musig_limit_warning_threshold{limit="${limit}"}`,
       for: '5m',
       labels: { severity: 'warning' },
@@ -238,10 +272,30 @@ export function alertRules(): string {
         summary: `${NODE}: ${rule.describe(VALUES[rule.unit], '{{ $labels.subject }}')}`,
         description: rule.advice,
       },
-    }
-  })
-  return HEADER + stringify({ groups: [{ name: 'musig', rules: [...limitAlerts, ...OTHER_ALERTS] }] }, { lineWidth: 0 })
+    }),
+  )
+  return [...limitAlerts, ...OTHER_ALERTS]
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url))
+/** Returns the text of templates/alerts.yml. */
+export function alertRules(): string {
+  const rules = allAlerts().map(({ condition: _, ...rule }) => rule)
+  return HEADER + stringify({ groups: [{ name: 'musig', rules }] }, { lineWidth: 0 })
+}
+
+export function alertTable(): ReferenceTable {
+  const rows = allAlerts()
+    .map((one) => [`\`${one.alert}\``, one.labels.severity, one.condition, one.for ?? 'at once'])
+    .sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
+  return {
+    page: 'reference/alerts.md',
+    name: 'alerts',
+    header: ['Alert', 'Severity', 'Condition', 'Fires after'],
+    rows,
+  }
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
   writeFileSync(new URL('../../templates/alerts.yml', import.meta.url), alertRules())
+  writeTables([alertTable()])
+}

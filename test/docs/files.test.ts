@@ -1,6 +1,6 @@
 /**
  * docs/reference/files.md documents every file of a cluster and its signers, every field of those
- * files, every environment variable and every limit.
+ * files, and every environment variable.
  */
 // time limit: 300 s
 import { readdirSync, readFileSync } from 'node:fs'
@@ -8,35 +8,12 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
-import { QUEUE_LIMITS } from '../../src/lib/execution/execution-queue.js'
-import { VOTES_LIMITS } from '../../src/lib/inspect/order/votes-file.js'
-import { API_LIMITS } from '../../src/lib/node/api/request-validation.js'
-import { LINK_LIMITS, LINK_TIMING } from '../../src/lib/node/links/transport-options.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { isLongRun, longTest } from '../long-run.js'
 import { pageOf, rowsOf } from './rows.js'
 
 const page = pageOf('reference/files.md')
 const rows = rowsOf(page)
-
-for (const [where, limits] of Object.entries({
-  'Protocol limits': LIMITS,
-  'API limits': API_LIMITS,
-  'Execution limits': QUEUE_LIMITS,
-  'Link limits': { ...LINK_TIMING, ...LINK_LIMITS },
-  'Votes file limits': VOTES_LIMITS,
-})) {
-  test(`limits.md has the section “${where}”`, () => {
-    const section = pageOf('reference/limits.md').split(`## ${where}\n`)[1]?.split('\n#')[0] ?? ''
-    const told = rowsOf(section)
-    for (const [name, value] of Object.entries(limits)) {
-      const wanted = `docs/reference/limits.md, “${where}”, needs this row: | \`${name}\` | ${value} | ${told.get(name)?.[1] ?? 'MEANING'} |`
-      assert.is(told.get(name)?.[0], String(value), wanted)
-    }
-    assert.equal([...told.keys()].sort(), Object.keys(limits).sort(), `“${where}” has rows that are no limits`)
-  })
-}
 
 test('every environment variable that the sources read is documented', () => {
   const root = fileURLToPath(new URL('../../src', import.meta.url))

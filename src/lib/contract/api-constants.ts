@@ -5,14 +5,23 @@ import type { ActiveErrorCode } from '../base/errors.js'
 export const API_LIMITS = {
   /** The largest request body. It fits a transaction with the largest payload, encoded in hex. */
   bodyBytes: 768 * 1024,
-  /** Fits a URL with 64 percent-encoded keys of the largest size, and a session token or cursor. */
+  /**
+   * Maximum total size of the URL and the headers of a request. It fits 64 percent-encoded keys of
+   * the largest size.
+   */
   headerBytes: 48 * 1024,
-  /** The time allowed for receiving a request's headers, and (below) the whole request. */
+  /** Time within which a client must send the headers of a request. */
   headersMs: 5_000,
+  /**
+   * Time within which a client must send a whole request. The same limit applies to reading the
+   * response.
+   */
   requestMs: 15_000,
+  /** Time after which a node closes an idle connection. */
   idleMs: 120_000,
-  /** How often connections are checked against these timeouts. */
+  /** How often a node checks its connections against the time limits. */
   lookMs: 1_000,
+  /** Maximum number of simultaneous API connections to one node. */
   connections: 2_048,
   /** The largest JSON response, or part of a streamed one. Clients read no more than this. */
   responseBytes: 64 * 1024 * 1024,
@@ -24,13 +33,21 @@ export const API_LIMITS = {
   waitMs: 300_000,
   /** How long a read waits for the node to catch up if the request has no `timeoutMs`. */
   readMs: 5_000,
-  /** The longest executed watermark that is sent as a header; enough for about 1,000 signers. */
+  /**
+   * The longest session token that is sent in the header `Musig-Reached`. That is enough for about
+   * 1,000 signers; beyond it, the node omits the header.
+   */
   reachedBytes: 8 * 1024,
+  /** Maximum number of transactions in the response to one list request. */
   listed: 1_000,
   /** The largest payload that a list includes. */
   listedPayloadBytes: 4 * 1024,
   /** The most transactions that one request searches for a sender or a key prefix. */
   searched: 10_000,
+  /**
+   * Maximum number of simultaneous subscribers at one node, over WebSockets and Server-Sent Events
+   * together. The filter of each has at most 64 keys and prefixes.
+   */
   subscribers: 256,
   /** The most bytes that are buffered for a subscriber before the node waits for it to read. */
   subscriberBytes: 256 * 1024,
@@ -40,15 +57,29 @@ export const API_LIMITS = {
   filteredCursorMs: 1_000,
   /** How long a node that has not reached a subscriber's cursor tries to catch up. */
   resumeMs: 3_000,
+  /**
+   * Maximum number of simultaneous connections for watches at one node, each of at most 64 keys or
+   * paths.
+   */
   watchers: 1_024,
   /** The shortest time between two values of a watched key. */
   watchPauseMs: 250,
-  /** The most values that a node sends to all its watchers. */
+  /**
+   * Average number of values that a node sends to all its watchers in a second, at most. A value
+   * counts once more for each 16 KiB. Beyond that, keys wait for their turn.
+   */
   watchMessagesPerSecond: 1_000,
-  /** The most bytes of large values that are buffered for all watchers. */
+  /**
+   * Number of bytes that a node buffers for all watchers, beyond 64 KiB for each. Further values
+   * wait.
+   */
   watchBytes: 32 * 1024 * 1024,
+  /** Interval between two heartbeats to a watcher. */
   watchHeartbeatMs: 5_000,
-  /** The time between two pings to a watcher, which must respond before the next one. */
+  /**
+   * Interval between two pings to a watcher. A node drops a watcher that neither responds nor reads
+   * a value in that time.
+   */
   watchPingMs: 30_000,
   /** How long a node may fail to catch up, or to prove values, before it ends its watches. */
   watchLagMs: 10_000,
@@ -56,7 +87,10 @@ export const API_LIMITS = {
   exports: 2,
   /** How long a node tries to catch up before an export. */
   exportCatchUpMs: 2_000,
-  /** How long a node waits for the reader of an export to accept more of it. */
+  /**
+   * How long a node waits for the reader of an export to accept more data, and the reader for the
+   * node to send more.
+   */
   exportStallMs: 60_000,
 } as const
 

@@ -1,6 +1,6 @@
 /**
- * The fixed limits of the protocol (reference/limits.md). Limits that operators can configure are
- * in the manifest.
+ * The fixed limits of the protocol (reference/constants.md). Limits that operators can configure
+ * are in the manifest.
  */
 export const LIMITS = {
   /** Maximum number of signers in a manifest. */
@@ -12,10 +12,11 @@ export const LIMITS = {
   /** Maximum size of a transaction's payload, in bytes. */
   payloadBytes: 256 * 1024,
   /**
-   * Maximum number and total size of the distinct dependency keys in a batch. A vote on the batch
-   * lists these keys, so the limits keep the vote within `viewBytes`.
+   * Maximum number of distinct dependency keys in a batch. A vote on the batch lists these keys, so
+   * this limit and `keyBytesPerBatch` keep the vote within `viewBytes`.
    */
   keysPerBatch: 1024,
+  /** Maximum total size of the distinct dependency keys in a batch. */
   keyBytesPerBatch: 24 * 1024,
   /** Maximum number of transactions in a batch. */
   transactionsPerBatch: 1024,
@@ -24,34 +25,46 @@ export const LIMITS = {
   /** Maximum number of signers in a cluster with fair order. */
   fairSigners: 128,
   /**
-   * Limits on the arrival reports of a cluster with fair order: the transactions that one report
-   * lists, those that all reports of a batch list together, and the size of a batch's reports.
+   * With fair order, the maximum number of unexecuted transactions that a signer holds and reports.
+   * About half of them can come directly from clients.
    */
   arrivalsPerReport: 4096,
+  /**
+   * Maximum number of entries in all arrival reports of a batch. With n signers, a signer holds at
+   * most this number divided by n.
+   */
   arrivalsPerBatch: 50_000,
+  /** Maximum size of the arrival reports of a batch. */
   reportsBytes: 2 * 1024 * 1024,
   /** The approximate size at which a signer stops relaying transactions until some are executed. */
   relayBytes: 512 * 1024,
   /** Maximum size of an encoded arrival view, in bytes. */
   viewBytes: 64 * 1024,
-  /** Maximum number of batch ids in an arrival view in ballot 0. A promise may list more. */
+  /**
+   * Maximum number of earlier conflicting batches that one vote lists by id in ballot 0. A vote in
+   * recovery may list more, and exceed `viewBytes` by as much: 8,192 with a quorum of up to 107,
+   * and 960 with a quorum of 512 or more.
+   */
   pendingPerView: 960,
   /**
-   * Limits on a vote on a reconfiguration: the number of dependency keys, the number of batch ids,
-   * and the size in bytes. They are higher than for other votes because a reconfiguration conflicts
-   * on all keys.
+   * Maximum number of dependency keys in a vote on a version 1 reconfiguration. The limits on such
+   * votes are higher than for others, because a reconfiguration conflicts on all keys.
    */
   keysPerChange: 64 * 1024,
+  /** Maximum number of batch ids in a vote on a reconfiguration. */
   pendingPerChange: 8192,
+  /** Maximum size of the arrival view in a vote on a reconfiguration. */
   changeViewBytes: 2 * 1024 * 1024,
   /**
-   * A vote on a reconfiguration must cover every dependency key and every batch without keys. To
-   * bound its size, a signer rejects a submitted reconfiguration in either case:
-   * - the total size of all keys in use exceeds `keysBeforeChange` bytes divided by the number of
-   *   signers;
-   * - the current epoch has more than `keylessBeforeChange` batches without keys.
+   * A vote on a version 1 reconfiguration must cover every dependency key. To bound its size, a
+   * signer rejects such a reconfiguration if the total size of all keys in use exceeds this many
+   * bytes divided by the number of signers.
    */
   keysBeforeChange: 5 * 1024 * 1024,
+  /**
+   * A vote on a version 1 reconfiguration must also cover every batch without keys, so a signer
+   * rejects it if the current epoch has more than this many of them.
+   */
   keylessBeforeChange: 4096,
   /** Maximum number of fatal transactions that one repair lists. */
   transactionsPerRepair: 256,
@@ -67,19 +80,21 @@ export const LIMITS = {
    */
   heightsBack: 1024,
   /**
-   * Limits on how outdated a vote may be, summed over all dependency keys of its batch.
-   * `batchesBack` limits the conflicting batches executed since the vote, because the decided value
-   * must list each by id. `heightsBackInAll` limits the same batches counted once per shared key,
-   * because each such log entry must be looked up.
+   * Maximum number of conflicting batches that were executed since a vote, over all dependency keys
+   * of its batch. The decided value must list each of them by id.
    */
   batchesBack: 8192,
-  heightsBackInAll: 256 * 1024,
   /**
-   * Maximum size of an ordinary message between signers, in bytes. A *large* message holds what
-   * cannot be divided, such as the promises in an ORDER. Its limit grows with the number of signers,
-   * up to `largeMessageBytes`.
+   * Like `batchesBack`, but a batch counts once for each shared key, because each such log entry
+   * must be looked up. This bounds the work of evaluating an old vote.
    */
+  heightsBackInAll: 256 * 1024,
+  /** Maximum size of an ordinary message between signers, and of a certificate. */
   messageBytes: 8 * 1024 * 1024,
+  /**
+   * Maximum size of a *large* message, which holds what cannot be divided, such as the promises in
+   * an ORDER. In a cluster of n signers, it is at most 12 + 2n MiB.
+   */
   largeMessageBytes: 64 * 1024 * 1024,
   /**
    * Maximum size of an encoded record, in bytes. It leaves room for the content of the largest
@@ -87,8 +102,9 @@ export const LIMITS = {
    */
   recordBytes: 65 * 1024 * 1024,
   /**
-   * Maximum total size in bytes of the promises attached to an ORDER message, so that it stays
-   * an ordinary message. Data that several promises share is counted once.
+   * Maximum total size of the promises attached to an ORDER message in recovery ballots 1 and 2, so
+   * that it stays an ordinary message. Data that several promises share is counted once. Later
+   * ballots may fill a large message.
    */
   promisesBytes: 6 * 1024 * 1024,
   /**
@@ -101,25 +117,42 @@ export const LIMITS = {
   idsPerFetch: 256,
   /** Maximum number of batch ids in one page of a log. */
   idsPerPage: 1024,
-  /** Maximum number of batch ids in a NEWS message: a page, and as many as a vote can list. */
+  /**
+   * Maximum number of batch ids in a signer's response to a linearizable read. At most `idsPerPage`
+   * of them are executed batches.
+   */
   idsPerNews: 1024 + 8192,
-  /** Maximum number of undecided batches that a signer admits from one root signer. */
+  /**
+   * Maximum number of undecided batches from one proposer (root signer) that another signer
+   * processes at a time. A signer also turns away the batches of a root signer of which it holds
+   * too many unexecuted ones: 256 with up to 12 signers, 44 by default with 31, and never fewer
+   * than 32.
+   */
   undecidedPerInitiator: 64,
   /**
-   * Limits on the signed statements kept for detecting contradictions: the number of batches, the
-   * approximate size in bytes, and the retention time.
+   * Maximum number of batches for which a signer keeps other signers' statements to detect
+   * contradictions.
    */
   witnessedBatches: 1024,
+  /** Approximate maximum size of the statements that a signer keeps to detect contradictions. */
   witnessedBytes: 16 * 1024 * 1024,
+  /** How long a signer keeps the statements for detecting contradictions. */
   witnessedMs: 10 * 60_000,
   /**
-   * Limits on stored evidence of Byzantine behaviour. A node keeps and forwards at most
-   * `proofsOfAKind` proofs per faulty signer and kind of violation, so that proofs against one
-   * signer cannot crowd out those against others. `accusations` and `evidenceBytes` limit the total
-   * number and size of the proofs.
+   * Maximum number of proofs that a node keeps and forwards for one faulty signer and kind of
+   * violation, so that proofs against one signer cannot crowd out those against others. Proofs
+   * above `proofBytes` count separately.
    */
   proofsOfAKind: 1,
+  /**
+   * Maximum number of proofs of misbehaviour that a node stores, not counting the first proof
+   * against each signer.
+   */
   accusations: 1024,
+  /**
+   * Maximum total size of the proofs of misbehaviour that a node stores, not counting the first
+   * proof against each signer. A proof above 16 MiB is only logged.
+   */
   evidenceBytes: 256 * 1024 * 1024,
   /**
    * After a signer has gossiped this many statements with invalid signatures, further statements
@@ -128,18 +161,24 @@ export const LIMITS = {
   unsoundParts: 16,
   /** Maximum size of evidence that is forwarded to other signers, in bytes. */
   proofBytes: 1024 * 1024,
-  /**
-   * Limits on the gossip that detects equivocation: the batches per gossip message (HEARD), the
-   * statements per batch, the signed statements per response (HALVES), and the approximate sizes of
-   * both messages in bytes.
-   */
+  /** Maximum number of batches in one gossip message (HEARD). */
   heardBatches: 256,
+  /** Maximum number of statements about one batch in a gossip message (HEARD). */
   heardStatements: 64,
+  /** Maximum number of signed statements in the response (HALVES) to a gossip message. */
   halvesPerAnswer: 16,
+  /** Approximate maximum size of a gossip message (HEARD). */
   heardBytes: 64 * 1024,
+  /** Approximate maximum size of the response (HALVES) to a gossip message. */
   halvesBytes: 256 * 1024,
-  /** Maximum number of sums of responses in one SUMS message, and the size of each in bytes. */
+  /**
+   * Maximum number of sums of timeouts, promises or accepts in one SUMS message. The signers of
+   * further sums respond directly.
+   */
   sumsPerMessage: 64,
+  /**
+   * Maximum size of one sum in a SUMS message. A larger promise goes directly to the coordinator.
+   */
   sumBytes: 16 * 1024,
   /** Maximum number of peers (non-voting nodes) that one signer serves. */
   peers: 64,
@@ -150,8 +189,9 @@ export const LIMITS = {
   changesTold: 4096,
   /** Maximum number of batch ids in one STATE message. */
   idsPerState: 8192,
-  /** Maximum size of a whole-state machine's state in a snapshot, and of a part of a snapshot. */
+  /** Maximum size of the state of a whole-state machine in a snapshot for state sync. */
   snapshotBytes: 1024 * 1024 * 1024,
+  /** Maximum size of one downloaded part of a snapshot. */
   partBytes: 1024 * 1024,
   /** Maximum number of blocks into which a part is split when a download resumes. */
   blocksPerPart: 128,
@@ -165,11 +205,9 @@ export const LIMITS = {
    * purpose. A larger message is held alone.
    */
   heldBytesPerSender: 32 * 1024 * 1024,
-  /**
-   * For `musig inspect`: the number of batches for which a signer keeps a timeline, and the number
-   * of events of one kind in each timeline.
-   */
+  /** Number of recent batches for which a signer keeps a timeline of events for `musig inspect`. */
   timedBatches: 1024,
+  /** Maximum number of events of one kind in the timeline of a batch. */
   momentsOfAKind: 16,
   /** Maximum number of batches shown in one diagram. */
   batchesPerPicture: 40,

@@ -28,11 +28,13 @@ import type { DecidedBatch } from '../../core/ordering/ranked-pairs.js'
 import { pairsOf, rankOf, shownThresholds, viewsOf } from '../batch/build-diagram-data.js'
 import type { OrderBatch, OrderData } from '../batch/diagram-data.js'
 
-/**
- * The limits of a votes file: the number of batches, and the total number of conflicting batches
- * that all votes list (`named`).
- */
-export const VOTES_LIMITS = { batches: 2000, named: 64_000_000 } as const
+/** The limits of a votes file. */
+export const VOTES_LIMITS = {
+  /** Maximum number of batches in a votes file. */
+  batches: 2000,
+  /** Maximum number of conflicting batches that all votes of the file list together. */
+  named: 64_000_000,
+} as const
 const name = text(200, 1)
 const keys = mapped(
   list(text(2 * LIMITS.keyBytes), LIMITS.keysPerTransaction),

@@ -20,10 +20,11 @@ export interface LinkTiming {
   /** How long a signer's existing session has to respond before a new session may replace it. */
   probeMs: number
   /**
-   * The initial and the maximum back-off before a redial. The back-off doubles with each attempt,
-   * and jitter shortens it by up to half.
+   * The initial back-off before a redial. The back-off doubles with each attempt, and jitter
+   * shortens it by up to half.
    */
   backOffFirstMs: number
+  /** The maximum back-off before a redial. */
   backOffLastMs: number
 }
 
@@ -31,7 +32,10 @@ export interface LinkTiming {
 export interface LinkLimits {
   /** The maximum size of one link's send queue. It must hold an ordinary message. */
   linkQueueBytes: number
-  /** The maximum total size of all send queues. A nearly empty queue may exceed both limits. */
+  /**
+   * The maximum total size of all send queues. A queue that holds less than 1 MiB takes any
+   * message, even beyond this limit and `linkQueueBytes`.
+   */
   totalQueueBytes: number
   /**
    * The maximum number of unfinished handshakes. A further connection evicts the oldest of the source

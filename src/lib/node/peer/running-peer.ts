@@ -209,7 +209,7 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
     })
     this.metrics.gauge(
       'musig_connected_signers',
-      'Signers that this peer has a link to',
+      'Other signers to which this node has a working link',
       () => state.learner.linked.size,
     )
     this.metrics.gauge(
@@ -224,7 +224,7 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
     )
     this.metrics.gauge(
       'musig_behind_seconds',
-      'Seconds since this peer was last caught up with the signers; 0 if it is caught up, NaN if it never was',
+      'Time since this peer was last caught up with the signers. The value is 0 while the peer is caught up, and `NaN` if the peer has never caught up',
       () => (behindMsOf(state) ?? Number.NaN) / 1000,
     )
   }

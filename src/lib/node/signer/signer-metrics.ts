@@ -27,16 +27,24 @@ function registerDisruptionMetrics(metrics: Metrics, role: Voting, monitor: Back
   )
   metrics.gauge(
     'musig_skipped_orders',
-    'Orders to ignore a signer without which no quorum is linked',
+    'Signers that this one was told to ignore, but listens to because it needs them for a quorum',
     () => role.signer.backstop.skippedMutes.length,
   )
   const byRoot = (name: string, help: string, read: (usage: RootUsage) => number) =>
     metrics.gaugeBySigner(name, help, 'root', () => role.rootUsage.map((usage) => [usage.signer, read(usage)]))
-  byRoot('musig_root_work_seconds', 'Execution time of a root signer’s batches', ({ workMs }) => workMs / 1000)
-  byRoot('musig_root_stored_bytes', 'Retained records of a root signer’s batches', ({ storedBytes }) => storedBytes)
+  byRoot(
+    'musig_root_work_seconds',
+    'Execution time of a root signer’s batches, since the start',
+    ({ workMs }) => workMs / 1000,
+  )
+  byRoot(
+    'musig_root_stored_bytes',
+    'Size of the retained records of a root signer’s batches',
+    ({ storedBytes }) => storedBytes,
+  )
   byRoot(
     'musig_root_hold_up_seconds',
-    'Time for which others have waited for a root signer’s batches',
+    'Time for which others have waited for a root signer’s batches, since the start',
     ({ holdUpMs = 0 }) => holdUpMs / 1000,
   )
   byRoot(
@@ -59,7 +67,11 @@ export function registerSignerMetrics(
     queuedBytes: () =>
       network.transport.connected().reduce((sum, signer) => sum + network.transport.queuedBytes(signer), 0),
   })
-  metrics.gauge('musig_connected_signers', 'Signers with a live link to this one', () => state.connected.size)
+  metrics.gauge(
+    'musig_connected_signers',
+    'Other signers to which this node has a working link',
+    () => state.connected.size,
+  )
   metrics.gauge('musig_connected_peers', 'Peers with a link to this one', () => network.transport.peers)
   metrics.gauge('musig_ready', 'Whether this signer is ready to commit transactions (1) or not (0)', () =>
     Number(healthOf(state) === 'ready'),
@@ -84,12 +96,12 @@ export function registerSignerMetrics(
   )
   metrics.gauge(
     'musig_timer_overdue_seconds',
-    'How long the next timer to fire has been due',
+    'How long the next timer to fire has been due, or 0. It grows if timers become due faster than the cluster fires them, or if the application has no `onTimer`',
     () => replica.role.timers.overdueMs / 1000,
   )
   metrics.gauge(
     'musig_clock_skew_seconds',
-    'How far this signer’s clock is ahead of cluster time (negative: behind)',
+    'How far this signer’s clock is ahead of cluster time. The value is negative if the clock is behind, and `NaN` on a node outside the signer set',
     () => (state.clock().skewMs[state.self] ?? Number.NaN) / 1000,
   )
   metrics.gauge(
@@ -99,7 +111,7 @@ export function registerSignerMetrics(
   )
   metrics.gauge(
     'musig_undecided_batches',
-    'Batches that this signer has received but that are not yet committed',
+    'Batches that the signer has received but not committed yet. The value stays near 0 while a quorum is available',
     () => state.journal.undecided.size,
   )
   metrics.gauge(
