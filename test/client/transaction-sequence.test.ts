@@ -50,4 +50,13 @@ test('the positions show which rows a signer has reordered', () => {
   ])
 })
 
+test('a row without a result is named if a later row with its key was executed', () => {
+  const executed = { position: { a: 7 }, index: 0 }
+  const rows = [undefined, undefined, executed, undefined].map((result, i) => ({ line: i + 1, keys: ['a'], result }))
+  assert.equal([...findOvertaken([{ line: 0, keys: ['b'], result: undefined }, ...rows])].sort(), [
+    [1, 3],
+    [2, 3],
+  ])
+})
+
 test.run()

@@ -84,7 +84,10 @@ export class ImportReport {
   }
 
   #describe({ result, error, overtakenBy }: RowOutcome): string {
-    if (!result) return error?.message ?? ''
+    if (!result) {
+      const risk = `; ${this.unit} ${overtakenBy} has a common key and was executed, possibly out of order`
+      return (error?.message ?? '') + (overtakenBy === undefined ? '' : risk)
+    }
     const order = overtakenBy === undefined ? '' : ` out of order, after ${this.unit} ${overtakenBy}`
     if (result.status === 'rejected') return `rejected: ${result.reason}`
     return result.receipt?.ok === false ? `failed${order}: ${result.receipt.reason}` : `succeeded${order}`

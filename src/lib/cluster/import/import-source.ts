@@ -93,7 +93,8 @@ async function recognize(text: Text, name: string, options: SourceOptions): Prom
   const start = await startOf(text)
   const first = start.trimStart().charAt(0)
   if (first === '') throw new MusigError('BAD_INPUT', `${name} holds no transactions`)
-  const isList = first === '[' && !/\.[ct]sv$/i.test(name)
+  // The name of a table's first column may be in brackets.
+  const isList = first === '[' && (/^\s*\[\s*\{/.test(start) || !/\.[ct]sv$/i.test(name))
   if (!isList && first !== '{' && !/\.(jsonl?|ndjson)$/i.test(name))
     return { ...options, name, text, unit: 'row', records: () => readTable(text(), start, name, options.table) }
   if (options.deps !== undefined && options.deps !== 'auto')

@@ -16,7 +16,7 @@ import type { SubmitSettings } from '../submission/submit-one.js'
 import { ImportProgress } from './import-progress.js'
 import type { ImportSource } from './import-source.js'
 import { InputCheck } from './input-check.js'
-import { type ExecutedRow, findOvertaken } from './overtaking.js'
+import { findOvertaken } from './overtaking.js'
 import type { RetryFile } from './retry-file.js'
 import { type Outcome, RetryingSubmitter, type Submittable } from './retrying-submitter.js'
 import { RowQueue } from './row-queue.js'
@@ -25,7 +25,7 @@ import { Senders } from './sender-keys.js'
 
 export interface RowOutcome extends Outcome {
   line: number
-  /** A later line that has one of this line's keys, and was executed before it. */
+  /** A later line that has one of this line's keys, and was executed before it or without its result. */
   overtakenBy?: number | undefined
 }
 
@@ -185,12 +185,9 @@ class Import {
 
   /** Reports the outcomes of a run, and tries the rows that lacked a key again. */
   async #finishRun(steps: readonly EndedStep[]): Promise<void> {
-    const executed = steps.filter(({ outcome, lacksKey }) => outcome.result?.status === 'executed' && !lacksKey)
-    // A saved transaction may be from an earlier epoch, whose heights cannot be compared.
-    const overtaken = new Map(
-      [true, false].flatMap((isSaved) => [
-        ...findOvertaken(executed.filter(({ row }) => isSigned(row) === isSaved).map(executedRowOf)),
-      ]),
+    const sent = steps.filter(mayTakeEffect)
+    const overtaken = findOvertaken(
+      sent.map(({ row, keys, outcome }) => ({ line: row.item.line, keys, result: outcome.result })),
     )
     await Promise.all(
       steps.map((step) => {
@@ -202,10 +199,9 @@ class Import {
     )
     for (const step of steps.filter(({ lacksKey }) => lacksKey)) {
       const last = await this.#retryAlone(step)
-      const isOvertaker = ({ row, keys }: EndedStep) =>
-        row.turn > step.row.turn && keys.some((key) => last.keys.includes(key))
-      const hasRun = last.outcome.result?.status === 'executed' && !last.lacksKey
-      await this.#report(last, hasRun ? executed.find(isOvertaker)?.row.item.line : undefined)
+      const isOvertaker = ({ row, keys, outcome }: EndedStep) =>
+        outcome.result && row.turn > step.row.turn && keys.some((key) => last.keys.includes(key))
+      await this.#report(last, mayTakeEffect(last) ? sent.find(isOvertaker)?.row.item.line : undefined)
     }
   }
 
@@ -228,6 +224,7 @@ class Import {
   }
 }
 
-function executedRowOf({ row, keys, outcome }: EndedStep): ExecutedRow {
-  return { line: row.item.line, keys, result: present(outcome.result, 'the result of an executed row') }
+/** Whether a row was executed with all of its keys, or has no result yet. */
+function mayTakeEffect({ outcome: { result }, lacksKey }: EndedStep): boolean {
+  return result === undefined || (result.status === 'executed' && !lacksKey)
 }

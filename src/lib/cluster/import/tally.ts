@@ -20,7 +20,7 @@ export class Tally {
 
   add({ line, result, error, overtakenBy }: RowOutcome): void {
     this.count++
-    if (overtakenBy !== undefined) this.reordered++
+    if (result && overtakenBy !== undefined) this.reordered++
     if (result?.path === 'fast' || result?.path === 'slow') this.#paths[result.path]++
     if (typeof result?.latencyMs === 'number') {
       const latencyMs = Number(result.latencyMs.toPrecision(LATENCY_DIGITS))
