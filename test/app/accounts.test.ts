@@ -2,10 +2,10 @@
 /** Nobody reads or acts as another account, whatever an issuer or a device sends. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { publicKeyOf } from '../../src/app-testing.js'
+import { AppTestKit, publicKeyOf } from '../../src/app-testing.js'
 import { outcomeOf } from '../../src/lib/app/failures.js'
 import type { TestKit } from '../../src/lib/test-kit/test-kit.js'
-import { codeOf, idsOf, openNotes } from './notes-kit.js'
+import { codeOf, idsOf, initialValues, notesFile, openNotes } from './notes-kit.js'
 
 /** Sends what a login server would, with a login that is later than every sign-out of the kit. */
 function send(kit: TestKit, key: string, op: string, fields: object): string {
@@ -49,6 +49,17 @@ test('a lying issuer has power only over its own accounts and their keys', async
   assert.is(enrol({}), 'ok')
   assert.ok(kit.get('account:north:ann', { as: 'north-login' }))
   assert.throws(() => kit.get('account:north:ann', { as: 'south-login' }), /not granted/)
+})
+
+test('a key that has grants of its own cannot be enrolled, and so cannot lose them', async () => {
+  const kiosk = publicKeyOf('kiosk')
+  const { kit } = await AppTestKit.open(notesFile(2), {
+    initialValues: { ...initialValues(), [`musig:reader:${kiosk}`]: ['in:public:*'] },
+  })
+  for (const device of [kiosk, publicKeyOf('north-login')])
+    assert.is(send(kit, 'south-login', 'enrol', { account: 'x@south', device }), 'KEY_REFUSED')
+  send(kit, 'south-login', 'forget', { account: 'x@south' })
+  assert.equal(kit.get(`musig:reader:${kiosk}`), ['in:public:*'])
 })
 
 test('a lost device stays out, with its old key and with its old login', async () => {

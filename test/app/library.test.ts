@@ -74,7 +74,7 @@ test('a failure has a code, and that of a schema names the field', async () => {
 
 test('any text is one part of a key, numbers sort, and pages stay in their scope', async () => {
   const { kit, ann, bob } = await openNotes()
-  const ids = ['a', 'a:b', 'a%3ab', 'a*', 'a*1,', '', 'e\u0301', ':\u0301', 'a,b']
+  const ids = ['a', 'a:b', 'a%3ab', 'a*', 'a*1,', '', '\u00e9', ':\u0301', 'a,b']
   for (const [i, id] of ids.entries()) assert.equal(ann.submit('write', { id, rank: 10 ** i - 1 }), DONE)
   for (const id of ids) assert.is(ann.get('note', [ann.account, id])?.id, id)
   assert.equal(idsOf(ann.list('note', [ann.account], { startsWith: 'a*' })), ['a*', 'a*1,'])
@@ -91,6 +91,33 @@ test('any text is one part of a key, numbers sort, and pages stay in their scope
   assert.throws(() => ann.list('note', [ann.account], { limit: 201 }), /from 1 to 200, not 201/)
   assert.throws(() => ann.submit('write', { id: 'a', rank: -1 }), /whole number from 0, not -1/)
   assert.match(JSON.stringify(ann.submit('write', { id: 'x'.repeat(128) })), 'at most 128 bytes')
+})
+
+test('texts sort with the colon after them, unless they end in two spaces', async () => {
+  const { ann } = await openNotes()
+  const sorted = ['Ann', 'Ann 2', 'Ann Lee', 'Ann2', 'Anna']
+  for (const id of sorted) ann.submit('write', { id, tags: [`a ${id}`, `b ${id}  `] })
+  const list = (startsWith: string) => idsOf(ann.list('note.byTag', [ann.account], { startsWith }))
+  assert.equal(list('a '), ['Ann 2', 'Ann Lee', 'Ann2', 'Ann', 'Anna'])
+  assert.equal(list('b '), sorted)
+})
+
+test('two spellings of a text never name one row, but they find the same index entries', async () => {
+  const { ann, bob } = await openNotes()
+  const spellings = [
+    ['\u00e9', 'e\u0301'],
+    ['K', '\u212a'],
+    ['a:\u00e9', 'a:e\u0301'],
+  ] as const
+  for (const [id, other] of spellings) {
+    assert.equal(ann.submit('write', { id, slug: other }), DONE)
+    assert.is(codeOf(ann.submit('write', { id: other })), 'INVALID_INPUT')
+    assert.is(codeOf(ann.submit('rename', { id: other, slug: '' })), 'INVALID_INPUT')
+    assert.is(codeOf(ann.submit('erase', { id: other })), 'INVALID_INPUT')
+    assert.is(codeOf(bob.submit('write', { id, slug: id })), 'DUPLICATE')
+    assert.is(ann.get('note', [ann.account, other])?.id, id)
+  }
+  assert.match(await failureOf(() => openNotes({ rows: { note: [note('e\u0301')] } })), /row 1 .* NFC/)
 })
 
 test('initial rows get their index entries, and a page of 200 fits the budget', async () => {
