@@ -141,11 +141,11 @@ test('the tests of the project detect a broken state machine', () => {
 if (!python) skipped(2, 'there is no python3 (3.9 or later)', 'python3')
 else {
   test('Python: the program passes its tests', async () => {
-    const { code, stdout } = await musig('machine', 'new', 'pycounters', '--language', 'python')
+    const { code, stdout } = await musig('machine', 'new', 'pycounters', '--language', 'python', '--package', '1.0.0')
     assert.is(code, 0, stdout)
     assert.match(
       stdout,
-      /^Wrote .*pycounters: \.gitignore, README\.md, machine\.py, machine\.test\.js, package\.json, vendor\/musig-paxos-.*\.tgz\.\nNext: cd pycounters && npm install && npm test && npx/,
+      /^Wrote .*pycounters: \.gitignore, README\.md, machine\.py, machine\.test\.js, package\.json\.\nNext: cd pycounters && npm install && npm test && npx/,
     )
     assert.ok((statSync(join(project.folder, 'pycounters/machine.py')).mode & 0o111) === 0o111)
     const tested = await project.node(['--test', 'pycounters/machine.test.js'])

@@ -43,6 +43,7 @@ export default class MachineNew extends MusigCommand {
     const { language, template } = flags
     const templates = join(root, 'templates', 'machine')
     const musig = flags.package ?? root
+    const packsMusig = flags.package === undefined && isInstalled(root)
     const { folder, files } = await writeMachineProject({
       name: args.name,
       language,
@@ -50,7 +51,8 @@ export default class MachineNew extends MusigCommand {
       parent: process.cwd(),
       templates,
       musig,
-      packsMusig: flags.package === undefined && isInstalled(root),
+      packsMusig,
+      onPacking: () => this.note('Packing musig into the project, which takes some seconds'),
     })
     const up = `npx musig cluster up --cluster ${args.name} -n 4 --tolerance 1/3 --retention 1d --machine`
     const steps = {

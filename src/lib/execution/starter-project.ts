@@ -32,6 +32,8 @@ export interface ProjectOptions {
   musig: string
   /** Packs the folder `musig` into the project, so that it installs on other machines too. */
   packsMusig?: boolean
+  /** Called before the packing, which takes about ten seconds. */
+  onPacking?: () => void
 }
 
 /** The project that was written. */
@@ -62,6 +64,7 @@ export async function writeMachineProject({
   templates,
   musig,
   packsMusig = false,
+  onPacking,
 }: ProjectOptions): Promise<MachineProject> {
   if (!NAME.test(name) || name.endsWith('.lock'))
     throw new MusigError(
@@ -82,6 +85,7 @@ export async function writeMachineProject({
   const draft = join(dirname(folder), `.${name}.${randomBytes(6).toString('hex')}.new`)
   try {
     await mkdir(draft)
+    if (packsMusig) onPacking?.()
     const archive = packsMusig ? await packInto(draft, musig) : undefined
     const filled = { name, musig: archive === undefined ? specOf(musig, folder) : `file:${archive}` }
     const files = await fill(await sourcesOf(templates, isApp ? 'app' : language), draft, filled)
