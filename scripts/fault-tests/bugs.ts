@@ -1,4 +1,25 @@
-/** The bugs that `npm run sweep:bugs` plants. */
+/**
+ * The bugs that `npm run sweep:bugs` plants. The bugs of one sweep were planted together, and none
+ * that was found took more than 350 seeds. The run of a seed changes with the code, so the number
+ * of seeds does too.
+ *
+ *   Bugs                                                   Sweep     --first     Found
+ *   the first seven: a quorum, a wait or a comparison      general   1           7
+ *   six rules of the synchrony guard                       general   1           4
+ *   an endless chain of predecessors                       general   1           1
+ *   four deadlocks after crashes                           replicas  1           4
+ *   14 whose names begin with `0.3.0`                      general   2000000000  9
+ *   six further ones                                       replicas  2000000000  4
+ *   the reordered snapshot, one of those six               replicas  2000001000  1
+ *   leaving a ballot that no quorum has requested          general   4000000000  1
+ *   two whose names begin with `0.5.0`                     prepared  1000        2
+ *   four whose names begin with `client:`, odd seeds only  replicas  4000000001  4
+ *
+ * The two missed rules of the guard each fail a scripted test. Of the bugs named `0.3.0`, four are
+ * found by the check of a rule before they cause harm, and three need a lowered limit. Two are out
+ * of reach: one needs ids with a chosen XOR, and one needs three Byzantine signers during a real
+ * state sync. Leaving a ballot is found only with four signers and without early recovery.
+ */
 
 /**
  * A bug replaces an expression in a file of `src/lib`. Both are evaluated, so the wrong one must

@@ -1,7 +1,7 @@
 /**
- * Runs a range of seeds of a simulator sweep (docs/simulator.md), and prints a summary. Exits with
- * 1 if a run was unsafe or stuck, and with 2 on a usage error. The seeds are fresh by default,
- * and the seeds that have failed before run first (`failed-seeds.ts`).
+ * Runs a range of seeds of a simulator sweep (scripts/fault-tests/README.md), and prints a summary.
+ * Exits with 1 if a run was unsafe or stuck, and with 2 on a usage error. The seeds are fresh by
+ * default, and the seeds that have failed before run first (`failed-seeds.ts`).
  *
  *   npm run sweep -- NAME… [--seeds 100 | --minutes 60] [--first SEED] [--priority id] [--json]
  *   npm run sweep -- NAME --tolerance 1/3                gives every run this tolerance

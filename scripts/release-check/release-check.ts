@@ -1,6 +1,6 @@
 /**
  * Runs the long tests, the model checks, the simulator sweeps and the chaos runs on the last commit,
- * and writes their results to a log beside the archive (reference/release-check.md). Each call
+ * and writes their results to a log beside the archive (scripts/fault-tests/README.md). Each call
  * continues where the last one stopped. Exits with 0 if all selected steps passed, with 1 if one
  * failed or the check cannot run, and with 3 if steps remain.
  *

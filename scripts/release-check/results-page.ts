@@ -102,7 +102,7 @@ export function formatResultsPage(
   const notRun = omitted.map((name) => `\`${name}\``)
   return `# Results of the release check
 
-\`npm run release-check\` wrote this log for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. \`docs/reference/release-check.md\` in the archive describes the method, and how to read each section.
+\`npm run release-check\` wrote this log for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. \`scripts/fault-tests/README.md\` in the archive describes the method, and how to read each section.
 
 The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. They took ${format(minutes)} minutes${minutes > TARGET_MINUTES ? `, **more than the target of ${TARGET_MINUTES}**` : ''}, and their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}. A later change repeated only the steps of its folders.`}
 ${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}

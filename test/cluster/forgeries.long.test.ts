@@ -267,7 +267,7 @@ forgery('long-session-token', async () => {
 
 test('every forgery is tested and documented', () => {
   assert.equal([...tested], FORGERY_NAMES)
-  const page = readFileSync('docs/reference/attack-strategies.md', 'utf8')
+  const page = readFileSync('docs/simulator.md', 'utf8')
   for (const name of FORGERY_NAMES) assert.ok(page.includes(`| \`${name}\` | ${FORGERY_DESCRIPTIONS[name]} |`), name)
 })
 

@@ -1,4 +1,15 @@
-/** One seeded run of real replicas (docs/simulator.md, *Real replicas*). */
+/**
+ * One seeded run of real replicas (scripts/fault-tests/README.md, *Real replicas*).
+ *
+ * Commits are delayed, so that batches overlap, and some fresh reads list no keys. In a fifth of
+ * the runs, a Byzantine signer hides batches from readers, signs closing reports badly and offers
+ * snapshots without values. In a third, it mutates its messages. `withMoves` and `withMutations`
+ * add these to a seed's variation, so that a regression seed can run without them.
+ *
+ * Half of the runs with a mutating attacker or none begin with approvals that are never executed,
+ * and half of those with an eviction that is undone. The attacker then shows such lists of
+ * reconfigurations to nodes in state sync, with an invented snapshot.
+ */
 import { inspect } from 'node:util'
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { drawsOneThird } from '../../../scripts/fault-tests/one-third.js'

@@ -1,6 +1,6 @@
 /**
- * Short scripted tests of real replicas in virtual time (docs/simulator.md, *Scenarios*). The
- * simulation's checkers of safety and durability run throughout.
+ * Short scripted tests of real replicas in virtual time (scripts/fault-tests/README.md,
+ * *Scenarios*). The simulation's checkers of safety and durability run throughout.
  */
 import assert from 'node:assert/strict'
 import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'

@@ -1,4 +1,7 @@
-/** The runs of real replicas, with timers and a Byzantine signer that misfires them (docs/simulator.md). */
+/**
+ * The runs of real replicas, with timers and a Byzantine signer that misfires them
+ * (scripts/fault-tests/README.md).
+ */
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import type { Sweep } from '../../../scripts/fault-tests/sweep-runner.js'
 import { utf8 } from '../../../src/lib/base/bytes.js'

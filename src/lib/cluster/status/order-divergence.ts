@@ -33,6 +33,6 @@ export function orderWarnings(orders: readonly (readonly number[])[]): string[] 
   const groups = orders.map((signers) => `signer${signers.length > 1 ? 's' : ''} ${formatSignerRanges(signers)}`)
   return [
     `The order DIVERGES: the same batches were executed in one order at ${groups.join(', in another at ')}.`,
-    'Honest signers can disagree only if more signers are Byzantine than the cluster tolerates: musig inspect faults lists the provably faulty ones (docs/reference/attack-strategies.md).',
+    'Honest signers can disagree only if more signers are Byzantine than the cluster tolerates: musig inspect faults lists the provably faulty ones (docs/simulator.md).',
   ]
 }

@@ -1,4 +1,7 @@
-/** The programs that use the library's `Client` during a run (docs/simulator.md, *Real clients*). */
+/**
+ * The programs that use the library's `Client` during a run (scripts/fault-tests/README.md, *Real
+ * clients*).
+ */
 import { Dice } from '../../../../scripts/fault-tests/general/dice.js'
 import { platform } from '../../../../src/lib/client/platform/node.js'
 import type { Platform } from '../../../../src/lib/client/platform/platform.js'
