@@ -9,7 +9,7 @@ import { RootShares } from '../../src/lib/core/shares/root-shares.js'
 
 const UNKNOWN_ATTACK = 10_000_000_014
 const COSTLY_BATCHES = 10_000_000_001
-const SLOW_ROOT_SIGNER = 10_000_000_126
+const SLOW_ROOT_SIGNER = 10_000_000_040
 
 function run(first: number, options: Partial<SweepOptions> = {}) {
   return runSweep(present(SWEEPS['staying'], 'the sweep'), { first, seeds: 1, priority: 'epoch', ...options })
@@ -31,14 +31,22 @@ test('the unknown attack succeeds without the backstop', async () => {
   assert.match(String(failures[0]?.violations), '150 s during the attack')
 })
 
-test('costly batches pile up without the shares', async () => {
+async function violationsWithoutShares(seed: number): Promise<string> {
   const { hasRoomFor } = RootShares.prototype
   RootShares.prototype.hasRoomFor = () => true
   try {
-    assert.match(String((await run(COSTLY_BATCHES)).failures[0]?.violations), 'costly transactions of one root signer')
+    return String((await run(seed)).failures[0]?.violations)
   } finally {
     RootShares.prototype.hasRoomFor = hasRoomFor
   }
+}
+
+test('costly batches pile up without the shares', async () => {
+  assert.match(await violationsWithoutShares(COSTLY_BATCHES), 'costly transactions of one root signer')
+})
+
+test('a cluster that merely stays alive under a slow root signer fails the floor', async () => {
+  assert.match(await violationsWithoutShares(SLOW_ROOT_SIGNER), /the attackers leave [\d.]+ % of the throughput/)
 })
 
 test.run()

@@ -13,6 +13,8 @@ const HEALTHY_MS = 3000
 /** The attackers' first long hold-up is forgiven, so the measurement begins after it. */
 const WARM_UP_MS = 15_000
 const ATTACKED_MS = 40_000
+/** The others wait longer for the steps of a large batch before they take it over. */
+const SLOW_BATCH_SIZE = 256
 const STEPS: ReadonlySet<Message['type']> = new Set(['order', 'lock', 'certificate'])
 /** These would show the others that a batch is decided. */
 const WITHHELD: ReadonlySet<Message['type']> = new Set(['sync', 'page', 'have', 'heard', 'certified'])
@@ -71,7 +73,8 @@ export class SlowRoots implements Observer {
   *run(): Script {
     const { cluster } = this
     for (const { epoch } = cluster.manifest; cluster.manifest.epoch === epoch; yield this.stepMs / 2)
-      for (const host of cluster.byzantine) if (!this.#hasUndecided(host)) cluster.submit(host, [ATTACKED_KEY])
+      for (const host of cluster.byzantine)
+        if (!this.#hasUndecided(host)) for (let i = 0; i < SLOW_BATCH_SIZE; i++) cluster.submit(host, [ATTACKED_KEY])
   }
 
   #hasUndecided(host: number): boolean {
