@@ -58,7 +58,11 @@ test('null, misspelt, wrongly typed and inapplicable guards are rejected by clie
     assert.throws(() => allPayload([change as DocumentChange]), /version|verison|seconds/)
     for (const operation of [change, { op: 'all', changes: [PUT, change] }]) {
       const text = JSON.stringify(operation)
-      assert.throws(() => transactionLineReader('documents/3')(JSON.parse(text), 1), (error: Error) => "code" in error && /^BAD_/.test(String(error.code)), text)
+      assert.throws(
+        () => transactionLineReader('documents/3')(JSON.parse(text), 1),
+        (error: Error) => 'code' in error && /^BAD_/.test(String(error.code)),
+        text,
+      )
       for (const machine of [1, 2, 3].map((version) => new Documents(version))) {
         const transaction = transactionOfText(['doc:stock'], text)
         assert.ok(machine.objection(transaction) ?? machine.check(transaction), text)
