@@ -4,12 +4,14 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { type WebSocket, WebSocketServer } from 'ws'
+import { WebSocket, WebSocketServer } from 'ws'
 import { CallChannel } from '../../src/lib/client/connections/call-channel.js'
 import { ConnectionFailed } from '../../src/lib/client/connections/http-response.js'
+import { encodeForSocket } from '../../src/lib/client/connections/socket-call.js'
 import { platform } from '../../src/lib/client/platform/node.js'
 import type { CallOptions } from '../../src/lib/client/platform/platform.js'
-import { CALL_LIMITS, HELLO, readCallHead } from '../../src/lib/contract/calls.js'
+import { API_LIMITS } from '../../src/lib/contract/api-constants.js'
+import { CALL_LIMITS, HELLO, NEXT_PIECE, readCallHead } from '../../src/lib/contract/calls.js'
 import { until } from '../until.js'
 
 type Respond = (id: number, socket: WebSocket) => void
@@ -60,6 +62,9 @@ const LIES: Record<string, Respond> = {
   'a malformed message': (_, socket) => socket.send('nonsense'),
   'a second reply to hello': (_, socket) => socket.send('0 headers  {}'),
   'a message that is too large': (id, socket) => socket.send(`${id} 200  ${' '.repeat(CALL_LIMITS.messageBytes)}{}`),
+  'a piece with a watermark': (id, socket) => {
+    for (const message of [`piece ${'r'.repeat(60_000)} {}`, '200  ']) socket.send(`${id} ${message}`)
+  },
   'the end of a stream in place of a document': (id, socket) => socket.send(`${id} end  `),
   'a lost call': (id, socket) => socket.send(`${id} lost  `),
 }
@@ -80,6 +85,52 @@ test('endless pieces end a probe at its size limit, and then the socket', () =>
     assert.match((await failureOf(send({ isBackground: true }))).message, 'is larger than')
     await until('the socket is closed', () => node.sockets.every(({ readyState, CLOSED }) => readyState === CLOSED))
   }))
+
+test('tiny pieces count like full ones, and a response of the largest size still arrives', () =>
+  withNode(async (send, node) => {
+    const inPieces =
+      (pieces: string[]): Respond =>
+      (id, socket) => {
+        for (const piece of pieces) socket.send(`${id} piece  ${piece}`)
+        socket.send(`${id} 200  `)
+      }
+    node.respond = inPieces(['{}', ...Array<string>(100).fill('')])
+    assert.match((await failureOf(send({ isBackground: true }))).message, 'is larger than')
+    // A piece ends up to three bytes early, so as not to end within a character.
+    const shortest = ' '.repeat(CALL_LIMITS.pieceBytes - 3)
+    node.respond = inPieces([shortest, shortest, '    {}'])
+    assert.equal(await send({ isBackground: true }), {})
+  }))
+
+test('a node that asks for confirmations without reading them loses the socket', async () => {
+  const realSend = WebSocket.prototype.send
+  // This stands for the full buffers of the operating system, which take megabytes to fill.
+  WebSocket.prototype.send = function (this: WebSocket, ...given: unknown[]) {
+    if (Buffer.from(given[0] as Uint8Array).toString() !== NEXT_PIECE) Reflect.apply(realSend, this, given)
+  }
+  try {
+    await withNode(async (send, node) => {
+      node.respond = (id, socket) => {
+        for (let i = 0; i < 2_000; i++) for (const text of ['piece  {}', 'part  ']) socket.send(`${id} ${text}`)
+        socket.send(`${id} end  `)
+      }
+      assert.match((await failureOf(send({ onPart() {} }))).message, 'does not read')
+    })
+  } finally {
+    WebSocket.prototype.send = realSend
+  }
+})
+
+test('a request for whose first line a node would close the socket uses HTTP', () => {
+  const fits = (path: string, token: string) =>
+    encodeForSocket({ url: new URL(path, 'http://127.0.0.1'), agent: false, method: 'GET', timeoutMs: 1, token }) !==
+    undefined
+  const longest = 't'.repeat(CALL_LIMITS.credentialBytes)
+  assert.equal(
+    [fits('/', longest), fits('/', `${longest}t`), fits(`/${'x'.repeat(API_LIMITS.headerBytes)}`, '')],
+    [true, false, false],
+  )
+})
 
 test('calls beyond the limit wait and have not arrived, but a probe passes them', () =>
   withNode(async (send, node) => {

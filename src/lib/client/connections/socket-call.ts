@@ -1,7 +1,7 @@
 /** One call on a WebSocket: encodes its request, reads its response, and enforces its timeout. */
 import { concatAll, utf8 } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
-import { REACHED_HEADER } from '../../contract/api-constants.js'
+import { API_LIMITS, REACHED_HEADER } from '../../contract/api-constants.js'
 import { type BodyType, CALL_LIMITS, type CallReply, formatCallHead } from '../../contract/calls.js'
 import { platform } from '../platform/node.js'
 import type { CallOptions, ResponseHeaders, Timer } from '../platform/platform.js'
@@ -18,6 +18,8 @@ import {
 
 /** Room in a message for everything besides the target, the credential and the body. */
 const HEAD_BYTES = 64
+/** Every piece but the last of a document has this many bytes or more, as it ends between characters. */
+const LEAST_PIECE_BYTES = CALL_LIMITS.pieceBytes - 3
 
 /** A request in the form in which it travels. */
 export interface EncodedRequest {
@@ -26,12 +28,14 @@ export interface EncodedRequest {
   body: Uint8Array | undefined
 }
 
-/** Returns undefined if the request is too large for a socket. */
+/** Returns undefined if the request is too large for a socket, which the node would close with all its calls. */
 export function encodeForSocket({ url, body: given, token = '' }: CallOptions): EncodedRequest | undefined {
   const target = url.pathname + url.search
   const isCbor = given instanceof Uint8Array
   const body = given === undefined || isCbor ? given : utf8(JSON.stringify(given))
-  if (HEAD_BYTES + target.length + token.length + (body?.length ?? 0) > CALL_LIMITS.messageBytes) return undefined
+  const headBytes = HEAD_BYTES + target.length + token.length
+  if (headBytes > API_LIMITS.headerBytes || token.length > CALL_LIMITS.credentialBytes) return undefined
+  if (headBytes + (body?.length ?? 0) > CALL_LIMITS.messageBytes) return undefined
   return { target, type: isCbor ? 'cbor' : body ? 'json' : 'none', body }
 }
 
@@ -55,6 +59,7 @@ export class SocketCall {
   #hasResponse = false
   /** The pieces of the next document. */
   #text = ''
+  #pieces = 0
 
   constructor(
     readonly options: CallOptions,
@@ -114,7 +119,10 @@ export class SocketCall {
     const { options } = this
     if (kind === 'lost') throw new ConnectionFailed('the node has dropped the request', true)
     const whole = this.#text + text
-    if (whole.length > maxResponseBytes(options)) throw tooLargeError(options)
+    this.#pieces = kind === 'piece' ? this.#pieces + 1 : 0
+    // A piece takes memory however short its text is, so a node could otherwise exhaust the heap.
+    if (Math.max(whole.length, (this.#pieces - 1) * LEAST_PIECE_BYTES) > maxResponseBytes(options))
+      throw tooLargeError(options)
     this.#text = kind === 'piece' ? whole : ''
     if (kind === 'piece') return
     if (!this.#hasResponse) options.onHeaders?.(reached ? { ...headers, [REACHED_HEADER]: reached } : headers)
