@@ -134,6 +134,30 @@ test('each call counts as an open request, and the caller with the most gives wa
   assert.is((await (await open(credentialOf('bob'))).ask('/api/query?path=bob:name')).status, 200)
 })
 
+test('a burst of forged credentials is verified in turns, and a repeated one only once', async () => {
+  const forged = (i: number) => `musig_cred1_${i.toString(16).padStart(192, '0')}`
+  const { verify } = nodeEd25519
+  let [inTurn, most] = [0, 0]
+  nodeEd25519.verify = (...given) => {
+    if (inTurn++ === 0) setImmediate(() => (inTurn = 0))
+    most = Math.max(most, inTurn)
+    return verify(...given)
+  }
+  const mostInOneTurn = async (credentialAt: (i: number) => string) => {
+    const calls = await open(credentialOf('ann'), ORIGIN)
+    most = 0
+    const asked = Array.from({ length: 64 }, (_, i) => calls.ask(READ_NAME, undefined, credentialAt(i)))
+    for (const { text } of await Promise.all(asked)) assert.match(text, 'this credential is not for this signer')
+    return most
+  }
+  try {
+    assert.ok((await mostInOneTurn(forged)) <= 20, `${most} in one turn`)
+    assert.is(await mostInOneTurn(() => forged(1)), 1)
+  } finally {
+    nodeEd25519.verify = verify
+  }
+})
+
 test('a cancelled call ends, and frees its place', async () => {
   const calls = await open()
   for (let round = 0; round < 3; round++) {
@@ -186,6 +210,8 @@ const VIOLATIONS: Record<string, (calls: RawCalls) => unknown> = {
   'the cancellation of a future call': ({ socket }) => socket.send('1 cancel'),
   'the confirmation of no piece': ({ socket }) => socket.send(NEXT_PIECE),
   'a message that is too large': (calls) => calls.ask('/api/deps', { text: 'x'.repeat(CALL_LIMITS.messageBytes) }),
+  'a credential that is too long': (calls) =>
+    calls.ask(READ_NAME, undefined, 'x'.repeat(CALL_LIMITS.credentialBytes + 1)),
   'too many open calls': (calls) => repeat(CALL_LIMITS.open + 1, () => calls.ask(WAIT)),
   'a flood of pings': ({ socket }) => repeat(3_000, () => socket.ping('x'.repeat(100))),
   'a flood of cancellations': async (calls) => {

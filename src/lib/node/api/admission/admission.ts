@@ -60,7 +60,7 @@ export class Admission {
   readonly #writes = new ByteBudget(this.#maxBytes, 'writes')
 
   constructor(
-    private readonly authenticator: Pick<Authenticator, 'check' | 'isNewUser' | 'identify' | 'mustShare'>,
+    private readonly authenticator: Pick<Authenticator, 'check' | 'isNewCredential' | 'identify' | 'mustShare'>,
     private readonly users: Users,
   ) {}
 
@@ -68,7 +68,7 @@ export class Admission {
   async admit(request: RequestHead, exchange: Exchange, bodyBytes = 0): Promise<AdmittedRequest> {
     // Each purpose has its own turns, so new keys cannot delay the health checks of their address.
     const isOpenToAll = isHealthCheck(request) || isCorsPreflight(request)
-    if (isOpenToAll || this.authenticator.isNewUser?.(request))
+    if (isOpenToAll || this.authenticator.isNewCredential?.(request))
       await takeTurn(this.#strangers, request, isOpenToAll ? `${request.method}` : 'credential', yieldToEventLoop)
     // An exchange that has already closed would never give back what it takes below.
     if (exchange.destroyed || request.socket.destroyed) throw disconnectedError()
