@@ -69,6 +69,18 @@ test('the fingerprint changes with an address or a right, and not with the packi
   assert.equal([prints[0] === prints[1], new Set(prints).size], [true, 3])
 })
 
+test('the fingerprint tells a module from a program with the same bytes', async () => {
+  const prints = []
+  for (const extension of ['.mjs', '']) {
+    const file = changed(`kind${extension}`, (folder) => {
+      mkdirSync(join(folder, 'machines'))
+      writeFileSync(join(folder, 'machines', 'a'.repeat(64) + extension), '//\n', { mode: 0o700 })
+    })
+    prints.push((await musig('manifest', 'show', file)).fingerprint)
+  }
+  assert.is.not(prints[0], prints[1])
+})
+
 test('an archive with a link, a stray file or missing parts is refused, and nothing is written', async () => {
   const link = (folder: string) => symlinkSync('manifest.json', join(folder, 'genesis.jsonl'))
   writeFileSync(at('cut.tar'), readFileSync(archive).subarray(0, 1500))

@@ -7,7 +7,7 @@ import { digestOf } from '../../base/hash.js'
 import type { Bls } from '../../bls/backend.js'
 import { loadManifest, type Manifest } from '../../core/model/manifest.js'
 import { genesisFileOf, requireGenesisState } from '../../execution/genesis-state.js'
-import { machineFileName } from '../../execution/machine-code.js'
+import { machineFileName, readMachineCode } from '../../execution/machine-code.js'
 import { manifestLines } from '../../inspect/manifest/format-manifest.js'
 import { displayName, isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
 import { accessDigestOf } from '../../node/api/access-digest.js'
@@ -75,11 +75,17 @@ export async function fingerprintOf(inputs: ClusterInputs): Promise<string> {
   const parts = [
     manifest.clusterId,
     allSigners.map(({ publicKey, url }) => `${toHex(publicKey)} ${url.origin}`).sort(),
-    [...new Set(await Promise.all(machineFiles.map(machineFileName)))].sort(),
+    [...new Set(await Promise.all(machineFiles.map(identifyMachineFile)))].sort(),
     accessDigestOf(access),
     exchangeKey && toHex(exchangeKey),
   ]
   return toHex(digestOf(utf8(JSON.stringify(parts))).subarray(0, FINGERPRINT_BYTES)).replace(/.{4}(?!$)/g, '$& ')
+}
+
+/** A file's name decides whether its bytes are loaded as a module or started as a program. */
+async function identifyMachineFile(file: string): Promise<string> {
+  const { kind, digest } = await readMachineCode(await machineFileName(file), file)
+  return `${kind} ${digest}`
 }
 
 /** What an operator reviews before running a cluster. */
