@@ -1,6 +1,6 @@
 /**
  * Prints the share of the throughput that remains with one faulty signer, and the time of the
- * slowest lone transaction, in the simulator (reference/attack-effects.md, *One faulty signer*).
+ * slowest lone transaction, in the simulator (reference/large-clusters.md, *One faulty signer*).
  * Each run for throughput is reported on standard error. `--lone` leaves those runs out.
  *
  *   node --import tsx scripts/benchmarks/faulty-signer.ts [--sizes 7,31] [--seeds 1,2,3] [--lone]

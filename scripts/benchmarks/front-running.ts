@@ -1,6 +1,6 @@
 /**
  * Measures how often the attack `front-run` has its rival executed before a victim's transaction,
- * on a default and on a fair cluster (reference/attack-effects.md, *Front-running*).
+ * on a default and on a fair cluster (reference/large-clusters.md, *Front-running*).
  *
  *   node --import tsx scripts/benchmarks/front-running.ts [-n 7,31] [--races 500] [--seed 1]
  *     [--attackers 1]

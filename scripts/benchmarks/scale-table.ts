@@ -1,6 +1,6 @@
 /**
  * Simulates the latency and throughput of the tree, star and mesh topologies over a wide-area
- * network, and writes the table in docs/reference/shapes.md. If sizes are given, the table is only
+ * network, and writes the table in docs/reference/large-clusters.md. If sizes are given, the table is only
  * printed; size 1,023 takes several CPU minutes and 3 GB. Runs are repeatable, because time is
  * virtual and the seed is fixed.
  *
@@ -11,7 +11,7 @@ import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenari
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 import { withSection } from './markdown.js'
 
-const PAGE = new URL('../../docs/reference/shapes.md', import.meta.url)
+const PAGE = new URL('../../docs/reference/large-clusters.md', import.meta.url)
 const SIZES = [31, 127]
 const SHAPES = ['tree, random', 'tree, regional', 'star', 'mesh'] as const
 type ShapeName = (typeof SHAPES)[number]

@@ -1,6 +1,6 @@
 /**
  * Simulates the cost of one batch in the tree, star and mesh topologies, and writes the table in
- * docs/reference/shapes.md. If sizes are given, the table is only printed. Runs are repeatable,
+ * docs/reference/large-clusters.md. If sizes are given, the table is only printed. Runs are repeatable,
  * because time is virtual and the seed is fixed.
  *
  *   node --import tsx scripts/benchmarks/topology-table.ts [N…]
@@ -12,7 +12,7 @@ import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 
 const SIZES = [7, 31, 127]
 const [BEGIN, END] = ['<!-- topology: begin -->', '<!-- topology: end -->']
-const file = fileURLToPath(new URL('../../docs/reference/shapes.md', import.meta.url))
+const file = fileURLToPath(new URL('../../docs/reference/large-clusters.md', import.meta.url))
 
 /** A single transaction, 10 ms for each hop, and disks that take no time. */
 const ALONE: Scenario = { ...DEFAULT_SCENARIO, txs: 1, windowMs: 0, contention: 0, delay: '10', disk: '0' }
@@ -72,7 +72,7 @@ function table(sizes: readonly number[]): string {
 
 function section(sizes: readonly number[]): string {
   return `${BEGIN}
-## The cost of one batch
+### The cost of one batch
 
 This table shows the cost of one batch with one transaction in an otherwise idle cluster of n signers. Each network hop takes 10 ms, and disk writes take no time.
 
