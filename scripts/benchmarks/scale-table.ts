@@ -1,6 +1,6 @@
 /**
  * Simulates the latency and throughput of the tree, star and mesh topologies over a wide-area
- * network, and writes the table in docs/reference/large-clusters.md. If sizes are given, the table is only
+ * network, and writes the table in docs/reference/large-clusters.md. If sizes are given, it is only
  * printed; size 1,023 takes several CPU minutes and 3 GB. Runs are repeatable, because time is
  * virtual and the seed is fixed.
  *

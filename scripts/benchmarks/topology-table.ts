@@ -1,6 +1,6 @@
 /**
  * Simulates the cost of one batch in the tree, star and mesh topologies, and writes the table in
- * docs/reference/large-clusters.md. If sizes are given, the table is only printed. Runs are repeatable,
+ * docs/reference/large-clusters.md. If sizes are given, it is only printed. Runs are repeatable,
  * because time is virtual and the seed is fixed.
  *
  *   node --import tsx scripts/benchmarks/topology-table.ts [N…]
@@ -89,7 +89,7 @@ ${END}`
 const sizes = process.argv.slice(2).map(Number)
 if (sizes.length > 0) console.log(table(sizes))
 else {
-  const text = existsSync(file) ? readFileSync(file, 'utf8') : '# Tree, star and mesh\n'
+  const text = existsSync(file) ? readFileSync(file, 'utf8') : '# Large clusters and attacks\n'
   const [before, after] = [text.indexOf(BEGIN), text.indexOf(END)]
   const rest =
     before < 0 || after < 0 ? [`${text.trimEnd()}\n\n`, '\n'] : [text.slice(0, before), text.slice(after + END.length)]
