@@ -54,7 +54,8 @@ export class FairSeats {
   #occupy(caller: Caller, count: number): () => void {
     const startedAt = performance.now()
     this.free -= count
-    // Without an advance, one caller would get all the seats that become free together.
+    // Charge a little at once. Otherwise the caller would still seem to have used the least, and
+    // would get all the seats that become free together.
     this.#used.add(caller, count, startedAt)
     let hasLeft = false
     const leave = () => {

@@ -152,7 +152,7 @@ export class Backstop {
     return this.#turn && now < this.#turn.endsAt - gapMs ? this.#turn.cut : []
   }
 
-  /** Suspects get only the first turn, because a guess may be wrong. */
+  /** The suspects are ignored only in the first turn, because the suspicion may be wrong. */
   #beginTurn({ waitedMs }: Stall, suspects: readonly StallSuspect[]): Turn | undefined {
     const { manifest, now, timeMs, byzantineBound } = this.ctx
     const { recoveryTimeoutMs } = manifest.timing

@@ -7,7 +7,10 @@ import type { Message } from '../model/message.js'
 import { THRESHOLDS } from '../model/thresholds.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
-/** Held messages are handled in one step, so this charge also limits their number. */
+/**
+ * Each held message counts as at least this many bytes. That limits their number, which matters
+ * because they are all handled in one step when their sender is heard again.
+ */
 export const MIN_MESSAGE_BYTES = 2048
 /** The time that a link gets to open or to reopen, in hop timeouts. */
 const LINKING_HOPS = 3

@@ -85,7 +85,9 @@ export class StallDetector {
   /** Adds `elapsedMs` to the waits that go on, and starts those of new batches. */
   advance(elapsedMs: number): void {
     const { journal, upcalls } = this.ctx
-    // A cut would only interrupt the download. A false log alone does not stop the clock.
+    // Waits do not grow while this signer catches up, because ignoring signers would interrupt its
+    // download. It must also be executing batches, or a Byzantine signer could hide a stall by
+    // claiming a long log.
     const isCatchingUp = upcalls.certificates.isFarBehind && journal.logs.count > this.#executed
     this.#executed = journal.logs.count
     const open = new Set([...journal.fences, ...journal.undecided, ...journal.waiting.keys()])

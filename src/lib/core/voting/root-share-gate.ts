@@ -76,7 +76,8 @@ export class RootShareGate {
     }
     const isVoteRequired = connected.size < manifest.quorum
     if (isVoteRequired || connected.size * batch.bytes.length <= CHEAP_COPIES_BYTES) ask()
-    // The others may not have had the batch yet. Or they decide it, and a large one needs no copies.
+    // Ask after a wait too, because the others may not have had the batch at first. A large batch
+    // is only requested then, since the others may decide it meanwhile without this signer's vote.
     timers.set(`admitted ${batch.id}`, now + this.ctx.levelWaitMs(batch), ask)
   }
 
@@ -127,7 +128,8 @@ export class RootShareGate {
     const { journal, manifest, now, timeMs } = this.ctx
     // A needed batch has passed the gate of some honest signer, and other batches may wait for it.
     if (isReconfiguration(batch.keys) || this.limiter.isNeeded(batch.id)) return true
-    // A timestamp in the future is no excuse, because its batch can still become timely.
+    // An old batch will execute nothing, so it needs no room for its transactions. That does not
+    // hold for a batch with a timestamp in the future, which can still become timely.
     const isOld = timeMs - timestampMsOf(batch) > IDLE_AGE * (manifest.timeBoundMs ?? 0)
     return this.shares.hasRoomFor(journal, batch, now, isOld && isTimestampChecked(manifest, batch.keys))
   }

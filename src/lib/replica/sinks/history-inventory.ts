@@ -54,7 +54,7 @@ export class HistoryInventory {
   /** Adds a file unless it is there and whole. Throws `CHECK_FAILED` if it is of another history. */
   async ensure(name: string, open: () => Pieces): Promise<void> {
     const { stamps } = this.marker.content
-    // The stamp may date from before a restore of the store.
+    // Check the file again, because the store may have been restored since it was found whole.
     stamps.delete(name)
     for (;;) {
       const finding = await this.#find(name)
@@ -143,7 +143,8 @@ export class HistoryInventory {
     const { stamps } = this.marker.content
     if (stamp === undefined) return undefined
     if (stamp === stamps.get(name)) return 'whole'
-    // After pruning and a restart, the node could not recognize another past again.
+    // A known fault is kept, because once the node has pruned that epoch and restarted, it could no
+    // longer tell that the file is from another past.
     const known = (Object.keys(FAULTS) as Fault[]).find((fault) => stamps.get(name) === `${stamp} ${fault}`)
     if (known) return known
     const finding = await this.#check(name).catch(ignoreMissing)

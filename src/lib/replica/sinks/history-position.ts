@@ -101,7 +101,7 @@ export class StoredPosition {
 
   async moveTo(epoch: number): Promise<void> {
     if (epoch === this.next && this.expectsMarker) return
-    // A step back must stop the pruning at once.
+    // If the position moves back, the node must stop pruning at once, and not only after the write.
     this.next = Math.min(this.next, epoch)
     const draft = `${this.path}.new`
     const file = await diskOf(draft).fs.promises.open(draft, 'w', 0o600)

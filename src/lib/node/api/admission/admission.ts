@@ -113,7 +113,10 @@ export class Admission {
     await takeTurn(this.#refusals, request, 'refusal', () => sleep(REFUSALS.pauseMs))
   }
 
-  /** The plain reads of a service that need not share give way to new connections, even to its own. */
+  /**
+   * Whether a request keeps its connection when there is a shortage. Only the plain reads of a
+   * service that is not limited to a share may be displaced, even by its own new connections.
+   */
   #mustKeep(request: RequestHead): boolean {
     const isPlainRead = isRead(request) && request.headers.upgrade === undefined && !isEventsRequest(request)
     return !isPlainRead || this.authenticator.mustShare?.(request) === true

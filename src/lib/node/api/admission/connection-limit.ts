@@ -25,7 +25,8 @@ class ConnectionPool {
 
   makeRoom(): void {
     if (this.size < this.limit) return
-    // One visitor could otherwise squeeze all others into an eighth, where they displace each other.
+    // Kept requests may take seven eighths of the connections. If one visitor could hold them all,
+    // everybody else would have to displace one another in the last eighth.
     if (this.displaceable.amount < this.limit / 2 && this.kept.evictVisitorAbove(this.limit / 8)) return
     leastNeeded(this.displaceable.itemsOfLargest)?.close()
   }

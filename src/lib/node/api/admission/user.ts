@@ -47,7 +47,10 @@ interface Limits {
   disk: RateLimit
 }
 
-/** The guests are apart, so that many customers cannot make a signer forget the guests' debt. */
+/**
+ * The guests' limits are not in `accounts`, which forgets its oldest entries. Many customers could
+ * otherwise make a signer forget what the guests have spent.
+ */
 interface TokenLimits {
   total: RateLimit
   guests: Limits

@@ -19,7 +19,10 @@ const MAX_IDLE_HOLDERS = 4096
 /** Whose share of the state machine some work uses. */
 export interface Payer {
   token: string
-  /** A user's account, or all guests. Never a key that anyone can make, which would add a share. */
+  /**
+   * A user's account, or one name for all guests. It is never a guest's key, because anyone could
+   * then get further shares by making further keys.
+   */
   holder?: string
 }
 
