@@ -1,4 +1,4 @@
-/** The files of a cluster with TLS whose page is public. Its tokens have the default limits. */
+/** The files of a cluster whose page is public. Its tokens have the default limits. */
 import { readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Client } from '../../../../src/index.js'
@@ -39,14 +39,18 @@ export function ticketOf(token: string, secretKey: Uint8Array, account: string):
 export type PublicShop = Awaited<ReturnType<typeof publicShop>>
 
 /** `slowSteps` is the length of the loop in the slowest query and the slowest transaction. */
-export async function publicShop(n: number, slowSteps: number, settings: Partial<ManifestContent> = {}) {
+export async function publicShop(n: number, slowSteps: number, settings: Partial<ManifestContent> = {}, hasTls = true) {
   const machineFile = join(newFolder(), 'shop.mjs')
   writeFileSync(machineFile, applicationWith(slowSteps))
   const machine = await checkMachineFile(machineFile)
-  const files = await clusterFiles(n, 'shop', '127.0.0.1', 0, { machine, timeBoundMs: 60_000, ...settings })
+  const files = await clusterFiles(n, 'shop', hasTls ? '127.0.0.1' : undefined, 0, {
+    machine,
+    timeBoundMs: 60_000,
+    ...settings,
+  })
   const { manifest } = files
   const access = join(files.folder, 'access.json')
-  const addresses = files.addresses.map((address) => address.replace('http:', 'https:'))
+  const addresses = files.addresses.map((address) => (hasTls ? address.replace('http:', 'https:') : address))
   const add = (name: string, more = {}) => addToken(access, { name, role: 'user', perSecond: 1000, ...more })
   const tokens = {
     login: await add('login'),
@@ -69,7 +73,7 @@ export async function publicShop(n: number, slowSteps: number, settings: Partial
       ...config,
       machineFile,
       access,
-      api: addresses[index],
+      ...(hasTls && { api: addresses[index] }),
       listedPeersOnly: true,
     })),
     /** By default, the client has a ticket for an account of its own. */

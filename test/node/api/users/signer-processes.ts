@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { present } from '../../../../src/lib/base/errors.js'
+import { SINGLE_SIGNER_FLAGS } from '../../../../src/lib/system/node-flags.js'
 import { until } from '../../../until.js'
 import type { PublicShop } from './public-shop.js'
 
@@ -18,9 +19,8 @@ export class SignerProcesses {
     for (const signer of signers) {
       const { listedPeersOnly: _, ...config } = present(this.shop.configs[signer], 'a signer')
       const flags = Object.entries(config).map(([name, value]) => `--${name.replace('File', '-file')}=${value}`)
-      const child = spawn(process.execPath, [COMMAND, 'signer', 'start', '--listed-peers-only', ...flags], {
-        stdio: 'ignore',
-      })
+      const command = [...SINGLE_SIGNER_FLAGS, COMMAND, 'signer', 'start', '--listed-peers-only', ...flags]
+      const child = spawn(process.execPath, command, { stdio: 'ignore' })
       const ended = once(child, 'exit')
       this.#kills.set(signer, () => {
         child.kill('SIGKILL')
