@@ -26,15 +26,21 @@ test('if a minority reports the same false value or is down, the other signers d
   assert.is(await readMajorityValue([0, 1, 2], async (place) => (place === 0 ? 'there' : undefined), 1000), undefined)
 })
 
-/** Returns the order of the result's fields. Each signer answers with its own order, after the one before it. */
-async function agreedOrder(orders: readonly string[], timeoutMs = 60_000): Promise<string> {
+/**
+ * Returns the order of the result's fields. Each signer answers with its own order, after the one
+ * before it. If it has several, separated by spaces, each read gets the next one.
+ */
+async function agreedOrder(orders: readonly string[], timeoutMs = 60_000, isDeterministic = false): Promise<string> {
+  const replies = orders.map((all) => all.split(' '))
   const readFrom = async (place: number) => {
     await sleep(place)
-    const order = orders[place] ?? ''
+    const left = replies[place] ?? []
+    const order = (left.length > 1 ? left.shift() : left[0]) ?? ''
+    if (order === 'silent') return new Promise<never>(() => {})
     return order === 'down' ? gone() : { ranking: Object.fromEntries([...order].map((name) => [name, 1])) }
   }
   const byzantine = Math.ceil(orders.length / 2) - 1
-  const { ranking } = await readMajorityValue([...orders.keys()], readFrom, timeoutMs, { byzantine })
+  const { ranking } = await readMajorityValue([...orders.keys()], readFrom, timeoutMs, { byzantine, isDeterministic })
   return Object.keys(ranking).join('')
 }
 
@@ -44,13 +50,20 @@ test('Byzantine signers can neither choose the order of the fields nor have them
       assert.is(await agreedOrder(others.toSpliced(liar, 0, 'acb')), 'bca')
   assert.is(await agreedOrder(['bca', 'acb', 'acb', 'bca', 'bca']), 'bca')
   assert.is(await agreedOrder(['bca', 'acb', 'cab', 'bca', 'bca']), 'bca')
-  assert.is(await agreedOrder(['bca', 'acb', 'down'], 50).catch(({ code }) => code), 'TIMED_OUT')
+})
+
+test('the fields of a deterministic state machine are never sorted, although their order changes', async () => {
+  assert.is(await agreedOrder(['bca', 'acb', 'down'], 50, true).catch(({ code }) => code), 'TIMED_OUT')
+  assert.is(await agreedOrder(['bca cab', 'cab', 'down'], 60_000, true), 'cab')
+  assert.is(await agreedOrder(['bca cab', 'cab', 'acb', 'down'], 60_000, true), 'cab')
 })
 
 test('a read ends although honest signers differ in the order of the fields', async () => {
   assert.is(await agreedOrder(['bca', 'acb', 'cab', 'cba']), 'abc')
   assert.is(await agreedOrder(['bca', 'acb', 'acb', 'bca']), 'acb')
   assert.is(await agreedOrder(['bca', 'bca', 'acb', 'acb', 'cab']), 'abc')
+  assert.is(await agreedOrder(['bca', 'acb', 'down']), 'abc')
+  assert.is(await agreedOrder(['bca', 'acb', 'silent'], 2_000), 'abc')
 })
 
 test('a signer that is down does not hide a refusal, whichever fails first', async () => {
