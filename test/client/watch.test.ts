@@ -1,5 +1,6 @@
 // runs in CI
 /** Watches on four signers with the tolerance 1/3, of which the first lies. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../src/lib/base/errors.js'
@@ -123,6 +124,15 @@ test('a watch warns while the honest nodes refuse its token, and then goes on', 
   for (const proxy of cluster.proxies) proxy.reset()
   await sees('outage=over')
   assert.equal(codes, ['BAD_INPUT'])
+})
+
+test('a watch starts although an overloaded signer drops its first connection', async () => {
+  cluster.liar.lies.stream = () => []
+  const starting = watch(cluster.connect().client, ['dropped'], { from: 0 })
+  await until('the watch has connected', () => cluster.liar.requests.length > 0)
+  await sleep(2_100)
+  cluster.liar.reset()
+  assert.equal((await starting).seen, ['dropped=undefined'])
 })
 
 test('a watch takes 64 keys, and says why it cannot start', async () => {

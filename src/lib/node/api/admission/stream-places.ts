@@ -1,15 +1,16 @@
 /** Counts a watch or a subscription while it is being prepared. */
-import { reasonOf } from '../../../base/errors.js'
+import { MusigError, reasonOf } from '../../../base/errors.js'
 import { type Caller, type CallerSignal, controllerFor } from '../../../system/caller.js'
 import type { FairPool } from '../../../system/fair-shares.js'
 import { HttpError } from '../request-validation.js'
 
-/** Holds a place while `prepare` runs. Clients expect the status 503 without a delay. */
+/** Holds a place while `prepare` runs. Clients of earlier releases expect the status 503. */
 export function reserve<T>(pool: FairPool, caller: Caller, prepare: (signal: CallerSignal) => Promise<T>): Promise<T> {
   const controller = controllerFor(caller)
   return new Promise((resolve, reject) => {
     const evict = (error: unknown) => {
-      reject(new HttpError(503, reasonOf(error)))
+      const afterMs = error instanceof MusigError ? error.afterMs : undefined
+      reject(new HttpError(503, reasonOf(error), {}, { ...(afterMs !== undefined && { afterMs }) }))
       controller.abort(error)
     }
     try {
