@@ -57,6 +57,12 @@ test('the shortest wait of a round counts, and only if it fits into the timeout'
   assert.is(pauseAfter(busy(1e9), busy(), new MusigError('UNREACHABLE', 'down')), undefined)
 })
 
+test('a read is repeated if the signer has given up waiting for its state machine', async () => {
+  const errors = [new MusigError('TIMED_OUT', 'still executing', { afterMs: 0 })]
+  const readFrom = async () => (errors.length > 0 ? Promise.reject(errors.pop()) : 1)
+  assert.is(await readMajorityValue([0], readFrom, 600_000, { pause: async () => {} }), 1)
+})
+
 test('a busy signer delays no read that the others can serve, and is then not asked again', async () => {
   const asked: string[] = []
   const readFrom = async (signer: string) => {

@@ -10,7 +10,10 @@ const error = untypedComponent('ApiError', 'What failed.', {
     'If false, the request may have taken effect. Look the transaction up, or submit exactly the same one again. If true, it is only this node’s word about this request.',
   ],
   txId: optional(id, 'The submitted transaction that the error is about.'),
-  afterMs: optional(count, 'With `BUSY`: how long to wait before the next attempt.'),
+  afterMs: optional(
+    count,
+    'With `BUSY`, or a query that has timed out behind other work: how long to wait before the next attempt.',
+  ),
   keys: optional(list(text), 'With the status 403: the keys or the path that the user may not read.'),
   rejection: optional(
     oneOf('expiry', 'pruned', 'invalid'),

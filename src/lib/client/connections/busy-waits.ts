@@ -7,6 +7,11 @@ import { MusigError } from '../../base/errors.js'
  */
 const SPREAD_MS = { first: 100, max: 1_600 }
 
+/** Whether a node has refused a request, or has given up its own wait, and says when to ask again. */
+export function invitesRetry(error: unknown): error is MusigError & { afterMs: number } {
+  return error instanceof MusigError && ['BUSY', 'TIMED_OUT'].includes(error.code) && error.afterMs !== undefined
+}
+
 /** Serves the attempts of one call. */
 export class BusyWaits {
   readonly startedAt = performance.now()
@@ -25,8 +30,7 @@ export class BusyWaits {
 
   /** Takes note of a node's error, which matters only if it says how long to wait. */
   note(error: unknown): this {
-    if (error instanceof MusigError && error.code === 'BUSY' && error.afterMs !== undefined)
-      this.#retryAt = Math.min(this.#retryAt, performance.now() + error.afterMs)
+    if (invitesRetry(error)) this.#retryAt = Math.min(this.#retryAt, performance.now() + error.afterMs)
     return this
   }
 
