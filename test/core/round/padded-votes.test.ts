@@ -1,9 +1,11 @@
 // runs in CI
 /** A root signer keeps padded votes out of the records, as long as it has a quorum without them (ROOT-8). */
+import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
 import { HOP_MS, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
 
@@ -66,6 +68,21 @@ test('neither are long executed batches, whether a vote lists them or states a l
     const cluster = clusterOf({ n: 4 })
     storedBytes(cluster, 60)
     assertSmall(cluster, [1], padding, 1)
+  }
+})
+
+test('a vote that is too old to count does not make the root signer read the log of its key', () => {
+  const limits = { ...LIMITS }
+  Object.assign(LIMITS, { heightsBack: 20 })
+  try {
+    const cluster = clusterOf({ n: 4 })
+    storedBytes(cluster, 60)
+    pad(cluster, [1], (view) => ({ ...view, heights: new Map([['k', 1]]) }))
+    const batchAt = mock.method(present(cluster.signers[ROOT], 'the root signer').journal.logs, 'batchAt')
+    storedBytes(cluster, 1)
+    assert.not.ok(batchAt.mock.calls.some(({ arguments: [, height] }) => height < 30))
+  } finally {
+    Object.assign(LIMITS, limits)
   }
 })
 

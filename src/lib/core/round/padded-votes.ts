@@ -3,7 +3,7 @@
  * stores the votes of a certificate or an ORDER, and the counts that follow from them. One voter
  * could make each write a hundred times as large, at the expense of its honest root signer.
  */
-import type { Id } from '../../base/bytes.js'
+import { type Id, toHex } from '../../base/bytes.js'
 import type { Journal } from '../journal/journal.js'
 import { type ArrivalView, idsAbove } from '../model/arrival-view.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
@@ -12,11 +12,17 @@ import type { Round } from './round-state.js'
 /** An honest vote exceeds this only if its signer or the root signer has fallen behind. */
 const MAX_EXTRA_BATCHES = 8
 
-/** Returns the digests of a round's padded votes. */
+/**
+ * Returns the digests of a round's padded votes. Dropped votes are not examined, because a stale
+ * one could make the root signer read the whole log of a key.
+ */
 export function findPaddedVotes(round: Round, journal: Journal): Set<Id> {
   const padded = new Set<Id>()
   if (isReconfiguration(round.batch.keys)) return padded
-  for (const [digest, view] of round.views) if (isPadded(view, round, journal)) padded.add(digest)
+  const entries = round.votes.shares.flatMap(({ signature }) => signature.entries)
+  const collected = new Set(entries.map(({ message }) => toHex(message)))
+  for (const [digest, view] of round.views)
+    if (collected.has(digest) && isPadded(view, round, journal)) padded.add(digest)
   return padded
 }
 
