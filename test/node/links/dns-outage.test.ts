@@ -12,7 +12,7 @@ import { createApiServer } from '../../../src/lib/node/api/http-server.js'
 
 const SECRET = new Uint8Array(32).fill(1)
 const KEY = nodeEd25519.publicKey(SECRET)
-const LIMIT_MS = 600_000
+const LIMIT_MS = 30_000
 const NO_ANSWER = Object.assign(new Error('getaddrinfo EAI_AGAIN'), { code: 'EAI_AGAIN', syscall: 'getaddrinfo' })
 
 type Answer = (error: Error | null, addresses: LookupAddress[]) => void
