@@ -72,7 +72,7 @@ export class Mutes implements ReplicaObserver {
       this.#nonVoting = ''
       queueMicrotask(() => this.#apply(this.#current))
     }
-    // While there is a mute, the backstop renews its state twice in each hop timeout.
+    // While there is a mute or an open batch, the backstop renews its state twice in each hop timeout.
     const { backstop } = this.replica.role.signer
     if (backstop === this.#compared) return
     this.#compared = backstop
@@ -81,7 +81,8 @@ export class Mutes implements ReplicaObserver {
 
   /**
    * Tells the muted signers that they get no votes, so that their health checks fail. Tells the core
-   * which signers give none, so that it hears a muted signer when the quorum needs it (STALL-9).
+   * which signers give none, so that it hears a muted signer when the quorum needs it (STALL-9),
+   * and charges nobody for a wait that the lack of a quorum causes (DEBT-2).
    */
   #compareWithLinks(): void {
     const { role, journal, epochs } = this.replica
@@ -91,8 +92,7 @@ export class Mutes implements ReplicaObserver {
     transport.setMuted(muted)
     const isVoting = (signer: number) =>
       signer === self ? role.passiveState === undefined : transport.isVoting(signer)
-    const hasMutes = muted.length + backstop.skippedMutes.length > 0
-    const nonVoting = hasMutes ? [...journal.manifest.signers.keys()].filter((signer) => !isVoting(signer)) : []
+    const nonVoting = [...journal.manifest.signers.keys()].filter((signer) => !isVoting(signer))
     if (nonVoting.join() === this.#nonVoting) return
     this.#nonVoting = nonVoting.join()
     epochs.driver.setNonVoting(nonVoting)
@@ -142,6 +142,8 @@ export class Mutes implements ReplicaObserver {
     }
     this.#mutes = mutes
     await epochs.settledDriver()
+    // An idle core still holds the list from its start, when nobody voted, and would skip the mute.
+    this.#compareWithLinks()
     this.#apply([mute])
     const signer = this.#indexOf(publicKey)
     options.log.warn(
