@@ -8,6 +8,7 @@ import { RootShares } from '../../../src/lib/core/shares/root-shares.js'
 import { distantCluster } from '../distant-cluster.js'
 import { BUSY_KEYS, LoadedCluster } from '../loaded-cluster.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
+import { attackSelectively, type SelectiveAttack } from './slow-roots.js'
 
 const [ROOT, WAITER, OBSERVER, ATTACKER] = [0, 1, 2, 3]
 
@@ -17,7 +18,10 @@ function voteLate(load: LoadedCluster, lateMs: number): void {
   const { voter } = present(cluster.signers[ATTACKER], 'the attacker').components
   const withVerdict = voter.withVerdict.bind(voter)
   voter.withVerdict = (batch, view) =>
-    withVerdict(batch, view && batch.initiator === ROOT ? { ...view, pending: [...view.pending, 'f'.repeat(64)] } : view)
+    withVerdict(
+      batch,
+      view && batch.initiator === ROOT ? { ...view, pending: [...view.pending, 'f'.repeat(64)] } : view,
+    )
   const late: { at: number; message: Message }[] = []
   cluster.delay = ({ at, from, to, message }) => {
     if (from !== ATTACKER || (to === ROOT && message.type !== 'vote')) return hopMs
@@ -45,6 +49,32 @@ test('a voter that is always almost too late gets no root signer held back', () 
   }
 })
 
+/** Returns what an attack leaves of the throughput, and for what part of the time the root signer is held back. */
+function outcomeOf(plan: SelectiveAttack, seconds: number): { left: number; heldBack: number } {
+  const load = new LoadedCluster({ hopMs: 50, attackers: 1 })
+  load.addClients(ROOT, 8)
+  load.run(500)
+  const healthy = load.run(1500)
+  attackSelectively(load, plan)
+  load.run(4000)
+  const outcome = { left: 0, heldBack: 0 }
+  for (let i = 0; i < 4 * seconds; i++) {
+    outcome.left += load.run(250) / healthy / (4 * seconds)
+    outcome.heldBack += Number(load.heldBack().includes(ROOT)) / (4 * seconds)
+  }
+  return outcome
+}
+
+test('DEBT-8: overlapping batches on the slow path leave a fifth, although none of them is late', () => {
+  const { left, heldBack } = outcomeOf({ holdHops: 8, everyHops: 4 }, 6)
+  assert.ok(left >= 0.2 && heldBack === 0, JSON.stringify({ left, heldBack }))
+})
+
+test('DEBT-9, DEBT-10: batches that are hidden from one signer after the other leave a fifth', () => {
+  const { left, heldBack } = outcomeOf({ holdHops: 14, hides: true }, 20)
+  assert.ok(left >= 0.2 && heldBack < 0.2, JSON.stringify({ left, heldBack }))
+})
+
 test('LOCK-13: a large batch waits for its last vote no longer than the quorum took, or than a small one', () => {
   const cluster = distantCluster(4, { delay: () => 1 })
   cluster.delay = ({ from, message }) => (from === ATTACKER && message.type === 'vote' ? 800 : 1)
@@ -58,7 +88,9 @@ test('LOCK-13: a large batch waits for its last vote no longer than the quorum t
 function clusterWithShares() {
   const shares = new RootShares()
   const rootShares = [undefined, undefined, shares]
-  const cluster = new SmallCluster({ n: 4, tolerance: '1/3', fanout: 4, priority: 'epoch', rootShares })
+  // After an early recovery, its coordinator would answer for the wait.
+  const rules = { shortWaits: false }
+  const cluster = new SmallCluster({ n: 4, tolerance: '1/3', fanout: 4, priority: 'epoch', rootShares, rules })
   const { journal } = present(cluster.signers[OBSERVER], 'the observer')
   const heldUpMs = () => shares.usageOf(journal, ROOT, cluster.now).holdUpMs
   return { cluster, heldUpMs }

@@ -1,8 +1,11 @@
 /** Byzantine root signers that break no rule, and only make the others wait for their batches. */
 import { present } from '../../../src/lib/base/errors.js'
 import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
+import { timeoutDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
+import { MAX_DEBT_MS } from '../../../src/lib/core/shares/hold-up-debts.js'
 import { BUSY_KEYS, type LoadedCluster } from '../loaded-cluster.js'
+import { FAKE } from '../small-cluster.js'
 
 /** These would show the others that a batch is decided. */
 const WITHHELD: ReadonlySet<Message['type']> = new Set(['sync', 'page', 'have', 'heard', 'certified'])
@@ -75,4 +78,60 @@ function forceSlowPath({ cluster }: LoadedCluster, root: number): void {
       batch,
       view && batch.initiator === root ? { ...view, pending: [...view.pending, 'f'.repeat(64)] } : view,
     )
+}
+
+export interface SelectiveAttack {
+  /** How many hops after its proposal a batch is decided. */
+  holdHops: number
+  /** How many hops after a proposal the next one follows. By default it follows the decision. */
+  everyHops?: number
+  /** Whether the batches are hidden from signer 1 or 2, whichever has charged the attacker more. */
+  hides?: boolean
+}
+
+/**
+ * Makes the last of four signers withhold its votes, and keep its own batches on the slow path. Those
+ * postpone the votes and hold back the proposals of the signers that see them.
+ */
+export function attackSelectively(load: LoadedCluster, { holdHops, everyHops, hides }: SelectiveAttack): void {
+  const { cluster, hopMs } = load
+  const root = present(load.attackers[0], 'an attacker')
+  const { journal, components } = present(cluster.signers[root], 'an attacker')
+  const isOwn = (batchId = '') => journal.get(batchId)?.batch.initiator === root
+  const late: { at: number; to: number; message: Message }[] = []
+  const proposedAt = new Map<string | undefined, number>()
+  let hidden: number | undefined
+  let latestAt = Number.NEGATIVE_INFINITY
+  if (!everyHops) forceSlowPath(load, root)
+  cluster.delay = ({ at, from, to, message }) => {
+    if (from !== root || message.type === 'heads') return hopMs
+    const batchId = batchIdOf(message)
+    if (!isOwn(batchId)) return undefined
+    if (message.type === 'propose') proposedAt.set(batchId, at)
+    if (message.type === 'certificate')
+      late.push({ at: (proposedAt.get(batchId) ?? at) + holdHops * hopMs, to, message })
+    return to !== hidden && ['propose', 'order', 'lock', 'timeout'].includes(message.type) ? hopMs : undefined
+  }
+  load.scripts.add(() => {
+    for (const one of late.splice(0))
+      if (one.at > cluster.now) late.push(one)
+      else cluster.inject(root, one.to, one.message)
+    const undecided = [...journal.undecided].filter((batchId) => isOwn(batchId)).length
+    if (everyHops ? cluster.now < latestAt + everyHops * hopMs || undecided >= 4 : late.length + undecided > 0) return
+    const [first = 0, second = 0] = [1, 2].map((at) => load.usageOf(root, at).debtMs)
+    if (Math.min(first, second) > MAX_DEBT_MS) return
+    if (hides) hidden = first <= second ? 2 : 1
+    latestAt = cluster.now
+    cluster.submitAll(root, [])
+    components.proposer.propose({ transactions: [load.transaction(BUSY_KEYS)] })
+    cluster.submitAll(root, [])
+    const batchId = present([...journal.undecided].at(-1), 'the new batch')
+    // One signer's TIMEOUT takes a batch off the fast path, and only the clients' signer needs to get it.
+    const signature = FAKE.bls.sign(
+      present(cluster.keys[root], 'keys').bls,
+      timeoutDigest(cluster.manifest, batchId, 1),
+    )
+    if (everyHops)
+      late.push({ at: cluster.now + hopMs + 1, to: 0, message: { type: 'timeout', batchId, ballot: 1, signature } })
+  })
 }
