@@ -91,12 +91,12 @@ const SERVICE: Record<string, Traffic> = {
 }
 
 const CUSTOMERS: Record<string, Traffic> = {
-  "orders with `deps: 'auto'`": { operation: 'order with a key search', isCustomer: true },
+  "varied orders with `deps: 'auto'`": { operation: 'order with a key search', isCustomer: true },
   'reads of an unchanged account': { operation: 'read', isCustomer: true },
 }
 
-const shopSides = (rows: Record<string, Traffic>): Side[] =>
-  Object.entries(rows).map(([label, traffic]) => variantOf(FOUR, label, { shop: 'by-hand.ts', traffic }))
+const shopSides = (rows: Record<string, Traffic>, shop = 'by-hand.ts'): Side[] =>
+  Object.entries(rows).map(([label, traffic]) => variantOf(FOUR, label, { shop, traffic }))
 
 export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigners, largeSigners }: Method): Load[] {
   const append = '--pack 1 --machine append'
@@ -113,7 +113,13 @@ export function loadsOf({ sustainedSeconds, seconds, latencySeconds, mediumSigne
       ...{ name: 'service', title: 'The shop', type: 'service', cluster: '--pack 1 --retention 1d' },
       sides: shopSides(SERVICE),
     },
-    { name: 'customers', title: 'Customers', type: 'customers', cluster: '', sides: shopSides(CUSTOMERS) },
+    {
+      name: 'customers',
+      title: 'Customers',
+      type: 'customers',
+      cluster: '',
+      sides: shopSides(CUSTOMERS, 'with-articles.ts'),
+    },
     {
       ...{ name: 'append', title: '`append`, sustained', type: 'throughput', cluster: append },
       measure: sustainedSeconds,

@@ -6,7 +6,7 @@ import { build } from 'esbuild'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import type { Account, Settings } from './shop/shop.js'
-import { secretKeys } from './shop/workload.mjs'
+import { ARTICLES, PRICE, secretKeys } from './shop/workload.mjs'
 
 const pathOf = (name: string) => fileURLToPath(new URL(`shop/${name}`, import.meta.url))
 
@@ -30,6 +30,7 @@ export async function shopClusterFlags(entry: string, folder: string, { hasUsers
     { owner: toHex(nodeEd25519.publicKey(key)), name: `Customer ${i}`, region: 'europe', balance: 1e12 },
   ])
   const grants = hasUsers ? accounts.map(([key, { owner }]) => [`musig:reader:${owner}`, [key]]) : []
-  writeFileSync(values, JSON.stringify({ settings, ...Object.fromEntries([...accounts, ...grants]) }))
+  const articles = hasUsers ? Array.from({ length: ARTICLES }, (_, i) => [`article:item-${i}`, PRICE]) : []
+  writeFileSync(values, JSON.stringify({ settings, ...Object.fromEntries([...accounts, ...grants, ...articles]) }))
   return ['--machine', machine, '--initial-values', values]
 }

@@ -6,7 +6,7 @@ export type Settings = { feePercent: number; currency: string; openRegions: stri
 export type Account = { owner: string; name: string; region: string; balance: number }
 type History = { count: number; spent: number; note: string; latest: { item: string; total: number; timeMs: number }[] }
 
-const orderIn = ({ payload }: Transaction): Order => JSON.parse(new TextDecoder().decode(payload))
+export const orderIn = ({ payload }: Transaction): Order => JSON.parse(new TextDecoder().decode(payload))
 
 export function checkWith(isValid: (order: Order) => boolean) {
   return (transaction: Transaction): string | undefined => {
@@ -17,8 +17,17 @@ export function checkWith(isValid: (order: Order) => boolean) {
   }
 }
 
-export function apply(transaction: Transaction, state: KeyedState, { timeMs = 0 }: Position): Receipt {
-  const { customer, item, quantity, price, note } = orderIn(transaction)
+export function apply(transaction: Transaction, state: KeyedState, position: Position): Receipt {
+  return placeOrder(orderIn(transaction), transaction, state, position)
+}
+
+export function placeOrder(
+  order: Order,
+  transaction: Transaction,
+  state: KeyedState,
+  { timeMs = 0 }: Position,
+): Receipt {
+  const { customer, item, quantity, price, note } = order
   const account = state.get(`account:${customer}`) as Account | undefined
   const signedBy = (transaction.client as Uint8Array & { toHex(): string }).toHex()
   if (account?.owner !== signedBy) return { ok: false, reason: `you do not own the account ${customer}` }
