@@ -77,8 +77,9 @@ async function serveOthersDuring(way: Way): Promise<void> {
         const { status } = await passerBy.ask({ target: `/api/query?path=lot:vase&timeoutMs=${timeoutMs}` }, identity)
         if (status === 200) behind.push((visitor.counts[200] ?? 0) - before)
       }
-      // The least of three, because the worker goes on while this process pauses.
-      assert.ok(Math.min(...behind) < GREEDY_REQUESTS / 4, `queries waited for ${behind} slow calls`)
+      // The least of three, because the worker goes on while this process pauses. Each step of a
+      // query waits for the calls that the worker already has, but never for the visitor's backlog.
+      assert.ok(Math.min(...behind) < GREEDY_REQUESTS / 2, `queries waited for ${behind} slow calls`)
     }
     await Promise.all([useShop(shop.operator, 'x'.repeat(100_000)), useShop(customer), useShop(newcomer)])
     assert.not(400 in visitor.counts || 401 in visitor.counts || 500 in visitor.counts, JSON.stringify(visitor.counts))
