@@ -16,7 +16,7 @@ import type { NodeFaultReport } from './fault-reports.js'
 import { orderWarnings } from './order-divergence.js'
 import { overdueBatchLines, overdueLines } from './stall.js'
 import { divergedWarnings, engineWarnings, machineWarnings } from './state-machine-warnings.js'
-import { liftAdvice, nonVotingWarnings } from './warn-about-non-participating-nodes.js'
+import { isMuted, liftAdvice, nonVotingWarnings } from './warn-about-non-participating-nodes.js'
 
 type Tone = 'good' | 'warn' | 'bad'
 
@@ -78,15 +78,12 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
   const groups = groupsOf(links)
   const counts = current.flatMap(({ executed }) => executed ?? []).sort((a, b) => a - b)
   const usual = counts[counts.length >> 1] ?? 0
-  // A Byzantine signer could otherwise have any signer that waits for a quorum called ignored.
-  const isMuted = (index: number) =>
-    current.filter(({ ignoring }) => ignoring?.includes(index)).length > status.syncByzantineBound
   const conditionOf = ({ index, state, lie: strategy, executed, overdueBatch }: SignerStatus) => {
     if (faults.evidence.some((proof) => proof.signers.includes(index))) return 'provably faulty'
     // The largest group is only waiting for the signers that are cut off from it.
     if (['no quorum', 'partitioned'].includes(state) && groups.length > 1)
       return groups[0]?.includes(index) ? WAITING : 'partitioned'
-    if (state === 'no quorum' && isMuted(index)) return 'ignored'
+    if (state === 'no quorum' && isMuted(current, index, status.syncByzantineBound)) return 'ignored'
     if (overdueBatch && (state === 'ready' || state === 'behind')) return 'waiting for a batch'
     if (state !== 'ready') return state === 'no quorum' ? WAITING : stateName(state)
     return strategy !== null ? 'Byzantine' : usual - (executed ?? usual) > BEHIND_BATCHES ? 'behind' : 'ready'

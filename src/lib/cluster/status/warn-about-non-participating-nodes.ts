@@ -12,7 +12,7 @@ import type { ClusterStatus, SignerStatus } from './collect-status.js'
  * these signers are described.
  */
 export function nonVotingWarnings(
-  { cluster, signers, peers, ready }: ClusterStatus,
+  { cluster, signers, peers, ready, syncByzantineBound }: ClusterStatus,
   among?: readonly number[],
 ): string[] {
   const accept = (index: number, what: string, flags: string) =>
@@ -22,6 +22,14 @@ export function nonVotingWarnings(
   const acceptLoss = (index: number) => accept(index, 'the loss', '--accept-lost-history')
   const acceptRisk = (index: number) => accept(index, 'the risk of a fork', '--accept-lost-history --accept-fork-risk')
   const lift = ready ? undefined : liftAdvice({ cluster, signers })
+  const wayOut = (index: number) => {
+    const lastResort = `bring them back, or else ${acceptRisk(index)}`
+    if (!lift) return lastResort
+    // A Byzantine signer could otherwise hide the last resort, by claiming an order that nobody gave.
+    return signers.some((signer) => isMuted(signers, signer.index, syncByzantineBound))
+      ? lift
+      : `${lift}; if that does not help, ${lastResort}`
+  }
   const paused = [
     ...signers.flatMap(({ index, state }) => (state === 'paused' ? [String(index)] : [])),
     ...peers.flatMap(({ index, state }) => (state === 'paused' ? [`peer:${index}`] : [])),
@@ -30,7 +38,7 @@ export function nonVotingWarnings(
   const others = signers.flatMap(({ index, state, returning: recovery, limits }) => {
     if (among?.includes(index) === false) return []
     if (state === 'returns' && (recovery?.stage === 'epoch-check' || recovery?.stage === 'next-epoch')) {
-      const stalled = `but too few others are voting to end this one; ${lift ?? `bring them back, or else ${acceptRisk(index)}`}`
+      const stalled = `but too few others are voting to end this one; ${wayOut(index)}`
       const unconfirmed = recovery.awaits.length > 0 ? ` (not yet confirmed by: ${recovery.awaits.join(', ')})` : ''
       const running =
         recovery.stage === 'epoch-check'
@@ -76,6 +84,12 @@ export function liftAdvice({ cluster, signers }: Pick<ClusterStatus, 'cluster' |
   const own = isRemoteCluster({ signers }) ? ' --at YOUR-SIGNER --token-file ITS-TOKEN' : ''
   const commands = muted.map((signer) => `musig cluster ignore ${signer} --lift${own}${clusterFlagSuffix(cluster)}`)
   return `first lift the order to ignore signer ${muted.join(' and signer ')}: ${commands.join(' and ')}`
+}
+
+/** Whether so many current signers report an order to ignore this one that one of them is honest. */
+export function isMuted(signers: readonly SignerStatus[], index: number, byzantineBound: number): boolean {
+  const current = signers.filter(({ evictedIn, seat }) => evictedIn === null && seat !== null)
+  return current.filter(({ ignoring }) => ignoring?.includes(index)).length > byzantineBound
 }
 
 /** Whether a signer has no known process, locally or on a remote machine. */
