@@ -2,6 +2,7 @@
 import type { Id } from '../../src/lib/base/bytes.js'
 import { present } from '../../src/lib/base/errors.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
+import { deploymentTiming } from '../../src/lib/cluster/default-timeouts.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import type { OrderedBatch } from '../../src/lib/core/ordered-batch.js'
 import { RootShares, type RootUsage } from '../../src/lib/core/shares/root-shares.js'
@@ -16,6 +17,8 @@ export interface LoadedClusterOptions {
   /** The number of signers, from the last one down, that run without shares. */
   attackers?: number
   hasShares?: boolean
+  /** The value of `manifest create --distance`, which sets the timeouts and delays nothing. */
+  distanceMs?: number
 }
 
 /** A state machine that applies one transaction at a time, in the order of the log. */
@@ -59,20 +62,24 @@ export class LoadedCluster {
   readonly hopMs: number
   /** Functions that run after each slice of time. */
   readonly scripts = new Set<() => void>()
+  /** How many writes the clients of each root signer have finished. */
+  readonly finishedAt: number[]
   readonly #shares: (RootShares | undefined)[]
   readonly #writes = new Map<Id, { receipts: number; onDone: () => void }>()
   readonly #random = new SeededRandom('clients')
   #finished = 0
 
-  constructor({ n = 4, hopMs = 20, attackers = 0, hasShares = true }: LoadedClusterOptions = {}) {
+  constructor({ n = 4, hopMs = 20, attackers = 0, hasShares = true, distanceMs }: LoadedClusterOptions = {}) {
     const all = [...Array(n).keys()]
     this.hopMs = hopMs
+    this.finishedAt = all.map(() => 0)
     this.honest = all.slice(0, n - attackers)
     this.attackers = all.slice(n - attackers)
     this.#shares = all.map((signer) => (hasShares && this.honest.includes(signer) ? new RootShares() : undefined))
     this.machines = this.honest.map((signer) => new SerialMachine(this.#shares[signer], (id) => this.#onReceipt(id)))
     const settings = { n, tolerance: '1/3', timeBoundMs: 10_000, fanout: n, priority: 'epoch' } as const
-    this.cluster = new SmallCluster({ ...settings, rootShares: this.#shares, delay: () => hopMs })
+    const timing = distanceMs === undefined ? {} : deploymentTiming(distanceMs)
+    this.cluster = new SmallCluster({ ...settings, timing, rootShares: this.#shares, delay: () => hopMs })
   }
 
   transaction(keys: readonly string[], costMs = 0): Transaction {
@@ -97,6 +104,7 @@ export class LoadedCluster {
       this.write(root, transactions, () => {
         dueAt.push(this.cluster.now + 2 * this.hopMs)
         this.#finished++
+        this.finishedAt[root] = (this.finishedAt[root] ?? 0) + 1
       })
     }
     this.scripts.add(submit)

@@ -1,8 +1,10 @@
 // runs in CI
-/** An honest root signer owes nothing for what a Byzantine signer or a missing quorum has caused. */
+/** An honest root signer owes nothing for what a Byzantine signer, a missing quorum or its distance has caused. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
+import { timingFor } from '../../../src/lib/cluster/default-timeouts.js'
+import { configuredDistanceMs } from '../../../src/lib/core/model/configured-distance.js'
 import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
 import { RootShares } from '../../../src/lib/core/shares/root-shares.js'
 import { distantCluster } from '../distant-cluster.js'
@@ -73,6 +75,24 @@ test('DEBT-8: overlapping batches on the slow path leave a fifth, although none 
 test('DEBT-9, DEBT-10: batches that are hidden from one signer after the other leave a fifth', () => {
   const { left, heldBack } = outcomeOf({ holdHops: 14, hides: true }, 20)
   assert.ok(left >= 0.2 && heldBack < 0.2, JSON.stringify({ left, heldBack }))
+})
+
+test('DEBT-1: a signer that is as distant as the manifest says is not held back, and its clients lose nothing', () => {
+  const [distant, distanceMs] = [3, 150]
+  const [without = 0, withShares = 0] = [false, true].map((hasShares) => {
+    const load = new LoadedCluster({ hopMs: 20, distanceMs, hasShares })
+    load.cluster.delay = ({ from, to }) => (from === distant || to === distant ? distanceMs : load.hopMs)
+    for (const root of [ROOT, distant]) load.addClients(root, 4)
+    load.run(6000)
+    if (hasShares) assert.equal(load.heldBack(), [])
+    return load.finishedAt[distant]
+  })
+  assert.ok(without > 0 && withShares >= 0.9 * without, `${withShares} writes instead of ${without}`)
+})
+
+test('DEBT-1: the longer timeouts of many signers on one machine do not count as a distance', () => {
+  for (const n of [4, 31, 256])
+    for (const distanceMs of [0, 150]) assert.is(configuredDistanceMs(timingFor(n, distanceMs)), distanceMs)
 })
 
 test('LOCK-13: a large batch waits for its last vote no longer than the quorum took, or than a small one', () => {
