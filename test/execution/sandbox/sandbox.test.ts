@@ -179,7 +179,8 @@ test('an exceeded budget fails the call, whatever the code catches', () => {
     assert.match(receipt.ok ? 'ok' : receipt.reason, reason, runaway)
     assert.equal(writes, [])
     assert.match(inside.check(transactionOf('', ['check', code])) ?? '', reason)
-    assert.throws(() => query(code), reason)
+    // The error of a query is in no receipt, so advice may follow.
+    assert.throws(() => query(code), new RegExp(`exceeded its budget of \\d+ ${unit}($| with the 1 value)`))
   }
 })
 
