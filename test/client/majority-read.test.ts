@@ -6,6 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
+import { ConnectionFailed } from '../../src/lib/client/connections/http-response.js'
+import { unreachableError } from '../../src/lib/client/connections/retry-policy.js'
 import { readMajorityValue } from '../../src/lib/client/reading/majority-read.js'
 
 const gone = () => Promise.reject(new MusigError('UNREACHABLE', 'gone'))
@@ -119,6 +121,19 @@ test('a signer is not asked again while the others are merely slow', async () =>
   }
   assert.is(await readMajorityValue([0, 1], readFrom, 60_000), 'same')
   assert.equal(asked, [0, 1])
+})
+
+test('while one signer is down, a dropped connection to another does not fail the read', async () => {
+  const asked = [0, 0, 0, 0]
+  const readFrom = async (signer: number) => {
+    const attempt = ++(asked[signer] as number)
+    if (signer === 0 || (signer === 1 && attempt === 1))
+      throw unreachableError(`signer ${signer}`, new ConnectionFailed('connection reset', true), false)
+    return 'value'
+  }
+  const options = { needed: 3, pause: async () => {} }
+  assert.is(await readMajorityValue([0, 1, 2, 3], readFrom, 600_000, options), 'value')
+  assert.ok(Math.max(...asked) <= 3, `the signers were asked ${asked} times`)
 })
 
 test.run()
