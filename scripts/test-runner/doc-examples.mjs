@@ -25,6 +25,8 @@ const [README, INSTALL_HEADING] = ['README.md', '\n## Install']
 const SKIPPED = [
   // A test runs this page and compares its output.
   'docs/protocol/reading-a-certificate.md',
+  // A test runs this page, which needs a browser, a database and edits between its commands.
+  'docs/tutorial.md',
   // This page is generated, and its examples are fragments.
   'docs/reference/library.md',
 ]
