@@ -19,6 +19,8 @@ import type { Senders } from './sender-keys.js'
 export const MAX_RUN_LENGTH = MAX_ORDERED_KEY_SEARCHES
 /** The most bytes of transactions in one search. They are at least twice as large in JSON. */
 const MAX_SEARCH_BYTES = API_LIMITS.bodyBytes / 3
+/** How many more rows are searched than the previous full batch had. */
+const SPARE_ROWS = 4
 
 /** A transaction of the input. */
 export interface Row {
@@ -71,7 +73,9 @@ export class RunPlanner {
       run.push(step)
     }
     const length = Math.max(countIndependent(run), countThatFit(run))
-    this.window = Math.min(MAX_RUN_LENGTH, length === rows.length ? 2 * this.window : 2 * length)
+    // After a full batch, the next one will hold about as many rows.
+    const wanted = length === rows.length ? 2 * this.window : length < run.length ? length + SPARE_ROWS : 2 * length
+    this.window = Math.min(MAX_RUN_LENGTH, wanted)
     return run.slice(0, length)
   }
 
