@@ -78,9 +78,10 @@ export default class ManifestChange extends MusigCommand {
         `Then, with the api.json of the new signer’s deployment: musig cluster connect ${cluster} --manifest ${out} --addresses api.json --token-file FILE`,
       )
     if (proposal.steps.some(isMachineStep)) {
+      const progress = (line: string) => (this.jsonEnabled() ? undefined : this.note(line))
       const fatal = await this.interruptible((signal) =>
         withOperatorAccess(target, signal, (access) =>
-          awaitMachineStep(access, manifest, { timeoutMs: flags.timeout, signal }),
+          awaitMachineStep(access, manifest, { timeoutMs: flags.timeout, signal, progress }),
         ),
       )
       if (fatal.length > 0) throw haltedAgain(fatal, 'musig manifest propose --machine FILE --repair')

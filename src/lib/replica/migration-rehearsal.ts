@@ -37,8 +37,10 @@ interface Upgrade {
   keepsValues?: boolean
 }
 
-/** Receives how many entries a run has made, or how many timers have been tried. */
-export type RehearsalProgress = (count: number, unit?: 'timers') => void
+/** Receives a count and what it counts, such as “timers tried”. Each phase begins at 0. */
+export type RehearsalProgress = (count: number, what: string) => void
+
+export const ENTRIES_COPIED = 'entries copied'
 
 /**
  * Migrates a state twice to the version with this name and file, and tries its timers. Keyed states
@@ -79,12 +81,12 @@ async function rehearseKeyed(
 ): Promise<MigrationResult> {
   const stores: LevelValueStore[] = []
 
-  async function store(groups: EntryGroups) {
+  async function store(groups: EntryGroups, what = ENTRIES_COPIED) {
     let entries = 0
     async function* counted(): AsyncIterable<readonly StoredEntry[]> {
       for await (const group of groups) {
         entries += group.length
-        onProgress(entries)
+        onProgress(entries, what)
         yield group
       }
     }
@@ -97,13 +99,16 @@ async function rehearseKeyed(
     return { values, entries, digest: toHex(values.digest()), ms: Math.round(performance.now() - startedAt) }
   }
 
-  function migrate(old: LevelValueStore, clockShiftMs: number) {
+  function migrate(old: LevelValueStore, run: 1 | 2) {
+    const clockShiftMs = run === 1 ? 0 : CLOCK_SHIFT_MS
     const view = old.view()
     const source = state.type === 'snapshot' ? state : oldStateIn(view, running, old.snapshotBytes)
-    return store(migratedEntries({ ...code, clockShiftMs }, source, old)).finally(() => view.close())
+    const entries = migratedEntries({ ...code, clockShiftMs }, source, old)
+    return store(entries, `entries made in run ${run} of 2`).finally(() => view.close())
   }
 
-  const tryTimers = (values: LevelValueStore) => rehearseTimers(code, values, (tried) => onProgress(tried, 'timers'))
+  const tryTimers = (values: LevelValueStore) =>
+    rehearseTimers(code, values, (tried) => onProgress(tried, 'timers tried'))
 
   try {
     if (keepsValues && state.type === 'entries') {
@@ -113,8 +118,8 @@ async function rehearseKeyed(
       return { ...kept, timers: await tryTimers(values) }
     }
     const { values: old } = await store(state.type === 'entries' ? state.entries : [])
-    const { values, ...first } = await migrate(old, 0)
-    const second = await migrate(old, CLOCK_SHIFT_MS)
+    const { values, ...first } = await migrate(old, 1)
+    const second = await migrate(old, 2)
     if (first.digest === second.digest)
       return { ...first, changes: await compareStates(old, values), timers: await tryTimers(values) }
     const [example] = (await compareStates(values, second.values)).examples

@@ -10,7 +10,7 @@ import type { StoredEntry } from '../../machines/keyed-state-machine.js'
 import { toStoredText } from '../../machines/stored-values.js'
 import { AppFile, type StartMachine } from './app-file.js'
 
-/** Passes on a state that the code would take over unchanged, and throws `BAD_INPUT` at its end. */
+/** Passes on a state that the code would take over unchanged, and throws `BAD_INPUT` at a difference. */
 export async function* checkingLayout(
   code: MachineCode,
   groups: AsyncIterable<readonly StoredEntry[]>,
@@ -22,6 +22,7 @@ export async function* checkingLayout(
     const comparison = new LayoutComparison(app)
     for await (const group of groups) {
       for (const [key, text] of group) comparison.add(key, text)
+      if (comparison.hasEarlyDifference) break
       yield group
     }
     const { difference } = comparison
@@ -45,6 +46,11 @@ class LayoutComparison {
   #difference: string | undefined
 
   constructor(private readonly app: AppFile) {}
+
+  /** Whether a difference is certain before all entries have been added. */
+  get hasEarlyDifference(): boolean {
+    return this.#difference !== undefined
+  }
 
   /** The first difference that was found. */
   get difference(): string | undefined {

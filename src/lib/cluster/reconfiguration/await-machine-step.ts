@@ -13,13 +13,18 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { confirmedFatalTransactions } from './check-machine-step.js'
 import { type ClusterAccess, isVoting, type Report, surveyCluster } from './probe-signers.js'
 
-const POLL_MS = 200
+/** The first polls are frequent. Later ones would take processor time from a long migration. */
+const POLL_MS = { first: 200, later: 1000 }
+/** The interval between two progress lines. Polls slow down after the first. */
+const PROGRESS_MS = 10_000
 /** How long the slower signers are awaited once most signers have finished. */
 const STRAGGLER_MS = 5000
 
 export interface AwaitOptions {
   timeoutMs: number
   signal: AbortSignal
+  /** Receives a line from time to time during a long migration. */
+  progress?(line: string): void
 }
 
 /**
@@ -30,10 +35,12 @@ export interface AwaitOptions {
 export async function awaitMachineStep(
   access: ClusterAccess,
   manifest: Manifest,
-  { timeoutMs, signal }: AwaitOptions,
+  { timeoutMs, signal, progress }: AwaitOptions,
 ): Promise<FatalTransaction[]> {
-  let deadline = performance.now() + timeoutMs
-  for (let hasMajority = false; ; await sleep(POLL_MS)) {
+  const startedAt = performance.now()
+  let deadline = startedAt + timeoutMs
+  let reportedAt = startedAt
+  for (let hasMajority = false; ; await sleep(reportedAt === startedAt ? POLL_MS.first : POLL_MS.later)) {
     const survey = await surveyCluster(access, manifest, [], 'machine-upgrade')
     // A signer that has not ordered the step yet still reports the transactions that it lists.
     const reports = survey.reports.filter(({ epoch = 0 }) => epoch >= manifest.epoch)
@@ -56,6 +63,10 @@ export async function awaitMachineStep(
         `epoch ${manifest.epoch} has begun with the new state machine, but only ${done} of ${survey.accessible} signers have finished the change; do not repeat this command, and follow the signers with: musig cluster status`,
         { isMaybe: true },
       )
+    if (performance.now() - reportedAt < PROGRESS_MS) continue
+    reportedAt = performance.now()
+    const seconds = Math.round((reportedAt - startedAt) / 1000)
+    progress?.(`  ${done} of ${survey.accessible} signers have finished after ${seconds} s`)
   }
 }
 
