@@ -25,7 +25,7 @@ export type Booking = Period & {
 /** A key has at most 128 bytes, and a transaction at most 64 keys, so this keeps ten short words. */
 function wordsOf(title: string): string[] {
   const words = title.toLowerCase().match(/[\p{L}\p{N}]{2,}/gu) ?? []
-  return words.slice(0, 10).map((word) => [...word].slice(0, 16).join(''))
+  return words.slice(0, 10).map((word) => (word.length > 16 ? [...word].slice(0, 16).join('') : word))
 }
 
 export const shops = table('shop', (shop: Shop) => ['private', shop.name])
