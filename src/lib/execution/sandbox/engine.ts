@@ -43,7 +43,11 @@ const LOAD_ADVICE = {
 /** An exception that the application did not catch. */
 export class ApplicationError extends Error {
   constructor(name: string, message: string, frames: string) {
+    // The host's frames are replaced below, and collecting them costs half as much as a whole call.
+    const { stackTraceLimit } = Error
+    Error.stackTraceLimit = 0
     super(message)
+    Error.stackTraceLimit = stackTraceLimit
     this.name = name
     setFrames(this, frames)
   }
