@@ -1,6 +1,6 @@
 /**
  * Notices hidden data in the names of keys. A sender sees the names of all keys that its transaction
- * uses, so an index on a secret shows it to whoever changes or deletes the row.
+ * uses, so an index on a secret shows it to any sender who changes or deletes the row.
  */
 import { collectionOf } from '../app/keys.js'
 import { TIMER_PREFIX } from '../machines/timers.js'

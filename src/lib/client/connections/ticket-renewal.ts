@@ -3,7 +3,7 @@
  *
  * A renewal starts in the state `unused`. Each call of `fetchTicket` moves it to `fetching`, and
  * from there to `issued`, `signed-out` or `outage`. In the last two states, the next call has to
- * wait for a pause, and whoever needs a ticket meanwhile gets the error of the last call.
+ * wait for a pause, and a request that needs a ticket meanwhile gets the error of the last call.
  *
  * All times are of `Date.now()`, which goes on while a device sleeps.
  */

@@ -13,7 +13,7 @@ import { formatNote, LinesDigest, replaceLines } from './progress-notes.js'
 
 /**
  * The file is written again once its notes exceed its lines by `spare` bytes, or reach `max` bytes.
- * Whoever writes or reads the file keeps its notes in memory.
+ * The second limit bounds memory, because a process that writes or reads the file holds all notes.
  */
 const NOTE_BYTES = { spare: 1024 * 1024, max: 16 * 1024 * 1024 }
 
