@@ -12,6 +12,7 @@ const pages = [
   'examples/README.md',
   'examples/front-running.md',
   'examples/python/README.md',
+  'scripts/benchmarks/README.md',
   'scripts/fault-tests/README.md',
   'CHANGELOG.md',
   'CONTRIBUTING.md',

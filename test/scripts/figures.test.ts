@@ -2,43 +2,52 @@
 import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { loadsOf, METHOD } from '../../scripts/benchmarks/figures/loads.js'
+import { LOADS, type LoadName, METHOD } from '../../scripts/benchmarks/figures/loads.js'
+import { describeSetups } from '../../scripts/benchmarks/figures/setup.js'
 import { withFigures } from '../../scripts/benchmarks/figures/tables.js'
-import type { Result } from '../../scripts/benchmarks/figures/turns.js'
+import { sectionOf, withSection } from '../../scripts/benchmarks/markdown.js'
 
 const page = readFileSync(new URL('../../docs/performance.md', import.meta.url), 'utf8')
-const loads = loadsOf(METHOD)
-const runsOf = (...figures: number[]) => figures.map((figure) => ({ figure, nodesCpuMs: 0.08 }))
-const result: Result = [
-  { label: 'musig', runs: runsOf(3000, 1000, 2000), hasFailed: false },
-  { label: 'etcd', runs: runsOf(1000, 4000, 500), hasFailed: false },
-  { label: 'fair order', runs: [{ figure: 1500, unsuccessful: 7 }], hasFailed: true },
-]
-const written = withFigures(page, { marker: 'setup', setup: 'first setup', loads }, new Map([['append', result]]))
+const runsOf = (...rates: number[]) => rates.map((perSecond) => ({ perSecond, latencyMs: 20, nodesCpuMs: 0.08 }))
 
-test('a row has the median, the range, and the ratio of the medians', () => {
-  assert.match(written, '| **musig** | 2,000 (1,000–3,000) |  | 80 |')
-  assert.match(written, '| etcd | 1,000 (500–4,000) | 2.00 | 80 |')
+/** Writes a table with one row, as a run on this version of Node would. */
+function write(text: string, name: LoadName, node: string, ...rates: number[]): string {
+  const result = [{ label: 'orders', runs: runsOf(...rates), hasFailed: false }]
+  return withFigures(text, name, { result, setup: `Measured with Node ${node}.`, node })
+}
+
+test('a row has the median and the range', () => {
+  const written = write(page, 'etcd', '20.1.0', 3000, 1000, 2000)
+  assert.match(written, '| orders | 2,000 (1,000–3,000) | 80 |  |  | 20 (20–20) |')
 })
 
-test('the page shows failures and missing loads', () => {
-  assert.match(written, '| fair order; failed in turn 2; unsuccessful transactions: 7 |')
-  assert.match(written, '| Four conflicts, n = 127 | not measured |')
+test('the page shows failures', () => {
+  const result = [{ label: 'musig', runs: [{ perSecond: 15, latencyMs: 20, unsuccessful: 7 }], hasFailed: true }]
+  const written = withFigures(page, 'etcd', { result, setup: '', node: '20.1.0' })
+  assert.match(written, '| musig; failed in turn 2; unsuccessful transactions: 7 |')
 })
 
-test('no figure of another setup remains', () => {
-  const rewrite = (text: string) => withFigures(text, { marker: 'setup', setup: 'second setup', loads }, new Map())
-  assert.is(rewrite(written), rewrite(page))
-  assert.throws(() => rewrite('# Performance'), /the page has no <!-- setup: begin -->/)
+test('a run changes only its own table, and leaves no figure of another setup there', () => {
+  for (const { name } of LOADS)
+    assert.is(withSection(write(page, name, '20.1.0', 500), name, sectionOf(page, name)), page)
+  const earlier = write(page, 'application', '24.1.0', 700)
+  assert.is(write(earlier, 'application', '20.1.0', 500), write(page, 'application', '20.1.0', 500))
+  assert.throws(() => write('# Performance', 'etcd', '20.1.0', 500), /the page has no <!-- etcd: begin -->/)
 })
 
-test('the application has its own setup, and leaves the other figures as they are', () => {
-  const part = { marker: 'application setup', setup: 'later setup', loads: loads.slice(0, 1) }
-  const series = { label: 'by hand', runs: [{ figure: 500, coldPerSecond: 300 }], hasFailed: false }
-  const rewritten = withFigures(written, part, new Map([['application', [series]]]))
-  assert.match(rewritten, '| by hand | 300 (300–300) | 500 (500–500) |')
-  assert.match(rewritten, 'later setup')
-  assert.ok(rewritten.endsWith(written.slice(written.indexOf('<!-- setup: begin -->'))))
+test('each major version of Node replaces only its own rows of the customers', () => {
+  let text = withSection(page, 'customers', '| Node 24 | not measured |  |  |')
+  text = write(text, 'customers', '20.1.0', 100)
+  text = write(text, 'customers', '24.1.0', 300)
+  text = write(text, 'customers', '20.2.0', 200)
+  assert.equal(sectionOf(text, 'customers').split('\n').slice(2), [
+    '| Node 20 | orders | 200 (200–200) | 20 |',
+    '| Node 24 | orders | 300 (300–300) | 20 |',
+    '',
+    '- Measured with Node 20.2.0.',
+    '- Measured with Node 24.1.0.',
+  ])
+  assert.match(describeSetups(METHOD).customers, `Node ${process.versions.node}`)
 })
 
 test.run()

@@ -26,9 +26,6 @@ export class TemporaryCluster {
   #commands: Promise<unknown> = Promise.resolve()
   #keptDown: number | undefined
 
-  /** `bin` is the command line that controls the cluster, which may be another release's. */
-  constructor(private readonly bin = BIN) {}
-
   get folder(): ClusterFolder {
     return new ClusterFolder(this.home, this.cluster)
   }
@@ -59,17 +56,12 @@ export class TemporaryCluster {
 
   /** Runs `cluster status`. Rejects unless the cluster is ready and its nodes agree. */
   async status(args: readonly string[] = []): Promise<void> {
-    await this.#runSequentially(() => musig(this.bin, this.home, ['cluster', 'status', ...args]))
+    await this.#runSequentially(() => musig(this.home, ['cluster', 'status', ...args]))
   }
 
   /** Measures the cluster with `musig bench`. */
   async bench(args: readonly string[]): Promise<BenchResult> {
-    return JSON.parse(await this.#runSequentially(() => musig(this.bin, this.home, ['bench', ...args, '--json'])))
-  }
-
-  /** Runs `tx submit`. */
-  submit(args: readonly string[]): Promise<void> {
-    return this.#musig(['tx', 'submit', ...args])
+    return JSON.parse(await this.#runSequentially(() => musig(this.home, ['bench', ...args, '--json'])))
   }
 
   /** Kills a signer's process. */
@@ -150,7 +142,7 @@ export class TemporaryCluster {
   }
 
   async #musig(args: readonly string[]): Promise<void> {
-    await this.#runSequentially(() => musig(this.bin, this.home, [...args, '--json']))
+    await this.#runSequentially(() => musig(this.home, [...args, '--json']))
   }
 
   /** Runs one command at a time, because each needs the result of the one before. */
@@ -162,10 +154,10 @@ export class TemporaryCluster {
 }
 
 /** Runs a command, and returns its standard output. */
-async function musig(bin: string, home: string, args: readonly string[]): Promise<string> {
+async function musig(home: string, args: readonly string[]): Promise<string> {
   // The command gets its own process group, so that Ctrl-C reaches only this script, which then
   // stops the cluster.
-  const child = spawn(process.execPath, [bin, ...args], {
+  const child = spawn(process.execPath, [BIN, ...args], {
     env: { ...process.env, MUSIG_HOME: home },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
