@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 240 s
 /** Runs of the sweep `staying`, and controls that show that its deadlines can fail. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -19,6 +20,7 @@ for (const [seed, attack] of [
   [UNKNOWN_ATTACK, 'an unknown attack'],
   [COSTLY_BATCHES, 'private and costly batches'],
   [SLOW_ROOT_SIGNER, 'a root signer that sends each step late'],
+  [15_106_039_842, 'a slow root signer in a deep tree, whose seed would also lower the shares'],
   [10_000_000_029, 'a fence, until the operators ignore its author'],
 ] as const)
   test(`a write and the attacker’s replacement finish despite ${attack}`, async () => {

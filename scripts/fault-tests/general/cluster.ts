@@ -57,6 +57,8 @@ export interface Cluster {
   inject(from: number, to: number, message: Message): void
   /** Adds a client that submits a transaction until it is executed. Returns its id. */
   submit(host: number, keys: string[]): Id
+  /** Gives a Byzantine signer transactions of its own, which no client submits again elsewhere. */
+  submitOwn(host: number, keys: string[], count: number): void
   /** Makes the clients resubmit only to honest signers from now on. */
   avoidByzantineSigners(): void
   /** Adds an operator who repeats a step until it succeeds. `host` is the signer that leaves. */

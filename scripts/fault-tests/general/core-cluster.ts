@@ -11,7 +11,7 @@ import { END_EPOCH_AFTER_LOSS } from '../../../src/lib/core/membership/renewal-a
 import { rankOf } from '../../../src/lib/core/model/certificate.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
-import { transactionId } from '../../../src/lib/core/model/transaction.js'
+import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { RootShares } from '../../../src/lib/core/shares/root-shares.js'
 import { Signer } from '../../../src/lib/core/signer.js'
 import { chooseByzantineSigners } from '../../../src/lib/simulator/choose-byzantine-signers.js'
@@ -212,12 +212,23 @@ class CoreCluster implements Cluster {
     if (from !== to) hosts[to]?.deliver({ type: 'message', from, message })
   }
 
-  submit(signer: number, deps: string[]): Id {
+  #newTransaction(deps: string[]): Transaction {
     const [payload, nonce] = [this.#dice.bytes(24), this.#dice.bytes(16)]
-    const transaction = { deps, payload, client: null, nonce, expiry: null, signature: null }
+    return { deps, payload, client: null, nonce, expiry: null, signature: null }
+  }
+
+  submit(signer: number, deps: string[]): Id {
+    const transaction = this.#newTransaction(deps)
     const txId = transactionId(this.manifest.clusterId, transaction)
     this.world.clients.add({ transaction, txId, atMs: this.timeline.now, after: null, signer })
     return txId
+  }
+
+  submitOwn(host: number, deps: string[], count: number): void {
+    const { clients, hosts } = this.world
+    const requests = Array.from({ length: count }, () => ({ requestId: 0, transaction: this.#newTransaction(deps) }))
+    for (const { transaction } of requests) clients.track(transactionId(this.manifest.clusterId, transaction), deps)
+    hosts[host]?.deliver({ type: 'submit', requests, time: this.unixMs / 1000 })
   }
 
   avoidByzantineSigners(): void {

@@ -52,7 +52,7 @@ export function stayingPlanOf(seed: number) {
 
 /** The bound holds for the real timeouts and limits, so only the shares are lowered. */
 export function stayingVariationOf(seed: number): Variation {
-  const { n, hasMutations, isCostly, isMeasured } = stayingPlanOf(seed)
+  const { n, hasMutations, isCostly, isMeasured, slowStepMs } = stayingPlanOf(seed)
   const broad = variationOf(seed, true, n)
   return {
     ...broad,
@@ -65,7 +65,8 @@ export function stayingVariationOf(seed: number): Variation {
       timeBoundMs: 10_000,
     },
     hasShares: true,
-    ...{ timing: {}, limits: {}, thresholds: isCostly ? { rootShare: 32 } : {} },
+    // The batches of a slow root signer would never fit a lowered share, so its attack would not happen.
+    ...{ timing: {}, limits: {}, thresholds: isCostly && slowStepMs === undefined ? { rootShare: 32 } : {} },
     moves: { ...broad.moves, hasMutations },
   }
 }

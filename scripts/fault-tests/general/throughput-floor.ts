@@ -5,6 +5,7 @@
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { type Cluster, type Observer, type Script, spawn } from './cluster.js'
 import { ATTACKED_KEY } from './stayer.js'
 
@@ -13,8 +14,8 @@ const HEALTHY_MS = 3000
 /** The attackers' first long hold-up is forgiven, so the measurement begins after it. */
 const WARM_UP_MS = 15_000
 const ATTACKED_MS = 40_000
-/** The others wait longer for the steps of a large batch before they take it over. */
-const SLOW_BATCH_SIZE = 256
+/** Less than a hop, so that the clients get no turn between two batches of an attacker. */
+const PROPOSAL_CHECK_MS = 25
 const STEPS: ReadonlySet<Message['type']> = new Set(['order', 'lock', 'certificate'])
 /** These would show the others that a batch is decided. */
 const WITHHELD: ReadonlySet<Message['type']> = new Set(['sync', 'page', 'have', 'heard', 'certified'])
@@ -72,9 +73,10 @@ export class SlowRoots implements Observer {
 
   *run(): Script {
     const { cluster } = this
-    for (const { epoch } = cluster.manifest; cluster.manifest.epoch === epoch; yield this.stepMs / 2)
-      for (const host of cluster.byzantine)
-        if (!this.#hasUndecided(host)) for (let i = 0; i < SLOW_BATCH_SIZE; i++) cluster.submit(host, [ATTACKED_KEY])
+    // The others take a batch over after three measured waits, which grow with its size (WAIT-6).
+    const size = Math.ceil((LIMITS.transactionsPerBatch * this.stepMs) / (2 * cluster.manifest.timing.hopTimeoutMs))
+    for (const { epoch } = cluster.manifest; cluster.manifest.epoch === epoch; yield PROPOSAL_CHECK_MS)
+      for (const host of cluster.byzantine) if (!this.#hasUndecided(host)) cluster.submitOwn(host, [ATTACKED_KEY], size)
   }
 
   #hasUndecided(host: number): boolean {
