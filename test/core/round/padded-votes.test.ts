@@ -1,11 +1,12 @@
 // runs in CI
-/** A root signer keeps padded votes out of the records, as long as it has a quorum without them (ROOT-8). */
+/** Padded votes stay out of the records, as long as the other votes are a quorum (ROOT-8, SELECT-19). */
 import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { coordinatorOf } from '../../../src/lib/core/model/signer-priority.js'
 import { encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
 import { HOP_MS, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
 
@@ -107,6 +108,30 @@ test('if more votes look padded than signers may be faulty, the root signer itse
   pad(cluster, [1, 2], (view) => listing(view, INVENTED.slice(0, 20)))
   const { id } = cluster.propose(ROOT, ['k'])
   assert.ok(cluster.runUntil(() => cluster.sentOf('fetch').length + cluster.sentOf('order', id).length > 0, 2 * HOP_MS))
+})
+
+/** Has a batch decided in ballot 1, and returns the stored bytes. `others` do not coordinate that ballot. */
+function recoveredBytes(padPromises: (cluster: SmallCluster, others: readonly number[]) => void): number {
+  const cluster = clusterOf({ n: 4 })
+  cluster.delay = ({ message }) => (message.type === 'vote' ? undefined : HOP_MS)
+  const { id } = cluster.propose(ROOT, ['k'])
+  const coordinator = coordinatorOf(cluster.manifest, { id, initiator: ROOT }, 1)
+  const others = [1, 2, 3].filter((signer) => signer !== coordinator)
+  padPromises(cluster, others)
+  assert.ok(cluster.settle(id))
+  const codec = recordCodec(cluster.manifest.clusterId)
+  return present(cluster.records[ROOT], 'the records').reduce((sum, one) => sum + encodeRecord(codec, one).length, 0)
+}
+
+test('SELECT-19: a coordinator leaves out the most padded promise, even if an honest one looks padded too', () => {
+  const healthy = recoveredBytes(() => undefined)
+  for (const looksPadded of [false, true]) {
+    const attacked = recoveredBytes((cluster, others) => {
+      pad(cluster, others.slice(1, 2), inventing)
+      if (looksPadded) pad(cluster, others.slice(0, 1), (view) => listing(view, INVENTED.slice(0, 9)))
+    })
+    assert.ok(attacked < 3 * healthy, `${attacked} bytes instead of ${healthy}`)
+  }
 })
 
 test.run()
