@@ -57,7 +57,7 @@ test('costly bursts between cheap batches leave a fifth', () => checkFloor({}, C
 test('two slow root signers of seven leave a fifth', () => checkFloor(TWO_OF_SEVEN, { stepMs: 600 }))
 
 longTest('every delay of the steps and of the votes leaves a fifth', () => {
-  for (const options of [{ hopMs: 5 }, { hopMs: 20 }, { hopMs: 20, ...TWO_OF_SEVEN }])
+  for (const options of [{ hopMs: 5 }, { hopMs: 20 }, { hopMs: 20, distanceMs: 40 }, { hopMs: 20, ...TWO_OF_SEVEN }])
     for (const hops of [1, 2, 3, 4, 6, 12])
       for (const voteMs of [0, 7.5 * options.hopMs, Number.POSITIVE_INFINITY]) {
         const { left } = underAttack(options, { stepMs: hops * options.hopMs, voteMs }, 8000)

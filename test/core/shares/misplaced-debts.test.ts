@@ -52,8 +52,8 @@ test('a voter that is always almost too late gets no root signer held back', () 
 })
 
 /** Returns what an attack leaves of the throughput, and for what part of the time the root signer is held back. */
-function outcomeOf(plan: SelectiveAttack, seconds: number): { left: number; heldBack: number } {
-  const load = new LoadedCluster({ hopMs: 50, attackers: 1 })
+function outcomeOf(plan: SelectiveAttack, seconds: number, distanceMs = 0): { left: number; heldBack: number } {
+  const load = new LoadedCluster({ hopMs: 50, attackers: 1, distanceMs })
   load.addClients(ROOT, 8)
   load.run(500)
   const healthy = load.run(1500)
@@ -69,6 +69,11 @@ function outcomeOf(plan: SelectiveAttack, seconds: number): { left: number; held
 
 test('DEBT-8: overlapping batches on the slow path leave a fifth, although none of them is late', () => {
   const { left, heldBack } = outcomeOf({ holdHops: 8, everyHops: 4 }, 6)
+  assert.ok(left >= 0.2 && heldBack === 0, JSON.stringify({ left, heldBack }))
+})
+
+test('DEBT-8: so do batches that use up a free wait for twice the real distance', () => {
+  const { left, heldBack } = outcomeOf({ holdHops: 16, everyHops: 4 }, 6, 100)
   assert.ok(left >= 0.2 && heldBack === 0, JSON.stringify({ left, heldBack }))
 })
 
