@@ -1,14 +1,19 @@
-/** Stopping the processes of a cluster. */
+/** Starting and stopping the processes of a cluster. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, mkdirSync, mkdtempSync, openSync, renameSync, rmSync } from 'node:fs'
+import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, renameSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
-import { describeProcess, killProcesses, processesOf } from '../../../src/lib/cluster/local/process-control.js'
+import {
+  describeProcess,
+  killProcesses,
+  processesOf,
+  startProcess,
+} from '../../../src/lib/cluster/local/process-control.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 
@@ -35,6 +40,18 @@ test('the port of a process that was killed is free at once, however large it wa
     server.close()
   } finally {
     large.kill('SIGKILL')
+    rmSync(home, { recursive: true, force: true })
+  }
+})
+
+test('a process starts although the folder of the logs was deleted', async () => {
+  const home = mkdtempSync(join(tmpdir(), 'musig-processes-'))
+  const folder = new ClusterFolder(home, 'tidied')
+  try {
+    const log = folder.resolve('logs/0.log')
+    await killProcesses(folder, [await startProcess(folder, '0', log)])
+    assert.ok(existsSync(log))
+  } finally {
     rmSync(home, { recursive: true, force: true })
   }
 })

@@ -5,8 +5,8 @@
  * processes are found.
  */
 import { closeSync, existsSync, fstatSync, openSync, readdirSync, readFileSync } from 'node:fs'
-import { readdir, readFile, readlink, realpath } from 'node:fs/promises'
-import { join } from 'node:path'
+import { mkdir, readdir, readFile, readlink, realpath } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import { SHARED_PROCESS_FLAGS, SINGLE_SIGNER_FLAGS } from '../../system/node-flags.js'
@@ -100,6 +100,8 @@ export async function unpausedProcesses(folder: ClusterFolder): Promise<ClusterP
  */
 export async function startProcess(folder: ClusterFolder, name: string, log: string): Promise<StartedProcess> {
   const { execa } = await import('execa')
+  // Users delete old logs to free space, and some delete their folder too.
+  await mkdir(dirname(log), { recursive: true, mode: 0o700 })
   // The type definitions of execa accept only descriptors up to 9.
   const descriptor = openSync(log, 'a', 0o600) as 9
   try {
