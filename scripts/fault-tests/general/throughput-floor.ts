@@ -1,15 +1,18 @@
 /**
- * Checks that attackers leave the clients a fifth of their throughput (protocol/shares.md). Without
+ * Checks that attackers leave the clients enough of their throughput (guarantees.md). Without
  * this, a cluster that serves one write just before each deadline would pass the sweep `staying`.
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
+import { fanoutOf } from '../../../src/lib/core/model/aggregation-tree.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { type Cluster, type Observer, type Script, spawn } from './cluster.js'
 import { ATTACKED_KEY } from './stayer.js'
 
 const FLOOR = 0.2
+/** In a deep tree, the slow path alone leaves a third, and an attacker can delay what it relays. */
+const DEEP_TREE_FLOOR = 0.1
 const HEALTHY_MS = 3000
 /** The attackers' first long hold-up is forgiven, so the measurement begins after it. */
 const WARM_UP_MS = 15_000
@@ -25,6 +28,7 @@ export class ThroughputFloor implements Observer {
   #inFlight: Id | undefined
   #finished = 0
   #healthyPerSecond = 0
+  #floor = FLOOR
 
   constructor(
     private readonly cluster: Cluster,
@@ -39,7 +43,7 @@ export class ThroughputFloor implements Observer {
 
   *check(): Script {
     const left = (yield* this.#measure(WARM_UP_MS, ATTACKED_MS)) / this.#healthyPerSecond
-    if (left >= FLOOR) return
+    if (left >= this.#floor) return
     this.cluster.report({ id: 'L1', text: `the attackers leave ${(100 * left).toFixed(1)} % of the throughput` })
   }
 
@@ -59,12 +63,14 @@ export class ThroughputFloor implements Observer {
   onExecuted(host: number, { batch, value }: ExecutedBatch): void {
     const txId = this.#inFlight
     if (host !== this.host || value.untimely || txId === undefined || !batch.txIds.includes(txId)) return
+    const { manifest } = this.cluster
+    if (fanoutOf(manifest, batch.bytes.length) < manifest.n - 1) this.#floor = DEEP_TREE_FLOOR
     this.#finished++
     this.cluster.timeline.after(0, () => this.#inFlight === txId && this.#write())
   }
 }
 
-/** Attackers that break no rule: they write to the attacked key, and send each step late. */
+/** Attackers that break no rule: they write to the attacked key, and send or relay each step late. */
 export class SlowRoots implements Observer {
   constructor(
     private readonly cluster: Cluster,

@@ -70,6 +70,16 @@ test('a debt that more than f root signers share, or all that have batches, does
   )
 })
 
+test('a charge on an honest signer does not repay the debts of f attackers', () => {
+  const { run, debtOf } = debtsAmong(2)
+  run(10_000, [1, 2])
+  run(10_000)
+  run(20_000, [1, 2])
+  run(5000, [3])
+  assert.ok(debtOf(1) > 25_000 && debtOf(2) > 25_000, `${debtOf(1)} ms`)
+  assert.is(debtOf(3), 0)
+})
+
 test('a debt ends when nobody else has had a batch for half a minute', () => {
   const { run, debtOf } = debtsAmong(1)
   run(10_000, [1])

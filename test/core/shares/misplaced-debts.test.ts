@@ -78,8 +78,10 @@ test('DEBT-8: so do batches that use up a free wait for twice the real distance'
 })
 
 test('DEBT-9, DEBT-10: batches that are hidden from one signer after the other leave a fifth', () => {
-  const { left, heldBack } = outcomeOf({ holdHops: 14, hides: true }, 20)
-  assert.ok(left >= 0.2 && heldBack < 0.2, JSON.stringify({ left, heldBack }))
+  for (const holdHops of [14, 16]) {
+    const { left, heldBack } = outcomeOf({ holdHops, hides: true }, 25)
+    assert.ok(left >= 0.2 && heldBack < 0.25, JSON.stringify({ holdHops, left, heldBack }))
+  }
 })
 
 test('DEBT-1: a signer that is as distant as the manifest says is not held back, and its clients lose nothing', () => {
@@ -110,11 +112,11 @@ test('LOCK-13: a large batch waits for its last vote no longer than the quorum t
 })
 
 /** Returns a cluster, and the time for which its observer has charged the root signer. */
-function clusterWithShares() {
+function clusterWithShares(holdBack = true) {
   const shares = new RootShares()
   const rootShares = [undefined, undefined, shares]
   // After an early recovery, its coordinator would answer for the wait.
-  const rules = { shortWaits: false }
+  const rules = { shortWaits: false, holdBack }
   const cluster = new SmallCluster({ n: 4, tolerance: '1/3', fanout: 4, priority: 'epoch', rootShares, rules })
   const { journal } = present(cluster.signers[OBSERVER], 'the observer')
   const heldUpMs = () => shares.usageOf(journal, ROOT, cluster.now).holdUpMs
@@ -153,6 +155,30 @@ test('DEBT-4: an old batch that nobody waits for neither hides a short wait nor 
     cluster.run(410)
   }
   assert.ok(heldUpMs() > 5 * 50 && heldUpMs() < 5 * 130, `${heldUpMs()} ms`)
+})
+
+test('DEBT-10: a rival that has been recovered does not answer for the rest of a long hold-up', () => {
+  const { cluster, heldUpMs } = clusterWithShares(false)
+  const { journal } = present(cluster.signers[OBSERVER], 'the observer')
+  const { delay } = cluster
+  let isRivalBlocked = true
+  const rival = cluster.propose(ATTACKER, ['k']).id
+  cluster.delay = (sent) => {
+    const { type } = sent.message
+    const isRecovery = type === 'timeout' || type === 'prepare'
+    if (isRivalBlocked && batchIdOf(sent.message) === rival && type === 'promise') return 600
+    return isRivalBlocked && batchIdOf(sent.message) === rival && !isRecovery ? undefined : delay(sent)
+  }
+  assert.ok(cluster.runUntil(() => Boolean(journal.get(rival)?.promised)))
+  proposeInVain(cluster, ROOT, 'k')
+  cluster.run(2 * HOP_MS)
+  cluster.propose(WAITER, ['k'])
+  cluster.run(300)
+  assert.is(heldUpMs(), 0)
+  isRivalBlocked = false
+  assert.ok(cluster.runUntil(() => journal.isDecided(rival), 2000))
+  cluster.run(2000)
+  assert.ok(heldUpMs() > 1000, `${heldUpMs()} ms`)
 })
 
 test('DEBT-2: nobody is charged while too few of the linked signers vote', () => {

@@ -66,7 +66,7 @@ export class HoldUpDebts<Root> {
       if (entry.isInGoodStanding) entry.debtMs = Math.min(entry.debtMs, FIRST_DEBT_MS)
       this.#debtors.add(entry)
     }
-    this.#repay(this.#commonDebtMs(now))
+    this.#forgiveCommonDebt(now)
   }
 
   #settle(now: number): void {
@@ -78,7 +78,7 @@ export class HoldUpDebts<Root> {
       this.#repay(Math.min(smallestMs, leftMs / size))
       leftMs -= smallestMs * size
     }
-    if (this.#debtors.size > 0) this.#repay(this.#commonDebtMs(now))
+    if (this.#debtors.size > 0) this.#forgiveCommonDebt(now)
   }
 
   /**
@@ -94,8 +94,18 @@ export class HoldUpDebts<Root> {
     return Math.max(beyondBoundMs, debts.at(-1) ?? 0)
   }
 
-  #repay(eachMs: number): void {
-    for (const entry of this.#debtors) {
+  /**
+   * A root signer that is not in good standing, and would stay held back anyway, keeps its debt. With f
+   * attackers in debt, each charge that they get placed on an honest signer would otherwise repay all theirs.
+   */
+  #forgiveCommonDebt(now: number): void {
+    const commonMs = this.#commonDebtMs(now)
+    const isForgiven = ({ isInGoodStanding, debtMs }: Entry) => isInGoodStanding || debtMs - commonMs <= MAX_DEBT_MS
+    this.#repay(commonMs, [...this.#debtors].filter(isForgiven))
+  }
+
+  #repay(eachMs: number, debtors: Iterable<Entry> = this.#debtors): void {
+    for (const entry of debtors) {
       entry.debtMs = Math.max(0, entry.debtMs - eachMs)
       invariant(entry.debtMs >= 0, 'a debt is a time that is never negative')
       if (entry.debtMs === 0) this.#debtors.delete(entry)
