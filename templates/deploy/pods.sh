@@ -8,7 +8,9 @@ usage='Usage: sh pods.sh COMMAND
   update        Install every version of the application in every pod, and wait until each sees the addresses.
   apply [POD...]
                 Apply this folder with kubectl, and then update these pods, or all.
-  replace POD   After musig manifest change: delete the volumes of a replaced signer, and start its successor.
+  replace POD [--volumes-lost]
+                After musig manifest change: delete the store of a replaced signer, and start its successor.
+                --volumes-lost also gives up the volume with its history, unless the pod can still mount that.
   history POD [FOLDER]
                 Close the gap in the history of POD, with the files of the other pods or of a local FOLDER.
   access add|remove|list ...
@@ -32,13 +34,20 @@ check_pod() {
   [ -f "$folder/keys/$pod.json" ] || fail "$pod is not a pod of this deployment; $folder/keys has a file for each pod"
 }
 all_pods() { for key in "$folder"/keys/*.json; do basename "$key" .json; done; }
-readiness() { kube get pod "$pod" --ignore-not-found --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}'; }
+# Prints the field $2 of the condition $1 of $pod.
+condition() { kube get pod "$pod" --ignore-not-found --output "jsonpath={.status.conditions[?(@.type==\"$1\")].$2}"; }
+readiness() { condition Ready status; }
 keeps_history() { grep -qs -- "--sink=history:$epochs" "$folder/signers.yaml"; }
 
 await_pod() {
   check_pod
-  until run true; do
-    echo "Waiting until the container tools of $pod runs"
+  until error=$(run true 2>&1); do
+    # This is empty unless the pod has no host.
+    obstacle=$(condition PodScheduled message) || obstacle=
+    echo "Waiting until the container tools of $pod runs (${obstacle:-${error#error: }})"
+    if [ -n "$obstacle" ] && keeps_history; then
+      echo "If its volume epochs has been lost, delete the claim epochs-$pod and the pod. This script then goes on."
+    fi
     sleep 3
   done
 }
@@ -121,6 +130,7 @@ recover() {
 join() { start 'musig signer init --store store.part >/dev/null'; }
 
 replace() {
+  [ "${1:---volumes-lost}" = --volumes-lost ] || fail "replace takes one pod and --volumes-lost, but not $1"
   check_pod
   [ -f "$folder/replaced/$pod" ] ||
     fail "the signer of $pod has not been replaced by musig deploy --update. If its successor has never started, use: join $pod"
@@ -132,7 +142,10 @@ replace() {
     echo "Waiting until the signer in $pod has been evicted"
     sleep 3
   done
-  kube delete pvc "store-$pod" "history-$pod" --wait=false --ignore-not-found
+  # A claim whose volume was built into a dead host would keep the new pod from ever getting a host.
+  lost=
+  if [ $# -gt 0 ] && keeps_history && ! run true 2>/dev/null; then lost=epochs-$pod; fi
+  kube delete pvc "store-$pod" "history-$pod" $lost --wait=false --ignore-not-found
   kube delete pod "$pod" --ignore-not-found
   # Once the new key has signed, it must never get a first store again.
   rm "$folder/replaced/$pod"
@@ -140,13 +153,17 @@ replace() {
   if keeps_history; then fill_history; fi
 }
 
-# Lists the epochs that $pod lacks, given the names of the files in $1: those in a gap, and those after its newest one.
-# Older files that are missing have been moved away on purpose.
-missing_epochs() {
-  own=$(run "ls $epochs") || return
+# Lists the files of the history in the current folder.
+list_history='ls -d machines/* 2>/dev/null || true; ls'
+
+# Lists what $pod lacks, given the names of the files in $1: the epochs in a gap, those after its newest one, and the
+# versions of the application, which an audit of these epochs runs. Older epochs have been moved away on purpose.
+missing_files() {
+  own=$(run "cd $epochs; $list_history") || return
   printf '%s\n--\n%s\n' "$own" "$1" | awk '
     $0 == "--" { theirs = 1 }
     !theirs && /^[0-9]+-[0-9]+[.]gap$/ { split($0, range, /[-.]/); gaps++; first[gaps] = range[1] + 0; last[gaps] = range[2] + 0 }
+    /^machines\/[0-9a-f]+([.]mjs)?$/ { if (!theirs) has[$0] = 1; else if (!($0 in has)) print }
     !/^[0-9]+[.]epoch[.]gz$/ { next }
     { epoch = substr($0, 1, index($0, ".") - 1) + 0 }
     !theirs { has[$0] = 1; after = epoch + 1; next }
@@ -157,21 +174,21 @@ missing_epochs() {
 
 fill_history() {
   await_pod
-  until [ "$(readiness)" = True ]; do
+  if [ "$(readiness)" != True ]; then
     echo "Waiting until $pod is ready. If you stop this script, go on later with: sh $0 history $pod"
-    sleep 3
-  done
+    until [ "$(readiness)" = True ]; do sleep 3; done
+  fi
   if [ $# -gt 0 ]; then
-    names=$(ls "$1")
-    missing=$(missing_epochs "$names")
+    names=$(cd "$1" && sh -c "$list_history")
+    missing=$(missing_files "$names")
     for name in $missing; do copy "$1/$name" "$epochs/$name" 600; done
   else
     download=$(mktemp)
     trap 'rm -f "$download"' EXIT
     for other in $(all_pods); do
       [ "$other" != "$pod" ] || continue
-      names=$(pod=$other && run "ls $epochs") || continue
-      missing=$(missing_epochs "$names")
+      names=$(pod=$other && run "cd $epochs; $list_history") || continue
+      missing=$(missing_files "$names")
       for name in $missing; do
         (pod=$other && run "cat $epochs/$name" >"$download" && is_same "$download" "$epochs/$name") ||
           fail "$name did not arrive from $other; try again: sh $0 history $pod"
@@ -200,7 +217,7 @@ case $command:$# in
   recover:[1-9]*) pod=$1; shift; recover "$@" ;;
   update:0) update_pods ;;
   apply:*) kubectl apply -k "$folder"; update_pods "$@" ;;
-  replace:1) pod=$1; replace ;;
+  replace:[12]) pod=$1; shift; replace "$@" ;;
   history:[12]) pod=$1; shift; fill_history "$@" ;;
   access:[1-9]*)
     musig access "$@" --file "$folder/config/access.json"

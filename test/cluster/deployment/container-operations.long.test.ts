@@ -149,14 +149,14 @@ async function awaitHealthy(app: DeployedApplication): Promise<void> {
 
 /** Replaces the signer of bank-1 with the manual's commands, which need no `cluster connect`. */
 async function replaceInPod(app: DeployedApplication, containers: Containers): Promise<void> {
-  const own = { 'bank-3': app.signerIn(1).name, '--out bank': `--out '${app.folder}'` }
+  const own = { 'bank-3': app.signerIn(1).name, '--out bank': `--out '${app.folder}'`, ' --keys keys': '' }
   const manual = (start: string, ...examples: (keyof typeof own)[]) => {
     const values = Object.fromEntries(examples.map((example) => [example, own[example]]))
     return `cd; export MUSIG_HOME='${app.bench.home}'; ${commandIn('operating/deployment-targets.md', start, values)}`
   }
-  await app.run(manual('musig manifest propose --replace', 'bank-3'))
-  await app.run(manual('musig manifest approve replace', 'bank-3'))
-  await app.run(manual('musig deploy kubernetes --update --proposal', 'bank-3', '--out bank'))
+  await app.run(manual('musig manifest propose --replace', 'bank-3', ' --keys keys'))
+  await app.run(manual('musig manifest approve replace', 'bank-3', ' --keys keys'))
+  await app.run(manual('musig deploy kubernetes --update --proposal', 'bank-3', ' --keys keys', '--out bank'))
   await containers.run(app.pods('apply bank-0 bank-2 bank-3'))
   await app.run(manual('musig manifest change replace', 'bank-3'))
   // The script ends only after the new pod is ready, so the pod must start meanwhile.

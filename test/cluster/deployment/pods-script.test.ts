@@ -1,6 +1,6 @@
 // runs in CI
 /** `pods.sh` and the init container, on folders that stand for the volumes of pods. */
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { listMachineFiles } from '../../../src/lib/execution/machine-files.js'
@@ -87,13 +87,16 @@ test('only a pod in which no signer has run gets a first store', async () => {
   hasVersions('bank-3', app.versions)
 })
 
-test('history copies the epochs in a gap and the newer ones, but none that were moved away', async () => {
+test('history copies the epochs in a gap, the newer ones and their application, but none that were moved away', async () => {
   const epochs = (pod: string, name = '') => app.at('containers', pod, 'var/lib/musig-epochs', name)
   const nameOf = (epoch: number) => `${String(epoch).padStart(10, '0')}.epoch.gz`
   for (const epoch of [7, 8, 9, 10, 11, 12]) writeFileSync(epochs('bank-0', nameOf(epoch)), `epoch ${epoch}`)
   for (const name of [nameOf(8), '0000000009-0000000010.gap', nameOf(11)]) writeFileSync(epochs('bank-1', name), 'own')
+  mkdirSync(epochs('bank-0', 'machines'))
+  writeFileSync(epochs('bank-0', 'machines/0a.mjs'), 'version 1')
   await app.run(app.pods('history bank-1'))
-  const files = readdirSync(epochs('bank-1')).filter((name) => !name.endsWith('.gap'))
+  const files = readdirSync(epochs('bank-1')).filter((name) => name.endsWith('.gz'))
+  assert.is(textOf(epochs('bank-1', 'machines/0a.mjs')), 'version 1')
   assert.equal(
     files.sort().map((name) => textOf(epochs('bank-1', name))),
     ['own', 'epoch 9', 'epoch 10', 'own', 'epoch 12'],
@@ -109,13 +112,15 @@ test('replace acts once, and only on a pod whose signer an update has replaced',
   app.bench.file('bin/sleep', `#!/bin/sh\ntouch '${ready}'\n`, 0o700)
   await refused('replace bank-2', 'has not been evicted')
   rmSync(ready)
+  await refused('replace bank-2 bank-3', 'but not bank-3')
+  // The pod can still mount the volume with its history, so that is not deleted.
   assert.match(
-    String(await app.run(app.pods('replace bank-2'))),
-    /^delete pvc store-bank-2 history-bank-2 .*,delete pod bank-2/,
+    String(await app.run(app.pods('replace bank-2 --volumes-lost'))),
+    /^delete pvc store-bank-2 history-bank-2 --.*,delete pod bank-2/,
   )
   assert.ok(await app.initialize('bank-2'))
   assert.ok(isFirstStore(store('bank-2')))
-  assert.is(readdirSync(app.at('containers/bank-2/var/lib/musig-epochs')).length, 6)
+  assert.is(readdirSync(app.at('containers/bank-2/var/lib/musig-epochs')).length, 7)
   await refused('replace bank-2', 'has not been replaced')
 })
 
