@@ -2,20 +2,41 @@
 import { equalBytes } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
+import type { Manifest } from '../../core/model/manifest.js'
 import { readJsonFile } from '../../node/process/config-files.js'
 import { readProposal } from '../reconfiguration/proposal-file.js'
-import type { ClusterInputs, SignerAddress } from './cluster-inputs.js'
+import type { ClusterFiles } from './cluster-archive.js'
+import {
+  type ClusterInputs,
+  type ClusterSummary,
+  readClusterInputs,
+  type SignerAddress,
+  summarize,
+} from './cluster-inputs.js'
+
+/** Translates the address at which the `known` signers reach a container. */
+type Announced = (url: URL, known: readonly SignerAddress[]) => URL
 
 /**
- * Returns the signers, followed by those that the proposal in `file` admits. `announced` translates
- * the address at which the signers reach a container. Throws `NOT_FOUND`, `BAD_INPUT` or
- * `BAD_ENCODING`.
+ * Reads the cluster as it will be once the proposal, if there is one, has taken effect. Throws
+ * `NOT_FOUND`, `BAD_INPUT` or `BAD_ENCODING`.
  */
-export async function withProposedSigners(
+export async function readProposedCluster(
+  manifest: Manifest,
+  files: ClusterFiles & { proposal?: string | undefined; crypto: Crypto },
+  announced: Announced = (url) => url,
+): Promise<ClusterInputs & { summary: ClusterSummary }> {
+  const given = await readClusterInputs(manifest, files)
+  const cluster = { ...given, allSigners: await withProposedSigners(given, files.proposal, files.crypto, announced) }
+  return { ...cluster, summary: await summarize(cluster) }
+}
+
+/** Returns the signers, followed by those that the proposal in `file` admits. */
+async function withProposedSigners(
   { manifest, allSigners }: ClusterInputs,
   file: string | undefined,
   crypto: Crypto,
-  announced: (url: URL) => URL = (url) => url,
+  announced: Announced,
 ): Promise<readonly SignerAddress[]> {
   if (file === undefined) return allSigners
   const proposal = readProposal(await readJsonFile(file), crypto, file)
@@ -25,5 +46,8 @@ export async function withProposedSigners(
   const added = proposal.addresses.filter(
     (one) => !allSigners.some(({ publicKey }) => equalBytes(publicKey, one.publicKey)),
   )
-  return [...allSigners, ...added.map(({ publicKey, url }) => ({ publicKey, url: announced(new URL(url)) }))]
+  return [
+    ...allSigners,
+    ...added.map(({ publicKey, url }) => ({ publicKey, url: announced(new URL(url), allSigners) })),
+  ]
 }

@@ -15,18 +15,11 @@ import { createPeerKey, readPeerKey } from '../../node/keys/peer-key.js'
 import { apiUrl, hostOf } from '../../system/address-validation.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { checkWebCertificate } from './check-web-certificate.js'
-import {
-  type ClusterSummary,
-  findGenesisState,
-  readClusterInputs,
-  readGenesisManifest,
-  summarize,
-  toResourceName,
-} from './cluster-inputs.js'
+import { type ClusterSummary, findGenesisState, readGenesisManifest, toResourceName } from './cluster-inputs.js'
 import { writeThroughDraft } from './existing-deployment.js'
 import { type PeerContainer, peerApiOf, updatePeerService, writePeerPod, writePeerService } from './peer-containers.js'
 import { relocateSinks } from './peer-sinks.js'
-import { withProposedSigners } from './proposed-signers.js'
+import { readProposedCluster } from './proposed-signers.js'
 import { checkTarget, type DeployOptions } from './write-deployment.js'
 import { readNamespace } from './write-kubernetes.js'
 import {
@@ -72,11 +65,10 @@ export async function deployPeer(options: PeerOptions): Promise<PeerDeployment> 
   checkPeer(options, manifest)
   if (update) await checkExistingPeer(options, folder, manifest)
   const kept = update ? listMachineFiles(join(folder, 'config')).map(({ path }) => path) : []
-  const given = await readClusterInputs(manifest, {
+  const { summary, ...given } = await readProposedCluster(manifest, {
     ...options,
     machineFiles: [...kept, ...(options.machineFiles ?? [])],
   })
-  const allSigners = await withProposedSigners(given, options.proposal, crypto)
   const genesisFile = update ? undefined : await findGenesisState(manifest, options, false)
   const namespace = update && engine === 'kubernetes' ? await readNamespace(folder) : options.namespace
   const api = apiUrl(engine === 'systemd' ? (options.api ?? SYSTEMD_API) : peerApiOf(engine, name, namespace), '--api')
@@ -84,13 +76,12 @@ export async function deployPeer(options: PeerOptions): Promise<PeerDeployment> 
     webCertificate === undefined ? [] : await checkWebCertificate(webCertificate, engine === 'systemd' ? [api] : [])
   // The signers' tokens give no access to a peer, whose operator decides who reads from it.
   const access = { tokens: [], peers: [] }
-  const work = { ...options, ...given, allSigners, access, genesisFile, namespace, api }
+  const work = { ...options, ...given, access, genesisFile, namespace, api }
   await writeThroughDraft(folder, update ? [] : undefined, (draft) => {
     if (engine === 'systemd') return writePeerUnit({ ...work, draft })
     return update ? updatePeerContainer({ ...work, draft }, folder) : writePeerContainer({ ...work, draft })
   })
   const key = await readPeerKey(join(folder, keyPathOf(options)), crypto.ed25519)
-  const summary = await summarize({ ...given, allSigners })
   return { folder, name, key: toHex(key.linkKey), api: api.origin, namespace: namespace ?? null, summary, warnings }
 }
 
