@@ -13,11 +13,11 @@ const add = (name: string, ...flags: string[]) =>
 
 test.after(() => bench.remove())
 
-test('quotas are written only on request, with a warning about older signers', async () => {
-  await add('plain', '--role', 'user')
+test('quotas are written only on request, and without a warning about earlier releases', async () => {
+  assert.is((await add('plain', '--role', 'user')).stderr, '')
   assert.not.match(readFileSync(file, 'utf8'), /readOnly|Bytes|WorkMs/)
   assert.match((await add('service', '--read-only')).stderr, 'add --role user')
-  assert.match((await add('set', '--role', 'user', '--account-bytes', '0', '--guest-work-ms', '7')).stderr, '0.6.0')
+  assert.not.match((await add('set', '--role', 'user', '--account-bytes', '0', '--guest-work-ms', '7')).stderr, '0.6.0')
   await add('public', '--role', 'user', '--read-only')
   const { stdout } = await bench.here(['access', 'list', '--file', file])
   assert.match(stdout, /set\W+any bytes, 100 ms\W+16384 bytes, 7 ms/)
