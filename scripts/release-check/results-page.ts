@@ -124,6 +124,10 @@ ${chaosTable(rowsOf('chaos'))}
 
 ${testTable('File', rowsOf('upgrade'))}
 
+## Docker and Kubernetes
+
+${testTable('File', rowsOf('containers'))}
+
 ## Commands in the documentation
 
 ${testTable('File', rowsOf('documentation'))}

@@ -1,7 +1,7 @@
 /** The types that the parts of the release check share. */
 
 /** The sections of the results page. */
-export type Section = 'tests' | 'models' | 'sweeps' | 'chaos' | 'documentation' | 'upgrade'
+export type Section = 'tests' | 'models' | 'sweeps' | 'chaos' | 'documentation' | 'upgrade' | 'containers'
 
 /** What one step found. Each test, simulated run or chaos run counts in one of the four numbers. */
 export interface Findings {
