@@ -44,6 +44,11 @@ test('a key opens by its name and by its path, in the default home of the comman
   await refused(openClientKey(path), 'BAD_INPUT', /chmod 600/)
 })
 
+test('keys gen prints the path of a client key’s public file, which initial values can name', async () => {
+  const { stdout } = await bench.here(['keys', 'gen', '--kind', 'client', '--name', 'staff', '--insecure'])
+  assert.match(stdout, join(home, 'keys/staff.pub.json'))
+})
+
 test('an encrypted key needs its passphrase, and other keys are refused', async () => {
   await bench.here(['keys', 'gen', '--name', 'signer', '--insecure'])
   const key = openSecret('client', new Uint8Array(32).fill(3), loadCrypto())

@@ -201,12 +201,16 @@ export default class KeysGen extends MusigCommand {
 }
 
 /**
- * Suggests the next command for a new key: for a signer key, sharing it or signing a message; for a client key,
- * submitting a first transaction or starting a cluster.
+ * Suggests what to do with a new key: sharing its public file, or trying it. A signer key is tried by signing a
+ * message, and a client key by submitting a first transaction or starting a cluster.
  */
 function nextStep(kind: KeyKind, name: string, home: string): string {
+  const publicPath = new Keyring(join(home, 'keys')).publicPath(name)
   if (kind === 'signer')
-    return `to run a signer, send ${new Keyring(join(home, 'keys')).publicPath(name)} to the operator who runs musig manifest create; to try the key: musig sign hello --key ${name}${homeFlagSuffix()}`
+    return `to run a signer, send ${publicPath} to the operator who runs musig manifest create; to try the key: musig sign hello --key ${name}${homeFlagSuffix()}`
   const folder = new ClusterFolder(home, process.env['MUSIG_CLUSTER'] ?? 'default')
-  return folder.hasRecord() ? exampleSubmitCommand(folder, name) : `musig cluster up${clusterFlagSuffix(folder.name)}`
+  const trial = folder.hasRecord()
+    ? exampleSubmitCommand(folder, name)
+    : `musig cluster up${clusterFlagSuffix(folder.name)}`
+  return `to name the key in a cluster’s initial values, use ${publicPath}; to try the key: ${trial}`
 }
