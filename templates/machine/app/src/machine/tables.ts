@@ -32,6 +32,7 @@ export const shops = table('shop', (shop: Shop) => ['private', shop.name])
 
 export const members = table('member', (member: Member) => [member.account])
 
+// The function of an index sees only the fields that the index lists.
 export const items = table('item', (item: Item) => ['public', item.id]).index(
   'search',
   ['id', 'shop', 'title'],
