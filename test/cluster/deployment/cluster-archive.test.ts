@@ -69,6 +69,14 @@ test('the fingerprint changes with an address or a right, and not with the packi
   assert.equal([prints[0] === prints[1], new Set(prints).size], [true, 3])
 })
 
+test('a cluster for pages asks for a certificate, and warns of an address without a host name', async () => {
+  const signers = PODS.map((name, i) => `${keyFile(`${name}.pub`)}=wss://${i ? `host-${i}.example` : '192.0.2.1'}:7000`)
+  const flags = ['--tolerance=1/3', '--origin=https://shop.example', `--out=${at('for-pages')}`]
+  const { stdout, stderr } = await bench.here(['manifest', 'create', 'bank', ...signers, ...flags])
+  assert.match(stdout, 'bank.cluster.tar --web-certificate web.pem')
+  assert.equal(stderr.match(/IP address \S+/g), ['IP address 192.0.2.1;'])
+})
+
 test('the fingerprint tells a module from a program with the same bytes', async () => {
   const prints = []
   for (const extension of ['.mjs', '']) {

@@ -30,3 +30,11 @@ export async function checkWebCertificate(file: string, addresses: readonly URL[
   const isExpired = Date.now() > Date.parse(certificate.validTo)
   return [...hostWarnings, ...(isExpired ? [`${file} expired on ${certificate.validTo}, so browsers reject it`] : [])]
 }
+
+/** Warns of the addresses at which no certificate would help, while the founder can still change them. */
+export function missingHostNames(addresses: readonly string[]): string[] {
+  const urls = addresses.map((address) => new URL(address)).filter(usesTls)
+  return [...new Set(urls.map(hostOf))]
+    .filter((host) => isIP(host) !== 0)
+    .map((host) => `browsers cannot reach a signer at the IP address ${host}; create the cluster with a host name`)
+}
