@@ -80,6 +80,17 @@ test('a charge on an honest signer does not repay the debts of f attackers', () 
   assert.is(debtOf(3), 0)
 })
 
+test('an overload that all share does not add to the debt of a signer that had two slow jobs before', () => {
+  const { run, debtOf } = debtsAmong(1)
+  run(10_000, [1])
+  run(10_000)
+  run(3000, [1])
+  const beforeMs = debtOf(1)
+  assert.ok(beforeMs > 2 * MAX_DEBT_MS)
+  run(120_000, [1, 2, 3])
+  assert.ok(debtOf(1) <= beforeMs, `${debtOf(1)} ms`)
+})
+
 test('a debt ends when nobody else has had a batch for half a minute', () => {
   const { run, debtOf } = debtsAmong(1)
   run(10_000, [1])

@@ -57,16 +57,17 @@ export class HoldUpDebts<Root> {
   charge(roots: Iterable<Root>, stage: keyof typeof CHARGE_FACTORS, durationMs: number, now: number): void {
     invariant(durationMs >= 0, 'a charge is never negative')
     this.#settle(now)
-    for (const root of roots) {
-      const entry = this.#entryOf(root)
+    const chargeMs = CHARGE_FACTORS[stage] * durationMs
+    const charged = [...roots].map((root) => this.#entryOf(root))
+    for (const entry of charged) {
       if (entry.debtMs <= MAX_DEBT_MS) entry.isInGoodStanding = now - entry.peakedAt > GOOD_STANDING_MS
       entry.totalMs += durationMs
-      entry.debtMs += CHARGE_FACTORS[stage] * durationMs
+      entry.debtMs += chargeMs
       if (entry.debtMs >= FIRST_DEBT_MS) entry.peakedAt = now
       if (entry.isInGoodStanding) entry.debtMs = Math.min(entry.debtMs, FIRST_DEBT_MS)
       this.#debtors.add(entry)
     }
-    this.#forgiveCommonDebt(now)
+    this.#forgiveCommonDebt(now, charged, chargeMs)
   }
 
   #settle(now: number): void {
@@ -97,11 +98,14 @@ export class HoldUpDebts<Root> {
   /**
    * A root signer that is not in good standing, and would stay held back anyway, keeps its debt. With f
    * attackers in debt, each charge that they get placed on an honest signer would otherwise repay all theirs.
+   * Its latest charge is forgiven like the others', or it would pay alone for an overload that all share.
    */
-  #forgiveCommonDebt(now: number): void {
+  #forgiveCommonDebt(now: number, charged: readonly Entry[] = [], chargeMs = 0): void {
     const commonMs = this.#commonDebtMs(now)
     const isForgiven = ({ isInGoodStanding, debtMs }: Entry) => isInGoodStanding || debtMs - commonMs <= MAX_DEBT_MS
+    const repeatDebtors = charged.filter((entry) => !isForgiven(entry))
     this.#repay(commonMs, [...this.#debtors].filter(isForgiven))
+    this.#repay(Math.min(commonMs, chargeMs), repeatDebtors)
   }
 
   #repay(eachMs: number, debtors: Iterable<Entry> = this.#debtors): void {
