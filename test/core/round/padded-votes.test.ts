@@ -3,6 +3,7 @@
 import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { countSigners } from '../../../src/lib/base/bitmap.js'
 import { present } from '../../../src/lib/base/errors.js'
 import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
@@ -132,6 +133,46 @@ test('SELECT-19: a coordinator leaves out the most padded promise, even if an ho
     })
     assert.ok(attacked < 3 * healthy, `${attacked} bytes instead of ${healthy}`)
   }
+})
+
+/** Returns the value and the promises of the batch's ORDER in ballot 1. */
+function recoveryOf(cluster: SmallCluster, batchId: string) {
+  const sent = cluster.sentOf('order', batchId).find(({ message }) => message.order.ballot === 1)
+  const { value, proof } = present(sent, 'an ORDER of ballot 1').message.order
+  const promises = present(proof.type === 'promises' ? proof.promises : undefined, 'its promises')
+  return { value, count: countSigners(promises.statements), isForced: promises.endorsements !== undefined }
+}
+
+test('SELECT-19: a value that a quorum has accepted stays forced, whichever promises are left out', () => {
+  for (const unlocked of [1, 2, 3]) {
+    const cluster = clusterOf({ n: 4 })
+    cluster.delay = ({ to, message }) => {
+      const isFirstBallot = cluster.sentOf('prepare').length === 0
+      const isLost = message.type === 'accept' || (to === unlocked && ['lock', 'endorse'].includes(message.type))
+      return isFirstBallot && isLost ? undefined : HOP_MS
+    }
+    const { id } = cluster.propose(ROOT, ['k'])
+    const coordinator = coordinatorOf(cluster.manifest, { id, initiator: ROOT }, 1)
+    // Every promise that reports the lock, apart from the coordinator's, could be left out.
+    const padded = [1, 2, 3].filter((signer) => signer !== unlocked && signer !== coordinator)
+    for (const signer of padded)
+      pad(cluster, [signer], (view) => listing(view, INVENTED.slice(20 * signer).slice(0, 20)))
+    assert.ok(cluster.settle(id))
+    const { value } = present(cluster.sentOf('order', id)[0], 'an ORDER of ballot 0').message.order
+    assert.equal(recoveryOf(cluster, id), { value, count: 3, isForced: true })
+  }
+})
+
+test('SELECT-19: large promises count if the quorum needs them, because f signers are silent', () => {
+  const cluster = clusterOf({ n: 7 })
+  const { id } = cluster.propose(ROOT, ['k'])
+  const coordinator = coordinatorOf(cluster.manifest, { id, initiator: ROOT }, 1)
+  const others = [1, 2, 3, 4, 5, 6].filter((signer) => signer !== coordinator)
+  const silent = others.splice(0, 2)
+  cluster.delay = ({ from, message }) => (silent.includes(from) || message.type === 'vote' ? undefined : HOP_MS)
+  for (const signer of others) pad(cluster, [signer], (view) => listing(view, INVENTED.slice(20 * signer).slice(0, 20)))
+  assert.ok(cluster.settle(id))
+  assert.is(recoveryOf(cluster, id).count, 5)
 })
 
 test.run()
