@@ -3,6 +3,7 @@
 /** Runs of the sweep `staying`, and controls that show that its deadlines can fail. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { ThroughputFloor } from '../../scripts/fault-tests/general/throughput-floor.js'
 import { runSweep, type SweepOptions } from '../../scripts/fault-tests/sweep-runner.js'
 import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { present } from '../../src/lib/base/errors.js'
@@ -11,6 +12,7 @@ import { RootShares } from '../../src/lib/core/shares/root-shares.js'
 const UNKNOWN_ATTACK = 10_000_000_014
 const COSTLY_BATCHES = 10_000_000_001
 const SLOW_ROOT_SIGNER = 10_000_000_040
+const MUTATING_ATTACKERS = 15_300_000_304
 
 function run(first: number, options: Partial<SweepOptions> = {}) {
   return runSweep(present(SWEEPS['staying'], 'the sweep'), { first, seeds: 1, priority: 'epoch', ...options })
@@ -49,6 +51,19 @@ test('costly batches pile up without the shares', async () => {
 
 test('a cluster that merely stays alive under a slow root signer fails the floor', async () => {
   assert.match(await violationsWithoutShares(SLOW_ROOT_SIGNER), /the attackers leave [\d.]+ % of the throughput/)
+})
+
+test('mutating attackers do not lower the healthy throughput, from which the floor follows', async () => {
+  const { check } = ThroughputFloor.prototype
+  // Ending the run here saves most of its time.
+  ThroughputFloor.prototype.check = () => {
+    throw new Error('the healthy throughput has been accepted')
+  }
+  try {
+    assert.match(String((await run(MUTATING_ATTACKERS)).failures[0]?.violations[0]), 'has been accepted')
+  } finally {
+    ThroughputFloor.prototype.check = check
+  }
 })
 
 test.run()

@@ -327,7 +327,8 @@ function simulateCourse(sweep: string, play: typeof course, variation: Variation
   const isOneThird = scenario.tolerance === '1/3'
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)
-    if (variation.moves.hasMutations) addMutators(cluster, scenario.seed, variation.focus, options.trace)
+    if (variation.moves.hasMutations)
+      addMutators(cluster, cluster.scheduler, scenario.seed, variation.focus, options.trace)
     let isOver = false
     function* whole(): Script {
       yield* play(cluster, variation, cluster.scheduler)

@@ -4,10 +4,12 @@ import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js
 import { Mutator, type Stage } from '../mutator/mutator.js'
 import type { Cluster } from './cluster.js'
 import { Dice } from './dice.js'
+import type { Scheduler } from './scheduler.js'
 import type { Focus } from './variation.js'
 
 export function addMutators(
   cluster: Cluster,
+  scheduler: Scheduler,
   seed: number,
   focus: Focus | undefined,
   trace?: (line: TraceLine) => void,
@@ -33,8 +35,9 @@ export function addMutators(
       focus?.attackedTypes,
     )
     cluster.observers.add({
-      onSent: (_from, _to, message) => mutator.observe(message),
-      intercept: (from, to, message) => from === host && mutator.intercept(to, message),
+      onSent: (_from, _to, message) => scheduler.areMutationsPaused || mutator.observe(message),
+      intercept: (from, to, message) =>
+        from === host && !scheduler.areMutationsPaused && mutator.intercept(to, message),
     })
   }
 }

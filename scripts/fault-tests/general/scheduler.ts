@@ -21,6 +21,8 @@ const IGNORED: ReadonlySet<Message['type']> = new Set(['notice', 'timeout', 'inq
 export class Scheduler {
   /** Whether the Byzantine signers send only what an attack injects, and confirm logs. */
   areAttackersSilent = false
+  /** Whether the mutating attackers follow the protocol for now. */
+  areMutationsPaused = false
   /** Whether every message is late. */
   isStalling = false
   /** Selects further messages that are dropped, whoever sends them. */

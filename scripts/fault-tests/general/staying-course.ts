@@ -82,6 +82,8 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   cluster.observers.add(work)
   if (plan.isCostly) spawn(cluster, work.run())
   scheduler.heal()
+  // Mutations would lower the healthy throughput, and the floor with it.
+  scheduler.areMutationsPaused = plan.isMeasured
   write(ATTACKED_KEY)
   // The attack may begin in any turn of the rota.
   const boundMs = present(BOUNDS_MS[plan.n], 'a bound')
@@ -90,6 +92,7 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   // With equal delays, two measurements differ only by the attack.
   scheduler.isStalling = plan.isMeasured
   if (floor) yield* floor.measureHealthy()
+  scheduler.areMutationsPaused = false
   if (floor && plan.slowStepMs !== undefined) {
     const slowRoots = new SlowRoots(cluster, plan.slowStepMs)
     cluster.observers.add(slowRoots)

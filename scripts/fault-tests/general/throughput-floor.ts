@@ -14,6 +14,8 @@ const FLOOR = 0.2
 /** In a deep tree, the slow path alone leaves a third, and an attacker can delay what it relays. */
 const DEEP_TREE_FLOOR = 0.1
 const HEALTHY_MS = 3000
+/** The fast path of a tree with two levels allows over five writes a second. Far fewer would lower the floor. */
+const MIN_HEALTHY_PER_SECOND = 4
 /** The attackers' first long hold-up is forgiven, so the measurement begins after it. */
 const WARM_UP_MS = 15_000
 const ATTACKED_MS = 40_000
@@ -39,6 +41,9 @@ export class ThroughputFloor implements Observer {
 
   *measureHealthy(): Script {
     this.#healthyPerSecond = yield* this.#measure(0, HEALTHY_MS)
+    if (this.#healthyPerSecond >= MIN_HEALTHY_PER_SECOND) return
+    const text = `${this.#healthyPerSecond.toFixed(1)} writes a second before the attack are too few for a floor`
+    this.cluster.report({ id: 'BUG', text })
   }
 
   *check(): Script {
