@@ -1,4 +1,3 @@
-// runs in CI
 // time limit: 600 s
 /**
  * Four operators with separate homes type every command of the production checklist, in its order.
