@@ -23,6 +23,7 @@ for (const [seed, attack] of [
   [COSTLY_BATCHES, 'private and costly batches'],
   [SLOW_ROOT_SIGNER, 'a root signer that sends each step late'],
   [15_106_039_842, 'a slow root signer in a deep tree, whose seed would also lower the shares'],
+  [11_244_124_225, 'a stock of batches whose recoveries all fall to one honest coordinator'],
   [10_000_000_029, 'a fence, until the operators ignore its author'],
 ] as const)
   test(`a write and the attacker’s replacement finish despite ${attack}`, async () => {

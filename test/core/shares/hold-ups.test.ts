@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 240 s
 /**
  * What the shares leave of the clients' throughput: at least a fifth under attack, and all of it
  * soon after an honest cluster's trouble has ended (protocol/shares.md).
