@@ -129,6 +129,16 @@ recover() {
 
 join() { start 'musig signer init --store store.part >/dev/null'; }
 
+# Whether $pod can be entered. A single failure may be the connection's, and would cost an intact history.
+can_enter() {
+  for attempt in 1 2 3 4 5; do
+    if run true 2>/dev/null; then return; fi
+    echo "Cannot enter $pod (attempt $attempt of 5)"
+    sleep 3
+  done
+  return 1
+}
+
 replace() {
   [ "${1:---volumes-lost}" = --volumes-lost ] || fail "replace takes one pod and --volumes-lost, but not $1"
   check_pod
@@ -144,7 +154,7 @@ replace() {
   done
   # A claim whose volume was built into a dead host would keep the new pod from ever getting a host.
   lost=
-  if [ $# -gt 0 ] && keeps_history && ! run true 2>/dev/null; then lost=epochs-$pod; fi
+  if [ $# -gt 0 ] && keeps_history && ! can_enter; then lost=epochs-$pod; fi
   kube delete pvc "store-$pod" "history-$pod" $lost --wait=false --ignore-not-found
   kube delete pod "$pod" --ignore-not-found
   # Once the new key has signed, it must never get a first store again.

@@ -1,6 +1,6 @@
 // runs in CI
 /** `pods.sh` and the init container, on folders that stand for the volumes of pods. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { listMachineFiles } from '../../../src/lib/execution/machine-files.js'
@@ -113,7 +113,11 @@ test('replace acts once, and only on a pod whose signer an update has replaced',
   await refused('replace bank-2', 'has not been evicted')
   rmSync(ready)
   await refused('replace bank-2 bank-3', 'but not bank-3')
-  // The pod can still mount the volume with its history, so that is not deleted.
+  // The pod can be entered at the second attempt, so the volume with its history is not deleted.
+  const [volumes, away] = [app.at('containers/bank-2/var'), app.at('away')]
+  renameSync(volumes, away)
+  const sleep = `#!/bin/sh\nif [ -e '${away}' ]; then mv '${away}' '${volumes}'; else touch '${ready}'; fi\n`
+  app.bench.file('bin/sleep', sleep, 0o700)
   assert.match(
     String(await app.run(app.pods('replace bank-2 --volumes-lost'))),
     /^delete pvc store-bank-2 history-bank-2 --.*,delete pod bank-2/,
