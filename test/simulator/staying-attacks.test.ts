@@ -8,6 +8,7 @@ import { runSweep, type SweepOptions } from '../../scripts/fault-tests/sweep-run
 import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { present } from '../../src/lib/base/errors.js'
 import { RootShares } from '../../src/lib/core/shares/root-shares.js'
+import { longTest } from '../long-run.js'
 
 const UNKNOWN_ATTACK = 10_000_000_014
 const COSTLY_BATCHES = 10_000_000_001
@@ -27,6 +28,17 @@ for (const [seed, attack] of [
   [10_000_000_029, 'a fence, until the operators ignore its author'],
 ] as const)
   test(`a write and the attacker’s replacement finish despite ${attack}`, async () => {
+    const { failures, verdicts } = await run(seed)
+    assert.equal([failures, verdicts.ok], [[], 1])
+  })
+
+for (const [seed, attack] of [
+  [11_244_124_378, 'a coordinator that takes on the debt of its accomplice'],
+  [12_928_042_706, 'an honest coordinator that is made to wait for a justification'],
+  [13_948_780_695, 'full batches of two debtors'],
+  [14_000_000_393, 'two attackers about whose debts the signers disagree'],
+] as const)
+  longTest(`the floor holds despite ${attack}`, async () => {
     const { failures, verdicts } = await run(seed)
     assert.equal([failures, verdicts.ok], [[], 1])
   })

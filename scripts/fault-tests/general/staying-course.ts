@@ -88,7 +88,7 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   // The attack may begin in any turn of the rota.
   const boundMs = present(BOUNDS_MS[plan.n], 'a bound')
   yield 10_000 + dice.upTo(boundMs)
-  const floor = plan.isMeasured ? new ThroughputFloor(cluster, dice.pick(honestHosts(cluster))) : undefined
+  const floor = plan.isMeasured && new ThroughputFloor(cluster, dice.pick(honestHosts(cluster)), plan.hasMutations)
   // With equal delays, two measurements differ only by the attack.
   scheduler.isStalling = plan.isMeasured
   if (floor) yield* floor.measureHealthy()

@@ -11,8 +11,12 @@ import { type Cluster, type Observer, type Script, spawn } from './cluster.js'
 import { ATTACKED_KEY } from './stayer.js'
 
 const FLOOR = 0.2
-/** In a deep tree, the slow path alone leaves a third, and an attacker can delay what it relays. */
-const DEEP_TREE_FLOOR = 0.1
+/**
+ * The floor of the two exceptions. In a deep tree, the slow path alone leaves a third, and an attacker
+ * can delay what it relays. Several attackers that mutate messages make the honest signers disagree
+ * about their debts, and get their batches in through the signer that sees the least.
+ */
+const LOWER_FLOOR = 0.1
 const HEALTHY_MS = 3000
 /** The fast path of a tree with two levels allows over five writes a second. Far fewer would lower the floor. */
 const MIN_HEALTHY_PER_SECOND = 4
@@ -30,12 +34,14 @@ export class ThroughputFloor implements Observer {
   #inFlight: Id | undefined
   #finished = 0
   #healthyPerSecond = 0
-  #floor = FLOOR
+  #floor: number
 
   constructor(
     private readonly cluster: Cluster,
     private readonly host: number,
+    hasMutations: boolean,
   ) {
+    this.#floor = hasMutations && cluster.byzantine.size > 1 ? LOWER_FLOOR : FLOOR
     cluster.observers.add(this)
   }
 
@@ -69,7 +75,7 @@ export class ThroughputFloor implements Observer {
     const txId = this.#inFlight
     if (host !== this.host || value.untimely || txId === undefined || !batch.txIds.includes(txId)) return
     const { manifest } = this.cluster
-    if (fanoutOf(manifest, batch.bytes.length) < manifest.n - 1) this.#floor = DEEP_TREE_FLOOR
+    if (fanoutOf(manifest, batch.bytes.length) < manifest.n - 1) this.#floor = LOWER_FLOOR
     this.#finished++
     this.cluster.timeline.after(0, () => this.#inFlight === txId && this.#write())
   }
