@@ -16,7 +16,7 @@ function withAbandonedBatch(length = 1) {
   const rootShares = Array.from({ length: 7 }, () => new RootShares())
   const cluster = distantCluster(7, { rootShares })
   const { manifest } = cluster
-  const [, first = 0, second = 0, writer = 0, observer = 0] = coordinatorsOf(manifest, { id: '', initiator: ROOT })
+  const [, first = 0, , writer = 0, observer = 0] = coordinatorsOf(manifest, { id: '', initiator: ROOT })
   const silent = new Set<number>()
   // The silent signers still respond to probes, so nobody takes them for gone.
   cluster.delay = ({ from, message }) =>
@@ -35,7 +35,7 @@ function withAbandonedBatch(length = 1) {
   const heldUpMs = (signer: number) =>
     present(rootShares[observer], 'shares').usageOf(present(cluster.signers[observer], 'a signer').journal, signer, 0)
       .holdUpMs
-  return { cluster, first, second, silent, putInDebt, heldUpMs, write: () => delaysToWrite(cluster, writer, 'k') }
+  return { cluster, first, writer, silent, putInDebt, heldUpMs, write: () => delaysToWrite(cluster, writer, 'k') }
 }
 
 test('TIMEOUT-12: the full batch of a debtor is recovered without the long wait for its size', () => {
@@ -74,6 +74,18 @@ test('DEBT-10: a coordinator that has to wait for a promise and a justification 
   }
   write()
   assert.ok(heldUpMs(first) === 0 && heldUpMs(ROOT) > 0, `the coordinator is charged for ${heldUpMs(first)} ms`)
+})
+
+test('TIMEOUT-11: a brief partition does not end the wait for an early recovery', () => {
+  const { cluster, writer, write } = withAbandonedBatch()
+  cluster.submit(writer, cluster.transaction(['k']))
+  cluster.run(500)
+  const links = [1, 2, 3].flatMap((a) => [4, 5, 6].map((b) => [a, b] as const))
+  for (const [a, b] of links) cluster.cut(a, b)
+  cluster.run(250)
+  for (const [a, b] of links) cluster.join(a, b)
+  const delays = write()
+  assert.ok(delays <= 60, `${delays} delays`)
 })
 
 test.run()
