@@ -49,12 +49,12 @@ test('the unknown attack succeeds without the backstop', async () => {
 })
 
 async function violationsWithoutShares(seed: number): Promise<string> {
-  const { hasRoomFor } = RootShares.prototype
-  RootShares.prototype.hasRoomFor = () => true
+  const { hasRoomFor, isInDebt } = RootShares.prototype
+  Object.assign(RootShares.prototype, { hasRoomFor: () => true, isInDebt: () => false })
   try {
     return String((await run(seed)).failures[0]?.violations)
   } finally {
-    RootShares.prototype.hasRoomFor = hasRoomFor
+    Object.assign(RootShares.prototype, { hasRoomFor, isInDebt })
   }
 }
 
