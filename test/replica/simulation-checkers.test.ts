@@ -107,6 +107,11 @@ test('a subscriber that misses, repeats or reorders a transaction', () =>
       [1, 0],
     ])
       assert.throws(() => checkOrder(...order), /in place of/)
+    // Seed 15556661142 has an old first cursor. That excuses a gap, but not a wrong order.
+    const older = new Set(results.map(({ txId }) => txId))
+    const withGap = results.filter((_, i) => i !== 1)
+    checkStream(s.cluster.history, withGap, older)
+    assert.throws(() => checkStream(s.cluster.history, withGap.toReversed(), older), /in place of/)
   }))
 
 test('a subscriber that receives nothing more', () =>

@@ -30,6 +30,8 @@ interface Stretch {
   received: ReceivedTransaction[]
   /** How many writes the client had created before. All later ones are owed. */
   earlierWrites: number
+  /** The transactions that it may lack in the middle of a key's stream. */
+  optional: ReadonlySet<Id>
 }
 
 export class Subscriber {
@@ -75,7 +77,7 @@ export class Subscriber {
       return owed.find((txId) => cluster.history.results.has(txId) && !txIds.has(txId))
     }
     const isComplete = await cluster.within(BOUND_MS, () => !findMissing())
-    for (const { received } of this.#stretches) checkStream(cluster.history, received)
+    for (const { received, optional } of this.#stretches) checkStream(cluster.history, received, optional)
     if (!isComplete) throw new Stuck(`the subscriber does not receive ${findMissing()} (${this.#lastWarning})`)
   }
 
@@ -116,7 +118,10 @@ export class Subscriber {
       const verification = { nodes, verifier, isPinned: false }
       this.#subscription = new Subscription(() => nodes.order(), deliver, options, {}, verification)
     } while (!(await this.#subscription.opened.then(() => true, ignoreRefusal)))
-    this.#beginStretch()
+    // A Byzantine server can choose an old first cursor, which yields only some of the transactions
+    // from before the subscription (protocol/exceptions.md, *Reads and subscriptions*).
+    const hasAttacker = cluster.signers.some(({ identity }) => identity.isByzantine)
+    this.#beginStretch(new Set(hasAttacker ? cluster.history.results.keys() : []))
   }
 
   #onGap(reason: string): void {
@@ -126,13 +131,17 @@ export class Subscriber {
     this.#beginStretch()
   }
 
-  #beginStretch(): void {
-    this.#stretches.push({ received: [], earlierWrites: this.client.writes.length })
+  #beginStretch(optional: ReadonlySet<Id> = new Set()): void {
+    this.#stretches.push({ received: [], earlierWrites: this.client.writes.length, optional })
   }
 }
 
-/** Checks that on each key a stream is a part of the history, without a gap or a repeat. */
-export function checkStream(history: History, received: readonly ReceivedTransaction[]): void {
+/** Checks that on each key a stream is a part of the history, without a repeat, and lacks only `optional` ids. */
+export function checkStream(
+  history: History,
+  received: readonly ReceivedTransaction[],
+  optional?: ReadonlySet<Id>,
+): void {
   const streams = new Map<string, Id[]>()
   for (const result of received) {
     const keys = Object.keys(result.position).filter((key) => key !== EPOCH_KEY)
@@ -141,7 +150,9 @@ export function checkStream(history: History, received: readonly ReceivedTransac
     for (const key of keys) streams.set(key, [...(streams.get(key) ?? []), result.txId])
   }
   for (const [key, txIds] of streams) {
-    const all = [...history.results].flatMap(([txId, { position }]) => (Object.hasOwn(position, key) ? txId : []))
+    const all = [...history.results]
+      .flatMap(([txId, { position }]) => (Object.hasOwn(position, key) ? txId : []))
+      .filter((txId) => !optional?.has(txId) || txIds.includes(txId))
     const start = all.indexOf(txIds[0] ?? '')
     const at = txIds.findIndex((txId, i) => txId !== all[start + i])
     assert.ok(at < 0, `on ${key}, the subscriber received ${txIds[at]} in place of ${all[start + at]}`)
