@@ -169,6 +169,18 @@ export async function checkWebSocket(address: string, until: (items: object[]) =
   for (const item of items) assertFits('SubscriptionEvent', item, 'a message')
 }
 
+/** Opens a socket for calls, and checks that the node answers its first message. */
+export async function checkCallSocket(address: string): Promise<void> {
+  const operation = begin('GET', new URL(address))
+  const socket = new WebSocket(address.replace('http', 'ws'), { headers: { authorization: `Bearer ${TOKEN}` } })
+  const [[response]] = await Promise.all([once(socket, 'upgrade'), once(socket, 'open')])
+  socket.send('hello')
+  const [reply] = await once(socket, 'message')
+  socket.terminate()
+  checkHead(operation, response)
+  assert.match(String(reply), /^0 headers /)
+}
+
 /** Fails if a documented success or error status was never seen, or if the parameters differ. */
 export function assertCovered(): void {
   const operations = Object.values(document.paths).flatMap((methods) => Object.values(methods))

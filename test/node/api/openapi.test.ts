@@ -25,7 +25,7 @@ import { type Cluster, startCluster } from '../../replica/results/proof-fixture.
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
-import { assertCovered, check, checkWebSocket, DOCUMENT_TEXT, problemsOf } from './openapi-checker.js'
+import { assertCovered, check, checkCallSocket, checkWebSocket, DOCUMENT_TEXT, problemsOf } from './openapi-checker.js'
 
 const crypto = loadCrypto()
 const WAIT = 'timeoutMs=60000'
@@ -79,6 +79,7 @@ async function checkReads(url: string, txId: string): Promise<void> {
   await check(`${url}/api/events?after=start`, 200, { until: has('txId') })
   await check(`${url}/api/events?after=start&prove&brief&key=a`, 200, { until: has('batch') })
   await checkWebSocket(`${url}/api/subscribe?after=start&prove`, has('batch'))
+  await checkCallSocket(`${url}/api/calls`)
   assert.equal(await check(`${url}/api/openapi.json`, 200), [JSON.parse(DOCUMENT_TEXT)])
 }
 

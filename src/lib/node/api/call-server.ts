@@ -11,6 +11,7 @@ import { FairPool } from '../../system/fair-shares.js'
 import { sharesOf } from '../../system/process-limits.js'
 import { MAX_FRAGMENTS } from '../links/framing.js'
 import { CallSocket, type CallSocketOptions } from './call-socket.js'
+import { headerLines } from './reject-upgrade.js'
 
 /** How long a node that is stopping lets the calls whose waits have just ended send their errors. */
 const LAST_RESPONSES_MS = 100
@@ -33,7 +34,9 @@ export class CallServer {
     for (const socket of this.#sockets) socket.closeIfOverdue()
   }, API_LIMITS.lookMs).unref()
 
-  constructor(private readonly options: Pick<CallSocketOptions, 'handle' | 'headers'>) {}
+  constructor(private readonly options: Pick<CallSocketOptions, 'handle' | 'headers'>) {
+    this.#webSockets.on('headers', (lines) => lines.push(...headerLines(options.headers())))
+  }
 
   /** Completes the handshake of a request that has been admitted. */
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
