@@ -66,12 +66,10 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     const bar = quorumBar(bars, y - 6, BAR, 12, reached, fastQuorumOf(data), Math.max(fastQuorumOf(data), batch.votes))
     return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
   })
-  return section(
-    `Scores: the signers whose counted votes agree on the most disputed pair; the tick marks the ${fastQuorumOf(data)} that decide at once`,
-    rows,
-    top,
-    ROW,
-  )
+  // A line of its own keeps the drawing narrow, so that a page need not shrink its text.
+  const tick = `The tick marks the ${fastQuorumOf(data)} that decide at once.`
+  const head = 'Scores: the signers whose counted votes agree on the most disputed pair'
+  return section(head, [...rows, textRow(tick, bars, top + 24 + rows.length * ROW)], top, ROW)
 }
 
 /**
