@@ -90,7 +90,7 @@ function responseObject(status: string, { description, content }: Response): obj
     'Musig-Version',
     'Musig-Capabilities',
     content?.['application/json'] && 'Musig-Reached',
-    content && 'Musig-Fair-Order',
+    (content || status === '101') && 'Musig-Fair-Order',
     content?.[PARTS_TYPE] === exportLine && 'Musig-Cursor',
     HEADER_OF_STATUS[status],
   ]
