@@ -85,12 +85,12 @@ function contentObject(content: Record<string, JsonSchema> = {}): object {
   return Object.fromEntries(Object.entries(content).map(([type, schema]) => [type, { schema }]))
 }
 
-function responseObject(status: string, { description, content }: Response): object {
+function responseObject(status: string, { description, content, reportsFairOrder }: Response): object {
   const names = [
     'Musig-Version',
     'Musig-Capabilities',
     content?.['application/json'] && 'Musig-Reached',
-    (content || status === '101') && 'Musig-Fair-Order',
+    (reportsFairOrder ?? content) && 'Musig-Fair-Order',
     content?.[PARTS_TYPE] === exportLine && 'Musig-Cursor',
     HEADER_OF_STATUS[status],
   ]

@@ -15,6 +15,8 @@ export interface Parameter {
 export interface Response {
   description: string
   content?: Record<string, JsonSchema>
+  /** Whether it can have the header `Musig-Fair-Order`. By default, a response with a body can. */
+  reportsFairOrder?: boolean
 }
 
 /** The description of a route. */
