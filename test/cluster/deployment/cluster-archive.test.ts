@@ -122,6 +122,15 @@ test('each operator derives the listed token from its own key, and the archive h
   assert.is(new Set(tokens).size, 2)
 })
 
+test('a deployment says that an earlier registration of its name stays as it is', async () => {
+  const deploy = (out: string) =>
+    bench.here(['deploy', 'systemd', archive, `--keys=${at('keys-bank-1')}`, `--home=${at('h')}`, `--out=${at(out)}`])
+  assert.match((await deploy('first')).stdout, 'Registered for commands with --cluster bank')
+  const { stdout } = await deploy('second')
+  assert.match(stdout, /^The name bank is already registered, .*musig cluster connect/m)
+  assert.match(stdout, /^ {2}musig cluster connect bank /m)
+})
+
 test('the printed command gives another access file the same entry', async () => {
   const flags = ['--role=user', '--origin=https://a.example', '--per-second=7', '--guest-bytes=9']
   const { stdout } = await bench.here(['access', 'add', 'shop', ...flags, `--file=${at('a.json')}`, `--out=${at('t')}`])
