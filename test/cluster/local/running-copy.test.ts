@@ -1,6 +1,7 @@
 // runs in CI
 /** A copy of a cluster's folder, whose ports the original has taken. */
-import { cpSync, mkdirSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
+import { cp } from 'node:fs/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LiveCluster } from '../../commands/live-cluster.js'
@@ -12,7 +13,8 @@ test.before(async () => {
   await original.good(['cluster', 'up', '-n', '1', '--machine', 'append'])
   await original.good(['cluster', 'down'])
   mkdirSync(copy.home, { mode: 0o700 })
-  cpSync(original.home, copy.home, { recursive: true })
+  // On Node 24, `cpSync` loses the modes of folders, and musig refuses folders that are not private.
+  await cp(original.home, copy.home, { recursive: true })
   await original.good(['cluster', 'up'])
 })
 
