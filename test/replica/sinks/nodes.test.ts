@@ -91,7 +91,10 @@ test('a signer delivers executed transactions to its sinks, and reports the sink
   assertWhole(receiver.received, 12)
   for (const record of read('zero.jsonl').slice(0, 3)) {
     const shown = await client.show(record.txId, { from: 0 })
-    assert.equal([record.batchId, record.position, record.indexInBatch], [shown.batchId, shown.position, shown.index])
+    assert.equal([record.batchId, record.indexInBatch], [shown.batchId, shown.index])
+    // Once the batch is pruned, the signer shows the positions of its other transactions' keys too.
+    assert.is(Object.keys(record.position).length, 1)
+    for (const [key, position] of Object.entries(record.position)) assert.is(shown.position[key], position)
     assert.equal([record.receipt, record.path, record.ballot], [shown.receipt, shown.path, shown.ballot])
   }
   await until('it says that it has all', async () => (await sinkOf(0)).behind === 0)
