@@ -105,8 +105,17 @@ test('files that share a process get their own verdicts, also after one of them 
   const verdicts = [...stdout.slice(0, stdout.indexOf('Failures:')).matchAll(/^([✔✘]) .*\/(.+)\.test\.ts/gm)]
   assert.equal(
     verdicts.map(([, mark, name]) => `${mark} ${name}`),
-    ['✔ a-first', '✘ b-failing', '✔ c-same-process', '✘ d-exit', '✔ e-last'],
+    [
+      '✔ a-first',
+      '✘ b-failing',
+      '✔ c-same-process',
+      '✘ d-exit',
+      '✔ e-last',
+      '✘ f-changes-a-limit',
+      '✔ g-original-limits',
+    ],
   )
+  assert.match(stdout, /f-changes-a-limit.*\n +the file did not restore API_LIMITS/)
 })
 
 test('unknown flags are refused', () => {
