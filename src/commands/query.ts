@@ -114,7 +114,7 @@ export default class Query extends MusigCommand {
   }
 
   #print(value: unknown): void {
-    if (typeof value === 'string') for (const line of value.split(/\r?\n/)) this.log(line)
+    if (typeof value === 'string') for (const line of value.split(/\r?\n/)) this.logVerbatim(line)
     else this.draw(() => jsonText(value, 2))
   }
 }

@@ -2,6 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { renderTable } from '../../src/lib/cli/render-table.js'
+import { NARROW, TRANSACTION_COLUMNS } from '../../src/lib/inspect/report/format-transaction.js'
 import { countSteps } from '../count-steps.js'
 
 const render = (length: number) =>
@@ -16,6 +17,19 @@ test('the work grows linearly with the rows, and all rows share their column wid
   assert.ok(many < 6 * few, `${few} and ${many} steps`)
   const lines = render(101).split('\n')
   assert.equal([lines.length, lines[1], lines.at(-1)], [102, '  0  failed', '100  failed'])
+})
+
+test('a narrow table cuts and then drops the receipt, and keeps the score and whole titles', () => {
+  const row = ['ab12cd34', 'acct:alice 3, acct:bob 1', 'slow', '74 %', '1a 1b 2 3a 3b', 120, 'x'.repeat(44)]
+  const titlesAt = (width: number) => {
+    const lines = renderTable(TRANSACTION_COLUMNS, [row], { ...NARROW, plain: false, width }).split('\n')
+    assert.ok(lines.every((line) => line.length <= width))
+    return lines[0]?.split(/ +/)
+  }
+  assert.equal(titlesAt(80), ['transaction', 'position', 'path', 'score', 'ms', 'outcome'])
+  assert.equal(titlesAt(44), ['transaction', 'position', 'path', 'score', 'ms'])
+  const cut = renderTable(['a longer title'], [['x'.repeat(30)]], { plain: false, width: 14, cut: ['a longer title'] })
+  assert.match(cut, /^a longer title\n/)
 })
 
 test.run()

@@ -93,7 +93,7 @@ export class Bench {
       limitMs?: number
     } = {},
   ): Promise<Outcome> {
-    const { MUSIG_PASSPHRASE_FILE: _, ...inherited } = process.env
+    const { MUSIG_PASSPHRASE_FILE: _, COLUMNS: _width, ...inherited } = process.env
     const child = spawn(process.execPath, [BIN, ...args], {
       env: { ...inherited, NO_COLOR: '1', MUSIG_HOME: this.home, ...env },
       timeout: limitMs,
@@ -204,7 +204,7 @@ async function captured(args: readonly string[], home: string, input: string | U
   const { env, exitCode } = process
   const stdin = Object.getOwnPropertyDescriptor(process, 'stdin') ?? {}
   const writers = [process.stdout, process.stderr].map((stream) => ({ stream, write: stream.write }))
-  const { MUSIG_PASSPHRASE_FILE: _, ...inherited } = env
+  const { MUSIG_PASSPHRASE_FILE: _, COLUMNS: _width, ...inherited } = env
   process.env = { ...inherited, NO_COLOR: '1', MUSIG_HOME: home }
   process.exitCode = undefined
   Object.defineProperty(process, 'stdin', {

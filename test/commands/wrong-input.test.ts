@@ -32,6 +32,24 @@ test('the error names an unknown flag, and not its value', async () => {
   assert.equal([code, stderr], [2, 'Error: Nonexistent flag: --clster (see --help)\n'])
 })
 
+test('a negated flag does not hide the real error', async () => {
+  for (const [command, flag] of [
+    [['tx', 'show', 'not-an-id'], '--no-verify'],
+    [['tx', 'submit', 'a', '--payload', 'b'], '--no-verify'],
+  ] as const) {
+    const plain = await bench.here(command)
+    assert.is(plain.code, 2)
+    assert.equal(await bench.here([...command, flag]), plain)
+  }
+  assert.match((await bench.here(['cluster', 'kill', '--no-json', '1'])).stderr, /Nonexistent flag: --no-json/)
+})
+
+test('a message is wrapped if the width is known, and is one line in a pipe', async () => {
+  const { stderr } = await bench.process(['cluster', 'status'], { env: { COLUMNS: '40' } })
+  assert.is(stderr, 'Error: there is no cluster “default”;\nstart one with:\n  musig cluster up\n')
+  assert.is((await bench.here(['cluster', 'status'])).stderr.split('\n').length, 2)
+})
+
 test('the error names characters that word processors and Windows put into a command line', async () => {
   for (const args of [
     ['keys', 'list', '–json'],

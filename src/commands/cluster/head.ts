@@ -13,7 +13,7 @@ export default class ClusterHead extends MusigCommand {
     const { flags } = await this.parse(ClusterHead)
     const fullHead = await fetchFullHead({ home: this.home(flags), cluster: flags.cluster })
     const date = new Date().toISOString().replace(/\.\d+Z$/, 'Z')
-    this.log(`${date} ${fullHead}`)
+    this.logVerbatim(`${date} ${fullHead}`)
     return { cluster: flags.cluster, date, fullHead }
   }
 }

@@ -22,7 +22,7 @@ export default class ClusterTlsCertificate extends MusigCommand {
   async run(): Promise<{ cluster: string; signers: TlsCertificate[] }> {
     const { flags } = await this.parse(ClusterTlsCertificate)
     const signers = await fetchTlsCertificates(new ClusterFolder(this.home(flags), flags.cluster), flags.signers)
-    if (flags.pin) this.log(signers.map(({ pin }) => pin).join(';'))
+    if (flags.pin) this.logVerbatim(signers.map(({ pin }) => pin).join(';'))
     else for (const signer of signers) this.show(signer)
     return { cluster: flags.cluster, signers }
   }
@@ -32,9 +32,9 @@ export default class ClusterTlsCertificate extends MusigCommand {
       this.warn(
         `the certificate of signer ${index} has no host names, so Prometheus rejects it; upgrade that signer, or use its pin`,
       )
-    this.log(`# signer ${index} (${name}) at ${url}`)
-    this.log(`# hosts: ${hosts.join(', ')}`)
-    this.log(`# pin: ${pin}`)
-    for (const line of certificate.trimEnd().split('\n')) this.log(line)
+    this.logVerbatim(`# signer ${index} (${name}) at ${url}`)
+    this.logVerbatim(`# hosts: ${hosts.join(', ')}`)
+    this.logVerbatim(`# pin: ${pin}`)
+    for (const line of certificate.trimEnd().split('\n')) this.logVerbatim(line)
   }
 }

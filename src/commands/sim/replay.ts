@@ -75,7 +75,7 @@ export default class SimReplay extends MusigCommand {
     const result = simulate(scenario, { ...crypto, history, trace: (line) => steps.push(line) })
     if (result.safe === false || result.live === false) this.markCheckFailed()
     const shown = steps.filter(({ signer }) => flags.signer === undefined || signer === null || signer === flags.signer)
-    if (!this.jsonEnabled()) for (const line of shown.slice(1)) this.log(formatTraceLine(line))
+    if (!this.jsonEnabled()) for (const line of shown.slice(1)) this.logVerbatim(formatTraceLine(line))
     const differs = recorded && firstDifference(recorded.lines, steps)
     if (differs !== undefined)
       this.warn(`the replayed run does not match the trace ${args.run}: line ${differs + 1} differs`)

@@ -1,6 +1,7 @@
 /** `musig tx watch`: prints every transaction when a signer executes it, until Ctrl-C. */
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { printVerbatimNote } from '../../lib/cli/terminal-output.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { transactionLine } from '../../lib/inspect/report/format-transaction.js'
@@ -62,7 +63,10 @@ export default class TxWatch extends MusigCommand {
                 if (hasGap || (limit !== undefined && printed >= limit)) return
                 printed++
                 if (this.jsonEnabled()) this.logJsonLine(result)
-                else this.log(`${transactionLine(result)}${flags.verify && !result.verified ? ' · not verified' : ''}`)
+                else
+                  this.logVerbatim(
+                    `${transactionLine(result)}${flags.verify && !result.verified ? ' · not verified' : ''}`,
+                  )
                 if (printed === limit) resolve()
               },
               {
@@ -74,7 +78,7 @@ export default class TxWatch extends MusigCommand {
                   if (hasGap || printed === limit) return
                   if (flags.cursors) this.logJsonLine({ cursor })
                   // Programs rely on every line of standard output being a transaction.
-                  else if (this.jsonEnabled() && !process.stderr.isTTY) this.note(JSON.stringify({ cursor }))
+                  else if (this.jsonEnabled() && !process.stderr.isTTY) printVerbatimNote(JSON.stringify({ cursor }))
                 },
                 missed: (reason) => {
                   hasGap = flags['fail-on-gap']

@@ -49,7 +49,7 @@ export default class TxWhy extends MusigCommand {
     const details = why.details.flatMap((detail) =>
       wrap(detail, width - 4).map((line, i) => `${i === 0 ? '  ' : '    '}${line}`),
     )
-    for (const line of [...wrap(reasonOnOneLine(why.sentence), width), ...details]) this.log(line)
+    for (const line of [...wrap(reasonOnOneLine(why.sentence), width), ...details]) this.logVerbatim(line)
     if (arrivalTimes) {
       this.log()
       this.draw((options) => drawArrivalsText(arrivalTimes, [], options))

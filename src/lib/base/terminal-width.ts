@@ -32,9 +32,14 @@ export function pad(text: string, width: number, side: 'left' | 'right' = 'left'
 
 /** Wraps the text at spaces into lines of at most `width` columns. */
 export function wrap(text: string, width: number): string[] {
+  return wrapWords(plain(text).split(' '), width)
+}
+
+/** Fills lines of at most `width` columns with these words, each of which stays whole. */
+export function wrapWords(words: readonly string[], width: number): string[] {
   const lines: string[] = []
   let line = ''
-  for (const word of plain(text).split(' ')) {
+  for (const word of words) {
     if (line !== '' && columns(line) + 1 + columns(word) > width) {
       lines.push(line)
       line = word

@@ -16,7 +16,7 @@ import { carriageReturnIn, dashIn } from './detect-typographic-dashes.js'
 import { folderFlag, pathOf } from './path-flags.js'
 import { runSteps, type Step } from './progress-display.js'
 import { type Cell, renderTable, type TableOptions } from './render-table.js'
-import { printNote, printResult, textOptions } from './terminal-output.js'
+import { fitted, printNote, printResult, printVerbatimNote, textOptions } from './terminal-output.js'
 import { homePath, privateFolder } from './user-data-folder.js'
 import { writeOutput } from './write-output-file.js'
 
@@ -129,8 +129,13 @@ export abstract class MusigCommand extends Command {
     }
   }
 
-  /** Prints one line as plain text; colours and several lines need `draw`. */
-  override log(line = ''): void {
+  /** Prints a message as plain text, wrapped to the terminal. Colours need `draw`. */
+  override log(message = ''): void {
+    this.draw(() => fitted(message, process.stdout))
+  }
+
+  /** Prints one line of data, which is never wrapped, such as a stored value. */
+  protected logVerbatim(line: string): void {
     this.draw(() => paint(line))
   }
 
@@ -139,7 +144,7 @@ export abstract class MusigCommand extends Command {
     if (!this.jsonEnabled()) printResult(trimmed(drawing(textOptions())))
   }
 
-  /** Prints a line on stderr, for example about progress or a written file. */
+  /** Prints a message on stderr, for example about progress or a written file. */
   protected note(line: string): void {
     printNote(line)
   }
@@ -265,7 +270,8 @@ export abstract class MusigCommand extends Command {
     const failure = failureOf(error)
     if (this.jsonEnabled()) this.logJson(this.toErrorJson(error))
     else printNote(`Error: ${failure.message}`)
-    if (/(^|[\s,])(musig|\*)/.test(process.env['DEBUG'] ?? '')) for (const line of stackLines(error)) printNote(line)
+    if (/(^|[\s,])(musig|\*)/.test(process.env['DEBUG'] ?? ''))
+      for (const line of stackLines(error)) printVerbatimNote(line)
     this.exit(failure.exitCode)
   }
 
@@ -285,7 +291,12 @@ export abstract class MusigCommand extends Command {
   private unknownFlag(error: Error): MusigError | undefined {
     if (!(error instanceof MusigError) || error.code !== 'BAD_INPUT') return undefined
     const flags = Object.entries({ ...this.ctor.baseFlags, ...this.ctor.flags })
-    const known = new Set(['json', ...flags.flatMap(([name, { aliases = [] }]) => [name, ...aliases])])
+    const names = flags.flatMap(([name, flag]) => [
+      name,
+      ...(flag.aliases ?? []),
+      ...(flag.type === 'boolean' && flag.allowNo ? [`no-${name}`] : []),
+    ])
+    const known = new Set(['json', ...names])
     const flag = this.flagWords().find((word) => /^--[a-z]/.test(word) && !known.has(word.slice(2).replace(/=.*/s, '')))
     return flag === undefined
       ? undefined

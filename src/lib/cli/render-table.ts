@@ -18,7 +18,10 @@ export interface TableOptions {
    * show their content.
    */
   spare?: readonly string[]
-  /** The titles of columns whose cells are cut if the table is still too wide, in this order. */
+  /**
+   * The titles of columns whose cells are cut if the table is still too wide, in this order. If that
+   * is not enough, they are dropped, provided that the other columns fit.
+   */
   cut?: readonly string[]
   /** The terminal width in columns. Default: the width of stdout. */
   width?: number
@@ -51,13 +54,17 @@ export function renderTable(
   const needed = head.map((title, column) =>
     cells.reduce((widest, row) => Math.max(widest, columns(row[column] ?? '')), columns(title)),
   )
-  const spare = isPlain ? undefined : options.spare?.find((title) => head.includes(title))
-  if (spare !== undefined && totalOf(needed) > width) {
-    const isKept = (_: unknown, column: number) => head[column] !== spare
+  const widths = isPlain ? needed : narrowed(head, needed, options.cut ?? [], width)
+  const uncut = needed.filter((_, column) => !options.cut?.includes(head[column] ?? ''))
+  const dropped = [
+    ...(totalOf(needed) > width ? (options.spare ?? []) : []),
+    ...(totalOf(widths) > width && totalOf(uncut) <= width ? (options.cut ?? []) : []),
+  ].find((title) => head.includes(title))
+  if (!isPlain && dropped !== undefined) {
+    const isKept = (_: unknown, column: number) => head[column] !== dropped
     const keptRows = rows.map((row) => row.filter(isKept))
     return renderTable(head.filter(isKept), keptRows, options)
   }
-  const widths = isPlain ? needed : narrowed(head, needed, options.cut ?? [], width)
   const layOut = (some: string[][]) => {
     const table = new (loadTable())({
       chars: { ...NO_LINES, middle: GAP },
@@ -93,12 +100,13 @@ function loadTable(): typeof Table {
   return createRequire(import.meta.url)('cli-table3')
 }
 
-/** The widths of the columns after cutting them in order until the table fits. */
+/** The widths of the columns after cutting them in order until the table fits. Titles stay whole. */
 function narrowed(head: readonly string[], needed: readonly number[], cut: readonly string[], width: number): number[] {
   const widths = [...needed]
   for (const column of cut.map((title) => head.indexOf(title)).filter((each) => each >= 0)) {
     const whole = widths[column] ?? 0
-    widths[column] = Math.min(whole, Math.max(MIN_COLUMN_WIDTH, whole - Math.max(0, totalOf(widths) - width)))
+    const narrowest = Math.max(MIN_COLUMN_WIDTH, columns(head[column] ?? ''))
+    widths[column] = Math.min(whole, Math.max(narrowest, whole - Math.max(0, totalOf(widths) - width)))
   }
   return widths
 }

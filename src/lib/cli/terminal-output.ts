@@ -3,7 +3,8 @@
  * already `Painted` is stripped of terminal control characters here.
  */
 import { clearScreenDown, cursorTo } from 'node:readline'
-import { type Painted, paint, plainLines, type TextOptions } from '../base/sanitize-output.js'
+import { joined, type Painted, paint, plainLines, type TextOptions } from '../base/sanitize-output.js'
+import { wrapProse } from '../base/wrap-prose.js'
 
 /** The width if stdout is not a terminal. */
 const PIPE_COLUMNS = 120
@@ -26,9 +27,32 @@ export function clearScreen(): void {
   clearScreenDown(process.stdout)
 }
 
-/** Prints one line on stderr. */
-export function printNote(line: string): void {
+/** Prints a message on stderr. */
+export function printNote(message: string): void {
+  process.stderr.write(`${fitted(message, process.stderr)}\n`)
+}
+
+/** Prints one line on stderr that is never wrapped, such as a JSON document. */
+export function printVerbatimNote(line: string): void {
   process.stderr.write(`${paint(line)}\n`)
+}
+
+/**
+ * Wraps a message to the width of the stream. In a pipe or a file it stays one line, because
+ * programs search and count lines, unless `COLUMNS` asks for a width.
+ */
+export function fitted(message: string, stream: NodeJS.WriteStream): Painted {
+  const width = widthOf(stream)
+  const lines = width === undefined ? [message] : wrapProse(message, width)
+  return joined(
+    lines.map((line) => paint(line)),
+    '\n',
+  )
+}
+
+/** The width of a terminal, or else the value of `COLUMNS`, if there is one. */
+function widthOf(stream: NodeJS.WriteStream): number | undefined {
+  return [stream.columns, Number(process.env['COLUMNS'])].find((width) => Number.isInteger(width) && width > 0)
 }
 
 /** Prints a document on stdout exactly as in a file. */
@@ -48,14 +72,7 @@ function isColourful(): boolean {
 
 /** The colours and width of stdout. */
 export function textOptions(): TextOptions {
-  const columns = Number(process.env['COLUMNS'])
-  const width =
-    process.stdout.columns > 0
-      ? process.stdout.columns
-      : Number.isInteger(columns) && columns > 0
-        ? columns
-        : PIPE_COLUMNS
-  return { color: isColourful(), width }
+  return { color: isColourful(), width: widthOf(process.stdout) ?? PIPE_COLUMNS }
 }
 
 /** Prints a question on stderr, and leaves the cursor behind it. */

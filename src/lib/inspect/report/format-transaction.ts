@@ -59,7 +59,7 @@ export const TRANSACTION_COLUMNS = ['transaction', 'position', 'path', 'score', 
  * The columns that a narrow terminal omits (`spare`), and those that it then truncates (`cut`). `tx
  * show` prints everything.
  */
-export const NARROW = { spare: ['phases', 'score'], cut: ['outcome', 'position'] } as const
+export const NARROW = { spare: ['phases'], cut: ['outcome', 'position'] } as const
 
 /** The maximum width of a position or outcome cell in a table, in columns. */
 const CELL = 44
