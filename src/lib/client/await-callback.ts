@@ -34,3 +34,8 @@ export function awaitCallback<T>(
     result.then(resolve, reject)
   }).finally(cleanUp)
 }
+
+/** Whether `await` would wait for what a callback has returned. */
+export function isPromiseLike(result: unknown): result is PromiseLike<unknown> {
+  return typeof (result as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+}

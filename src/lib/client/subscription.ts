@@ -68,7 +68,8 @@ export interface SubscribeOptions {
    * (`UNREACHABLE`), every node rejects its token (`BAD_INPUT`), the node is too old to check the
    * cursor (`UNSUPPORTED`), the node that `from` names is cut off (`NO_QUORUM` or `UNREACHABLE`),
    * or a node has sent something that cannot be verified or may be incomplete (`CHECK_FAILED`). By
-   * default they become process warnings, the first one only after 5 seconds.
+   * default they become process warnings, the first one only after 5 seconds. Only after `REJECTED`
+   * has the subscription ended, because the promise of a callback has rejected.
    */
   warning?: ((problem: MusigError) => void) | undefined
 }
@@ -96,6 +97,9 @@ export class Subscription {
   /** The node that accepted the subscription last. */
   #lastNode: Endpoint | undefined
   #isClosed = false
+  #isSuspended = false
+  /** Whether the next connection waits for the end of a suspension. */
+  #isConnectionDue = false
   /** How the connection to each node ended in this round. A new transaction starts a new round. */
   readonly #round = new Map<Endpoint, Attempt>()
   /**
@@ -164,6 +168,19 @@ export class Subscription {
     this.#settle.reject(new MusigError('UNREACHABLE', 'the subscription was closed before a node accepted it'))
   }
 
+  /**
+   * Disconnects while the subscriber is behind, and afterwards resumes from the cursor. If it only
+   * stopped reading, the checks for withheld transactions would blame the node.
+   */
+  setSuspended(isSuspended: boolean): void {
+    this.#isSuspended = isSuspended
+    if (isSuspended) this.#socket?.close('the subscriber is behind')
+    else if (this.#isConnectionDue) {
+      this.#isConnectionDue = false
+      void this.#reconnect()
+    }
+  }
+
   /** Drops evicted nodes and appends admitted ones. The other nodes keep their turn. */
   #refreshEndpoints(): readonly Endpoint[] {
     const current = new Set(typeof this.candidates === 'function' ? this.candidates() : this.candidates)
@@ -201,6 +218,10 @@ export class Subscription {
       closed: (disconnection) => {
         unwatch()
         stream?.close()
+        if (this.#isSuspended && this.#progress.cursor) {
+          this.#isConnectionDue = true
+          return
+        }
         // A connection that has not started yet cannot have cost the subscriber anything.
         const isEarly = stream?.hasStarted === false && disconnection.type === 'ended'
         const attempt = { ...disconnection, isStranded: stream?.isStranded ?? false }
@@ -333,7 +354,8 @@ export class Subscription {
       const reports = await Promise.all(verifier.signers.list().map(ask))
       this.#present = reports.flatMap((report) => report?.watermark ?? [])
     }
-    if (!this.#isClosed) this.#connect()
+    if (this.#isSuspended) this.#isConnectionDue = true
+    else if (!this.#isClosed) this.#connect()
   }
 
   /** Decides what to do after every node was tried and none delivered a transaction. */
@@ -441,7 +463,7 @@ export class Subscription {
   }
 }
 
-function emitWarning({ message, code }: MusigError): void {
+export function emitWarning({ message, code }: MusigError): void {
   platform.warn(message, code)
 }
 

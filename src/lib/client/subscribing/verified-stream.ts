@@ -234,6 +234,8 @@ export class VerifiedStream {
     if (!proved && fresh.length > 0) this.options.nodes.session.recordClaim(this.options.server, claim?.reached)
     let isTrusted = false
     for (const result of fresh) {
+      // The previous delivery may have ended the connection, and with it those to the witnesses.
+      if (this.#isClosed) return
       const checked = isSelfEvident ? { ...result, verified: true } : await this.#confirm(result, proved !== undefined)
       if (this.#isClosed) return
       if (progress.isOvertaken(result)) return this.#reportOvertaken(result)

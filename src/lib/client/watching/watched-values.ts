@@ -7,6 +7,7 @@ import type { Session } from '../connections/session.js'
 import { valueFact } from '../reading/request-key.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'
 import { isBefore } from '../verifying/seen-heights.js'
+import { LatestCalls } from './latest-calls.js'
 import type { WatchSubject } from './watch.js'
 import type { WatchUpdate } from './watch-connection.js'
 
@@ -34,6 +35,7 @@ export class WatchedValues implements WatchSubject {
   readonly #latest = new Map<string, WatchedValue>()
   /** The nodes that have the latest value of each key. A read at one of them needs no barrier. */
   readonly #senders = new Map<string, Set<Endpoint>>()
+  readonly #calls = new LatestCalls()
   #isDelivering = false
 
   constructor(
@@ -92,6 +94,6 @@ export class WatchedValues implements WatchSubject {
     this.verifier?.heights.record(key, value)
     this.session.recordWatched(senders, replaced)
     // An exception in the user's callback must not count as a failure of the node.
-    queueMicrotask(() => this.#isDelivering && this.onValue({ ...value }))
+    queueMicrotask(() => this.#calls.run(key, () => this.#isDelivering && this.onValue({ ...value })))
   }
 }
