@@ -61,6 +61,7 @@ test('a failure has a code, and that of a schema names the field', async () => {
   })
   assert.equal(send({ op: 'pair' }), { ok: false, code: 'INVALID_INPUT', message: 'no text', field: 'left: "x".0' })
   assert.equal(send({ op: 'double' }), { ok: false, code: 'INVALID_INPUT', message: 'give a number' })
+  assert.throws(() => ann.submit('write', { id: 'a', op: 'add' } as { id: string }), /has a field “op”/)
   assert.equal(app.stranger('eve').submit('double', { number: 2 }), { ok: true, result: 4 })
   assert.equal(ann.submit('write', { id: 'a', team: 'red' }), {
     ok: false,
@@ -85,7 +86,9 @@ test('any text is one part of a key, numbers sort, and pages stay in their scope
     after = page.next
   }
   assert.equal(seen, ids)
-  assert.equal(bob.list('note', [bob.account], { after: 'in:ann@north:' }).rows, [])
+  assert.equal(kit.query('in:bob@north:note:*100,in:ann@north:', { as: bob.account }), { rows: [], next: null })
+  for (const after of ['a', 'z', 0, ann.list('note.byRank', [ann.account], { limit: 1 }).next])
+    assert.throws(() => ann.list('note', [ann.account], { after: after as string }), /“next” of an earlier page/)
   for (const path of ['in:*100,in:bob@north:', 'musig-app:layout', 'app:layout'])
     assert.throws(() => kit.query(path, { as: bob.account }), /not granted/)
   assert.throws(() => ann.list('note', [ann.account], { limit: 201 }), /from 1 to 200, not 201/)

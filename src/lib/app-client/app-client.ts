@@ -3,8 +3,10 @@ import type { CollectionName, InputOf, KeyOf, KeyStartOf, OperationName, Outcome
 import type { App } from '../app/define-app.js'
 import { outcomeOf } from '../app/failures.js'
 import { type ListRange, type Page, pagePath, storedKey } from '../app/keys.js'
+import { payloadOf } from '../app/payloads.js'
 import { MusigError } from '../base/errors.js'
 import type { Client, QueryOptions } from '../client/client.js'
+import { explainChangingKeys } from '../client/submitting/changing-keys.js'
 import type { WatchOptions } from '../client/watching/watch.js'
 
 /** The options of `Client.submitJson`. By default, a signer finds the keys. */
@@ -26,9 +28,10 @@ export class AppClient<A extends App> {
     input: InputOf<A, Name>,
     options: AppSubmitOptions = {},
   ): Promise<OutcomeOf<A, Name>> {
-    const payload = { ...(input as object), op: operation }
-    const { receipt } = await this.client.submitJson(payload, { ...options, deps: options.deps ?? 'auto' })
-    return outcomeOf(receipt)
+    const payload = payloadOf(operation, input)
+    const { receipt, attempts } = await this.client.submitJson(payload, { ...options, deps: options.deps ?? 'auto' })
+    const advice = receipt.ok ? undefined : explainChangingKeys(receipt.reason, attempts)
+    return outcomeOf(receipt.ok || !advice ? receipt : { ok: false, reason: `${receipt.reason}; ${advice}` })
   }
 
   /** Returns a row or an index entry, or undefined. */

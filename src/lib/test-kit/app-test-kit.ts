@@ -3,6 +3,7 @@ import type { CollectionName, InputOf, KeyOf, KeyStartOf, OperationName, Outcome
 import type { App } from '../app/define-app.js'
 import { outcomeOf } from '../app/failures.js'
 import { type Account, collectionOf, issuerOf, type ListRange, type Page, pagePath, storedKey } from '../app/keys.js'
+import { payloadOf } from '../app/payloads.js'
 import { MusigError } from '../base/errors.js'
 import { grantsKeysOf, mayRead } from '../machines/grants.js'
 import { findRevealedValues, partsOf } from './revealed-values.js'
@@ -111,7 +112,7 @@ export class TestCaller<A extends App> {
    * of a key has shown it a word or a number from a row that it may not read.
    */
   submit<Name extends OperationName<A>>(operation: Name, input: InputOf<A, Name>): OutcomeOf<A, Name> {
-    const payload = { ...(input as object), op: operation }
+    const payload = payloadOf(operation, input)
     const sender = { as: this.name }
     if (!this.user) return outcomeOf(this.kit.submit(payload, sender))
     const keys = this.kit.findKeys(payload, sender)
