@@ -1,7 +1,7 @@
 /** The platform of a client in a web page or a web worker. */
 import { MusigError } from '../../base/errors.js'
 import { noble, nobleEd25519 } from '../../bls/noble-backend.js'
-import { createAgents, send } from './browser-http.js'
+import { chunksOf, createAgents, fetchFromNode, headersOf, send, UNEXPLAINED } from './browser-http.js'
 import { openCallConnection, openSocket } from './browser-websocket.js'
 import type { Platform } from './platform.js'
 
@@ -10,6 +10,12 @@ export const platform: Platform = {
   send,
   openSocket,
   openCallConnection,
+  async openResponse({ url, token }, signal) {
+    // Through its cache, a browser would hold a request back while another one has the same URL.
+    const init = { signal, cache: 'no-store' as const }
+    const response = await fetchFromNode(url, token, init).catch(() => Promise.reject(new Error(UNEXPLAINED)))
+    return { status: response.status, headers: headersOf(response), body: chunksOf(response) }
+  },
   readsNeedToken: true,
   watchCluster(file) {
     throw new MusigError('BAD_INPUT', `a web page cannot read ${file}; give the options “addresses” and “manifest”`)

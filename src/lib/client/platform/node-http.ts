@@ -22,7 +22,7 @@ import {
   unconnectedError,
 } from '../connections/http-response.js'
 import { ConnectionPool } from './connection-pool.js'
-import type { Agent, Agents, AgentsOptions, CallOptions } from './platform.js'
+import type { Agent, Agents, AgentsOptions, CallOptions, OpenResponse, SocketTarget } from './platform.js'
 
 /** How long a node keeps an idle connection if a response does not say, as behind some proxies. */
 const DEFAULT_IDLE_MS = 10_000
@@ -131,9 +131,21 @@ export function send(options: CallOptions): Promise<unknown> {
   })
 }
 
+/** Implements `Platform.openResponse`. */
+export function openResponse({ url, agent, token }: SocketTarget, signal: AbortSignal): Promise<OpenResponse> {
+  return new Promise((resolve, reject) => {
+    const isAwaited = () => !signal.aborted
+    const sent = startRequest({ url, agent, token, method: 'GET' }, { isAwaited }, () => {})
+    signal.addEventListener('abort', () => sent.destroy())
+    sent.on('response', (body) => resolve({ status: body.statusCode ?? 0, headers: body.headers, body }))
+    sent.on('error', (error) => reject(new Error(describeConnectionFailure(error, url))))
+    sent.on('close', () => reject(new Error(NO_RESPONSE)))
+  })
+}
+
 /** Calls `connected` when the request can leave. */
 function startRequest(
-  options: CallOptions,
+  options: Omit<CallOptions, 'timeoutMs'>,
   { isAwaited }: Required<HandshakeOptions>,
   connected: () => void,
 ): ClientRequest {
