@@ -51,6 +51,20 @@ test('a reader follows compactions without parsing earlier records again', async
   await rejects(new ManifestReader(folder).read(), /MANIFEST-\d+ has a wrong checksum/)
 })
 
+test('the tables for a range of keys follow compactions and a reopening', async () => {
+  const reader = new ManifestReader(folder)
+  const numbers = () => reader.tablesBetween(Buffer.from('a'), Buffer.from('z')).map(({ number }) => number)
+  await reader.read()
+  assert.equal(numbers(), tablesOnDisk())
+  await compact(1)
+  assert.equal(numbers(), tablesOnDisk())
+  await level.close()
+  await level.open()
+  await compact(1)
+  await reader.read()
+  assert.equal(numbers(), tablesOnDisk())
+})
+
 test('reopening the database removes what was appended', async () => {
   const reader = new ManifestReader(folder)
   await reader.read()

@@ -6,7 +6,16 @@ import { closeSync, openSync, readSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { asDamage, namesIn, parseFile } from './leveldb-files.js'
-import { FormatError, isZero, type LiveFiles, LOG_BLOCK_BYTES, liveFilesOf, readLog } from './leveldb-format.js'
+import {
+  FormatError,
+  isZero,
+  type LiveFiles,
+  type LiveTable,
+  LOG_BLOCK_BYTES,
+  liveFilesOf,
+  readLog,
+} from './leveldb-format.js'
+import { TableRanges } from './leveldb-table-ranges.js'
 
 const PIECE_BYTES = 8 * LOG_BLOCK_BYTES
 
@@ -53,6 +62,12 @@ export class ManifestReader {
     return this.#file?.live ?? liveFilesOf([])
   }
 
+  /** Returns the current tables that may hold keys from `first` to `last`. Blocks like `readSync`. */
+  tablesBetween(first: Buffer, last: Buffer): LiveTable[] {
+    this.readSync()
+    return this.#file?.ranges.between(first, last) ?? []
+  }
+
   /** The bytes that opening the database again would remove from the MANIFEST, roughly. */
   get appendedBytes(): number {
     this.readSync()
@@ -69,8 +84,14 @@ class ManifestFile {
   /** The first record lists all tables that existed when the database was opened. */
   #firstRecordBytes: number | undefined
   #hasReachedZeros = false
+  #ranges: TableRanges | undefined
 
   constructor(readonly path: string) {}
+
+  get ranges(): TableRanges {
+    this.#ranges ??= new TableRanges(this.live.tables.values())
+    return this.#ranges
+  }
 
   get appendedBytes(): number {
     return this.#offset - (this.#firstRecordBytes ?? this.#offset)
@@ -84,6 +105,7 @@ class ManifestFile {
     const from = this.#offset % LOG_BLOCK_BYTES
     const piece = this.#pieceAt(this.#offset - from)
     const { records, fragments, bytes, end } = readLog(piece, from, this.#fragments)
+    if (records.length > 0) this.#ranges = undefined
     liveFilesOf(records, this.live)
     this.#firstRecordBytes ??= records[0]?.length
     this.#fragments = fragments

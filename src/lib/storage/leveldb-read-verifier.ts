@@ -28,8 +28,7 @@ export class ReadVerifier {
   verify(first: Buffer, last = first): void {
     const now = performance.now()
     if (now - this.#indexes.since > INDEX_TRUST_MS) this.#indexes = { byTable: new Map(), since: now }
-    for (const table of this.manifest.readSync().tables.values())
-      if (first.compare(table.largest) <= 0 && last.compare(table.smallest) >= 0) this.#verifyTable(table, first, last)
+    for (const table of this.manifest.tablesBetween(first, last)) this.#verifyTable(table, first, last)
   }
 
   /** Like `verify`, but does nothing while the reads are so many that it would slow them down. */
