@@ -7,10 +7,12 @@ import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../src/lib/base/bitmap.js'
 import type { ArrivalView } from '../../src/lib/core/model/arrival-view.js'
 import type { Certificate, Order } from '../../src/lib/core/model/certificate.js'
+import { EPOCH_KEY } from '../../src/lib/core/model/dependency-keys.js'
 import { valueDigest } from '../../src/lib/core/model/signed-statement-digests.js'
 import type { Value } from '../../src/lib/core/model/vote-tally.js'
 import type { Execution, History, TransactionHistory } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { findViolations } from '../../src/lib/simulator/invariant-checkers.js'
+import { limitViolations } from '../../src/lib/simulator/performance-bounds-checker.js'
 import { quorumsOf } from '../../src/lib/simulator/reference-ordering.js'
 
 const N = 7
@@ -577,6 +579,17 @@ test('a group with a Byzantine signer’s batch may wait, and the cost of Byzant
   const history = goodHistory()
   Object.assign(history, { faultFreeLatencyMs: 4, byzantineSigners: new Set([1]), messages: new Map([[A, 1000]]) })
   assert.equal(findViolations(history), [])
+})
+
+test('the bound on messages counts every batch as a conflict of a reconfiguration', () => {
+  // One recovery attempt may take 4n² messages, and each conflicting batch another n².
+  const isExceededWith = (keys: string[]) => {
+    const history = goodHistory()
+    const batches = new Map([...history.batches, [C, { epoch: 0, keys, initiator: 2, transactions: [] }]])
+    const messages = new Map([[C, 6 * N * N]])
+    return limitViolations({ ...history, isGuarded: true, batches, messages }).length > 0
+  }
+  assert.equal([isExceededWith([EPOCH_KEY]), isExceededWith(['other'])], [false, true])
 })
 
 test('pending transactions need not be executed if too few signers are running', () => {

@@ -26,10 +26,4 @@ for (const { name, skipped, seeds, reached } of CASES)
     assert.ok(isForwarded, 'no ballot ran along a tree')
   })
 
-test('the bound on messages counts every batch as a conflict of a reconfiguration', async () => {
-  const options = { first: 17_969_144_045, seeds: 1, priority: 'epoch' } as const
-  const { failures, traits } = await runSweep(present(SWEEPS['results'], 'a sweep'), options)
-  assert.equal([failures, traits['a recovery ballot']], [[], 1])
-})
-
 test.run()
