@@ -214,7 +214,7 @@ test('a refusal by all signers keeps its code, is not definite, and says how to 
     const refuse = () => Promise.reject(new MusigError(code, 'no', { isMaybe: false }))
     const error = await errorOf([TRANSACTION], refuse)
     assert.equal([error.code, error.definite], [code, false])
-    assert.match(error.message, /may have happened.*show\('[0-9a-f]{12}'\).*again: true$/)
+    assert.match(error.message, /may have happened.*show\('[0-9a-f]{64}'\).*again: true$/)
   }
 })
 

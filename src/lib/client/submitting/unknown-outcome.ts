@@ -26,7 +26,8 @@ export function explainUnknownOutcome(error: MusigError, txId: Id | undefined): 
     return asUncertain(error, rejection.message.replace(PRUNED_WARNING, '') + PRUNED_WARNING)
   const { own } = splitMessage(error)
   const warning = own.includes('may have happened') ? '' : WARNING
-  const id = txId?.slice(0, 12) ?? /tx show ([0-9a-f]+)/.exec(own)?.[1]
+  // Signers let a user look up only a whole id.
+  const id = txId ?? /tx show ([0-9a-f]+)/.exec(own)?.[1]
   const lookup = id === undefined ? 'show with its id' : `show('${id}')`
   const advice = `to find out, call ${lookup}, or submit the same transaction with again: true`
   return asUncertain(error, `${withoutAdvice(error)}${warning}; ${advice}`)
