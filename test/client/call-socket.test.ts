@@ -1,55 +1,13 @@
 /** What a client does when a node breaks the rules of the socket for calls, or goes silent. */
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { WebSocket, WebSocketServer } from 'ws'
-import { CallChannel } from '../../src/lib/client/connections/call-channel.js'
+import { WebSocket } from 'ws'
 import { ConnectionFailed } from '../../src/lib/client/connections/http-response.js'
 import { encodeForSocket } from '../../src/lib/client/connections/socket-call.js'
-import { platform } from '../../src/lib/client/platform/node.js'
-import type { CallOptions } from '../../src/lib/client/platform/platform.js'
 import { API_LIMITS } from '../../src/lib/contract/api-constants.js'
-import { CALL_LIMITS, HELLO, NEXT_PIECE, readCallHead } from '../../src/lib/contract/calls.js'
+import { CALL_LIMITS, NEXT_PIECE } from '../../src/lib/contract/calls.js'
 import { until } from '../until.js'
-
-type Respond = (id: number, socket: WebSocket) => void
-const answer: Respond = (id, socket) => socket.send(`${id} 200  {"over":"socket"}`)
-
-async function withNode(
-  work: (
-    send: (options?: Partial<CallOptions>) => Promise<unknown>,
-    node: { respond: Respond; sockets: WebSocket[]; messages: string[] },
-  ) => Promise<void>,
-  connections = 64,
-): Promise<void> {
-  const node = { respond: answer, sockets: [] as WebSocket[], messages: [] as string[] }
-  const server = createServer((_, response) => response.end('{"over":"http"}')).listen(0, '127.0.0.1')
-  new WebSocketServer({ server }).on('connection', (socket) => {
-    node.sockets.push(socket.on('error', () => {}))
-    socket.on('message', (data) => {
-      const [line = ''] = String(data).split('\n')
-      const head = readCallHead(line)
-      node.messages.push(line)
-      if (line === HELLO) socket.send('0 headers  {}')
-      else if (head) node.respond(head.id, socket)
-    })
-  })
-  await once(server, 'listening')
-  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}/api/status`)
-  const { agent, copyAgent } = platform.createAgents({ url, name: 'node', linkKey: undefined, connections })
-  const channel = new CallChannel({ url, agent: copyAgent, connections, experience: { isBlocked: false } })
-  const send = (options?: Partial<CallOptions>) =>
-    channel.send({ url, agent, method: 'GET', timeoutMs: 60_000, ...options }, undefined)
-  try {
-    await until('the socket works', async () => JSON.stringify(await send()).includes('socket'))
-    await work(send, node)
-  } finally {
-    for (const one of [channel, agent, copyAgent]) one.destroy()
-    server.close()
-  }
-}
+import { answer, type Respond, withNode } from './fake-call-node.js'
 
 const failureOf = (call: Promise<unknown>) =>
   call.then(

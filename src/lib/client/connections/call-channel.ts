@@ -2,6 +2,11 @@
  * Sends a client's calls to one node over a single WebSocket, and over HTTP where that does not
  * work. On a socket, a call costs the node far less, a page needs no preflight request, and neither a
  * probe nor an abandoned call causes a TLS handshake.
+ *
+ * A silent socket may be dead, or its node may be overloaded. To tell which, the channel opens one
+ * spare socket, and moves the calls only if that works first. An overloaded node answers the old
+ * socket's health check sooner, because a new socket needs several round trips. It therefore gets no
+ * call twice, and no connection for each call.
  */
 import { platform } from '../platform/node.js'
 import type { Agent, CallOptions } from '../platform/platform.js'
@@ -11,6 +16,8 @@ import type { UserCredential } from './user-credential.js'
 
 /** The pause between two attempts to open a socket, while calls use HTTP. */
 const RETRY_MS = 60_000
+/** The pause after opening a spare socket. It doubles up to `RETRY_MS` while spares do not help. */
+const MIN_SPARE_PAUSE_MS = 4_000
 /** The rest of a socket's places is kept for probes. */
 const MAX_CALLS = 64
 
@@ -32,6 +39,12 @@ export class CallChannel {
   #socket: CallSocket | undefined
   /** Earlier sockets, which finish their calls. */
   #retired: CallSocket[] = []
+  /** A socket without calls, which was opened because another one is silent. */
+  #spare: CallSocket | undefined
+  #spareOpenedAt = Number.NEGATIVE_INFINITY
+  #sparePauseMs = MIN_SPARE_PAUSE_MS
+  /** What the latest call would have opened a socket with. */
+  #credential: string | UserCredential | undefined
   /** Whether calls use HTTP until a socket has been shown to work. */
   #isInDoubt = false
   #retryAt = 0
@@ -43,7 +56,8 @@ export class CallChannel {
   send(options: CallOptions, credential: string | UserCredential | undefined): Promise<unknown> {
     const isEligible = !options.isDownload && !options.signal?.aborted && !this.#isDestroyed
     const request = isEligible && encodeForSocket(options)
-    const socket = request && this.#socketFor(options.token ?? credential)
+    this.#credential = options.token ?? credential
+    const socket = request && this.#usableSocket()
     // A client that allows more concurrent requests than a socket carries sends the rest over HTTP.
     if (!socket || (socket.isFull && this.options.connections > MAX_CALLS)) return platform.send(options)
     return socket.send(options, request)
@@ -52,24 +66,50 @@ export class CallChannel {
   /** Closes the sockets, and fails the calls on them. */
   destroy(): void {
     this.#isDestroyed = true
-    for (const socket of [...this.#retired, this.#socket]) socket?.close('the connection was closed')
+    for (const socket of [...this.#retired, this.#socket, this.#spare]) socket?.close('the connection was closed')
   }
 
-  #socketFor(credential: string | UserCredential | undefined): CallSocket | undefined {
+  #usableSocket(): CallSocket | undefined {
     const isInDoubt = this.#isInDoubt || this.options.experience.isBlocked
     if (!this.#socket?.isUsable) {
       if (isInDoubt && performance.now() < this.#retryAt) return undefined
       this.#retryAt = performance.now() + RETRY_MS
-      this.#open(credential)
+      this.#use(this.#spare?.isUsable ? this.#spare : this.#open())
     }
     return this.#socket?.isWorking || !isInDoubt ? this.#socket : undefined
   }
 
-  #open(credential: string | UserCredential | undefined): void {
-    const { url, agent, connections, experience } = this.options
+  #use(socket: CallSocket): void {
+    if (socket === this.#spare) this.#spare = undefined
     this.#socket?.retire()
     this.#retired = [...this.#retired, this.#socket ?? []].flat().filter(({ isClosed }) => !isClosed)
-    this.#socket = new CallSocket({
+    this.#socket = socket
+  }
+
+  #openSpare(): void {
+    const sinceLastMs = performance.now() - this.#spareOpenedAt
+    if (this.#spare?.isUsable || sinceLastMs < this.#sparePauseMs) return
+    this.#sparePauseMs = sinceLastMs > 2 * RETRY_MS ? MIN_SPARE_PAUSE_MS : Math.min(RETRY_MS, 2 * this.#sparePauseMs)
+    this.#spareOpenedAt = performance.now()
+    this.#spare = this.#open()
+  }
+
+  /** The node has answered a new socket, so the earlier ones that are still silent are dead. */
+  #replaceSilentWith(socket: CallSocket): void {
+    const earlier = [...this.#retired, this.#socket ?? []].flat()
+    const dead = earlier.filter(({ isSilent, isClosed }) => isSilent && !isClosed)
+    if (socket === this.#spare) {
+      if (dead.length === 0) return socket.close('')
+      this.#use(socket)
+      this.#spareOpenedAt = Number.NEGATIVE_INFINITY
+    }
+    for (const one of dead) one.handOverTo(socket)
+  }
+
+  #open(): CallSocket {
+    const { url, agent, connections, experience } = this.options
+    const credential = this.#credential
+    const socket: CallSocket = new CallSocket({
       url,
       agent,
       token: typeof credential === 'object' ? credential.obtain('background') : Promise.resolve(credential),
@@ -83,10 +123,13 @@ export class CallChannel {
         this.#isInDoubt = false
         this.#retryAt = 0
         experience.isBlocked = false
+        this.#replaceSilentWith(socket)
       },
       onDoubt: () => {
-        this.#isInDoubt = true
+        if (socket !== this.#spare) this.#isInDoubt = true
       },
+      onSilent: () => this.#openSpare(),
     })
+    return socket
   }
 }

@@ -102,13 +102,17 @@ export class SocketCall {
       this.#reject(new ConnectionFailed(reason, this.id !== undefined, mayRepeat && !this.#hasResponse))
   }
 
-  /** Makes the call over HTTP instead, in the time that is left. */
-  moveTo(send: (options: CallOptions) => Promise<unknown>): void {
-    if (!this.#settle()) return
+  /**
+   * Makes the call over another connection instead, in the time that is left. A call whose response
+   * has begun stays, because its caller would get the same parts twice.
+   */
+  moveTo(send: (options: CallOptions, request: EncodedRequest) => Promise<unknown>): void {
+    if (this.#hasResponse || !this.#settle()) return
     const { options } = this
     const wasSent = this.id !== undefined
     if (wasSent) options.onRepeat?.()
-    send({ ...options, timeoutMs: Math.max(1, this.#deadline - performance.now()) }).then(this.#resolve, (error) => {
+    const timeoutMs = Math.max(1, this.#deadline - performance.now())
+    send({ ...options, timeoutMs }, this.request).then(this.#resolve, (error) => {
       if (!wasSent || !(error instanceof ConnectionFailed)) return this.#reject(error)
       // The first request may have reached the node, regardless of how the second one failed.
       this.#reject(new ConnectionFailed(error.message, true, error.wasStale))
