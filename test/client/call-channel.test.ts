@@ -30,7 +30,10 @@ import { OBSTACLES, SocketRelay } from './socket-relay.js'
 
 const UPGRADE = 'GET /api/calls'
 const folder = mkdtempSync(join(tmpdir(), 'musig-channel-'))
-const site = createServer((_, response) => response.end())
+const site = createServer(({ url }, response) => {
+  if (url === '/policy') response.setHeader('content-security-policy', `connect-src 'self' ${relay.url}`)
+  response.end()
+})
 const clients: Client[] = []
 let [origin, token] = ['', '']
 let cluster: UserCluster
@@ -143,7 +146,7 @@ test('behind a faulty proxy, a write is executed once over HTTP, and the socket 
 
 if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')
 else
-  test('a page uses one socket and no preflight request, and HTTP behind a faulty proxy', async () => {
+  test('a page uses one socket and no preflight request, and HTTP behind a faulty proxy or a security policy', async () => {
     const entryPoints = [fileURLToPath(new URL('../../dist/browser.js', import.meta.url))]
     const { outputFiles } = await build({ entryPoints, bundle: true, globalName: 'musig', write: false })
     const settings = {
@@ -158,6 +161,11 @@ else
         const client = new musig.Client({ ...rest, manifest: musig.readManifest(manifest), user: { secretKey: new Uint8Array(key) } })
         const { verified } = await client.submitJson([['set', 'ann:page', value]], { deps: 'auto', timeoutMs })
         return verified && client.query('ann:page', { timeoutMs }).finally(() => client.close())
+      }
+      function watch() {
+        const { manifest, key, ...rest } = ${JSON.stringify(settings)}
+        const client = new musig.Client({ ...rest, manifest: musig.readManifest(manifest), user: { secretKey: new Uint8Array(key) } })
+        return client.watchQuery('ann:*', () => {}, { timeoutMs: 20000 }).catch(({ message }) => message)
       }`
     await withChromium(
       async (browser) => {
@@ -174,6 +182,12 @@ else
           relay.obstacle = obstacle
           assert.is(await page.evaluate(`visit('${obstacle}')`), obstacle)
         }
+        relay.reset()
+        await page.goto(`${origin}/policy`)
+        await page.addScriptTag({ content: script })
+        assert.is(await page.evaluate(`visit('policy')`), 'policy')
+        const advice = `add ${relay.url.replace('http', 'ws')} to connect-src in the page’s Content-Security-Policy`
+        assert.match(await page.evaluate<string>('watch()'), advice)
       },
       { offline: false },
     )

@@ -10,7 +10,7 @@ import type { Agent, Agents, CallOptions, ResponseHeaders } from './platform.js'
 
 /** The reason for every failure that the browser does not explain. */
 export const UNEXPLAINED =
-  'the browser could not connect: the node is down, its certificate is not trusted, or no token lists this page’s origin (musig access add --origin)'
+  'the browser could not connect: the node is down, its certificate is not trusted, the page’s security policy forbids it, or no token lists this page’s origin (musig access add --origin)'
 
 class FetchAgent extends AbortController implements Agent {
   readonly urls = new FixedUrls()
