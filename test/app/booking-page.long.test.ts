@@ -120,8 +120,8 @@ async function serveCustomers(browser: Browser, service: BookingService): Promis
   await laptop.getByRole('link', { name: 'Sign out all others' }).click()
   await enterPassword(laptop, 'ann')
   await bookingOn(laptop, 'booked').waitFor()
-  await bookingOn(phone, 'booked').getByRole('button').click()
   await signedOut(phone)
+  assert.is(await phone.locator('#bookings tr').count(), 0)
   await book(laptop, 'Drill</b> press', 'Done.')
   await bookingOn(laptop, 'press').waitFor()
   assert.is(await bookingOn(laptop, 'booked').count(), 2)
@@ -130,7 +130,6 @@ async function serveCustomers(browser: Browser, service: BookingService): Promis
   await signedOut(phone)
 
   await north.issuer.ban(userOf(ann))
-  await bookingOn(laptop, 'press').getByRole('button').click()
   await signedOut(laptop)
   await laptop.getByRole('link', { name: 'Sign in' }).click()
   await enterPassword(laptop, 'ann')

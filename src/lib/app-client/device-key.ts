@@ -31,19 +31,27 @@ declare const indexedDB: { open(name: string): Request<Database> & { onupgradene
 
 const DATABASE = 'musig'
 const STORE = 'keys'
+const OLDEST_BROWSERS = 'Chrome or Edge 137, Firefox 136, or Safari 17.4'
 
 /** Returns the key of this name. Creates it if there is none, or if it has the public key `refused`. */
 export async function openDeviceKey(name: string, refused?: string): Promise<SigningKey> {
-  try {
-    const { publicKey, privateKey } = await storeIfNeeded(name, await generateKey(), refused)
-    return { publicKey: fromHex(publicKey), sign: (message) => crypto.subtle.sign('Ed25519', privateKey, message) }
-  } catch (cause) {
+  if (!globalThis.crypto?.subtle)
     throw new MusigError(
       'UNSUPPORTED',
-      `this browser cannot keep a key (${reasonOf(cause)}); the page needs https or localhost, Ed25519 and IndexedDB`,
-      { cause },
+      'this page cannot create a key without WebCrypto; open it over https or at localhost',
     )
-  }
+  const created = await generateKey().catch((cause: unknown) => {
+    throw unsupported('create an Ed25519 key with WebCrypto', cause, `update it to at least ${OLDEST_BROWSERS}`)
+  })
+  const { publicKey, privateKey } = await storeIfNeeded(name, created, refused).catch((cause: unknown) => {
+    const advice = `leave private browsing, allow this site to store data, or update to at least ${OLDEST_BROWSERS}`
+    throw unsupported('store an Ed25519 key in IndexedDB', cause, advice)
+  })
+  return { publicKey: fromHex(publicKey), sign: (message) => crypto.subtle.sign('Ed25519', privateKey, message) }
+}
+
+function unsupported(action: string, cause: unknown, advice: string): MusigError {
+  return new MusigError('UNSUPPORTED', `this browser cannot ${action} (${reasonOf(cause)}); ${advice}`, { cause })
 }
 
 async function generateKey(): Promise<StoredKey> {
@@ -62,6 +70,9 @@ async function storeIfNeeded(name: string, created: StoredKey, refused: string |
     const keys = transaction.objectStore(STORE)
     const stored = await resultOf(keys.get(name))
     if (stored && stored.publicKey !== refused) return stored
+    // Some browsers store a key that they cannot read again. Each visit would then enrol another
+    // device, and displace the account's other ones. Copying a key uses the same encoding.
+    if (!structuredClone(created)?.privateKey) throw new Error('a stored key cannot be read again')
     keys.put(created, name)
     await new Promise<void>((resolve, reject) => {
       transaction.oncomplete = resolve

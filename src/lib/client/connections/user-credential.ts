@@ -28,6 +28,7 @@ export interface UserIdentity {
   secretKey: Uint8Array | SigningKey
   publicKey: Uint8Array
   tickets: TicketRenewal | undefined
+  onDenied?: (() => void) | undefined
 }
 
 export class UserCredential {
@@ -94,6 +95,12 @@ export class UserCredential {
   /** Records that the signer has accepted a credential. */
   recordAccepted(): void {
     this.#replaced = 0
+  }
+
+  /** Reports that the signer has accepted a credential, but has not permitted the request. */
+  recordDenied(): void {
+    // An exception in the user's callback must not replace the signer's refusal.
+    if (this.user.onDenied) queueMicrotask(this.user.onDenied)
   }
 
   /** Like `TicketRenewal.onRenewal`. */

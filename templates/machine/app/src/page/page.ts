@@ -27,7 +27,6 @@ function button(label: string, submit: () => Promise<Outcome<unknown>>): HTMLEle
   async function onclick(): Promise<void> {
     show('status', 'Sending…')
     const outcome = await submit()
-    if (!outcome.ok && outcome.code === 'SIGNED_OUT') showSignedIn(false)
     show('status', outcome.ok ? 'Done.' : `Refused: ${outcome.message}.`)
   }
   return Object.assign(document.createElement('button'), {
@@ -91,7 +90,14 @@ function watchFees(app: PageClient<Bookings>): Promise<() => void> {
 }
 
 async function start(): Promise<void> {
-  const app = await connectPage<Bookings>({ onSignedOut: () => showSignedIn(false) })
+  const app = await connectPage<Bookings>({
+    onSignedOut() {
+      app?.close()
+      showSignedIn(false)
+      // Whoever has this device now must not find the customer's rows in the page.
+      for (const id of ['signed-in', 'status']) show(id)
+    },
+  })
   showSignedIn(app !== undefined)
   if (!app) return
   show('account', app.account)
