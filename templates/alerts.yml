@@ -35,6 +35,22 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: damage was found in the store (incident {{ $value | humanize }}): {{ $labels.subject }}"
           description: the node repairs this by itself, but its disk may be failing; check the disk, and then remove damage.json from the store to end this warning
+      - alert: MusigWebCertificate
+        expr: musig_limit_used{limit="web-certificate"} >= musig_limit_warning_threshold{limit="web-certificate"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the web certificate is valid only until {{ $labels.subject }}"
+          description: browsers cannot reach a node whose certificate has expired; put a renewed one into the file of --web-certificate
+      - alert: MusigWebCertificateFile
+        expr: musig_limit_used{limit="web-certificate-file"} >= musig_limit_warning_threshold{limit="web-certificate-file"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the file of the web certificate has a problem: {{ $labels.subject }}"
+          description: correct the file of --web-certificate; if the node had a good certificate before, it serves that one, but only until its next restart
       - alert: MusigUnboundedStore
         expr: musig_limit_used{limit="unbounded-store"} >= musig_limit_warning_threshold{limit="unbounded-store"}
         for: 5m

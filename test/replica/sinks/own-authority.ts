@@ -71,6 +71,23 @@ export class OwnAuthority {
     return { certificate: read('certificate.pem'), key: read('key.pem') }
   }
 
+  /** Like `certify`, for a period whose ends are given in days from now. */
+  certifyPeriod(fromDay: number, toDay: number, ...names: string[]): { certificate: string; key: string } {
+    const date = (day: number) =>
+      `${new Date(Date.now() + day * 86_400_000).toISOString().replace(/\D/g, '').slice(2, 14)}Z`
+    const { key } = this.certify(...names)
+    const settings = 'database=issued\nnew_certs_dir=.\nserial=serial\ndefault_md=sha256\npolicy=any\nunique_subject=no'
+    writeFileSync(
+      join(this.#folder, 'ca.cnf'),
+      `[ca]\ndefault_ca=own\n[own]\n${settings}\n[any]\ncommonName=supplied\n`,
+    )
+    writeFileSync(join(this.#folder, 'issued'), '')
+    const command = 'ca -batch -notext -create_serial -config ca.cnf -cert ca.pem -keyfile ca.key -extfile names'
+    const period = ['-startdate', date(fromDay), '-enddate', date(toDay)]
+    this.#openssl([...command.split(' '), ...period, '-in', 'request.pem', '-out', 'certificate.pem'])
+    return { certificate: readFileSync(join(this.#folder, 'certificate.pem'), 'utf8'), key }
+  }
+
   remove(): void {
     rmSync(this.#folder, { recursive: true, force: true })
   }

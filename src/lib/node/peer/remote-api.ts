@@ -2,7 +2,7 @@
 import { MusigError } from '../../base/errors.js'
 import { tokenIn } from '../../client/connections/cluster-file.js'
 import { checkPrivateFile, readPrivateFile } from '../../system/private-files.js'
-import { type SniCallback, webCertificate } from '../api/browser-tls-certificate.js'
+import { type WebCertificate, webCertificate } from '../api/browser-tls-certificate.js'
 import { TokenRegistry } from '../api/token-file.js'
 import { type ListenAddress, parseListenAddress } from '../process/listen-address.js'
 
@@ -18,7 +18,7 @@ export interface RemoteApi {
   token: string
   tokens: TokenRegistry | undefined
   listen: ListenAddress | undefined
-  certificateByHost: SniCallback | undefined
+  certificateByHost: WebCertificate | undefined
 }
 
 /** Returns undefined for an API on loopback. Throws `NOT_FOUND` or `BAD_INPUT`. */

@@ -82,7 +82,8 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
   ) {
     const { config, log } = options
     super(replica, config.url, new Metrics(config.name, () => true))
-    const limits = new LimitMonitor(nodeLimitMeasures(this.measured), log)
+    const measured = { ...this.measured, webCertificate: config.remoteApi?.certificateByHost }
+    const limits = new LimitMonitor(nodeLimitMeasures(measured), log)
     const discovery = new SignerDiscovery({
       ...options,
       addresses: config.addresses,

@@ -26,10 +26,13 @@ export interface LimitRule {
   warnAt(max: number): number
   /** Describes the usage, which is already formatted with its unit. */
   describe(used: string, subject: string): string
+  /** Replaces the percentage or the period that follows the description. */
+  context?(used: number, max: number): string
   advice: string
 }
 
 const GIB = 2 ** 30
+const CERTIFICATE_WARNING_SECONDS = 21 * 86_400
 const fraction = (part: number) => (max: number) => Math.ceil(part * max)
 
 const SET_RETENTION = 'musig manifest propose --retention 1d, or in a local cluster musig cluster renew --retention 1d'
@@ -65,6 +68,23 @@ export const LIMIT_RULES = {
     describe: (used, subject) => `damage was found in the store (incident ${used}): ${subject}`,
     advice:
       'the node repairs this by itself, but its disk may be failing; check the disk, and then remove damage.json from the store to end this warning',
+  },
+  'web-certificate': {
+    unit: 'seconds',
+    // Tools renew a certificate when a third of its lifetime is left, and that needs no warning.
+    warnAt: (max) => max - Math.min(CERTIFICATE_WARNING_SECONDS, Math.floor(0.3 * max)),
+    describe: (_used, subject) => `the web certificate is valid only until ${subject}`,
+    context: (used, max): string => (used < max ? `${USAGE_FORMATS.seconds(max - used)} left` : 'it has expired'),
+    advice:
+      'browsers cannot reach a node whose certificate has expired; put a renewed one into the file of --web-certificate',
+  },
+  'web-certificate-file': {
+    unit: 'count',
+    isIncident: true,
+    warnAt: () => 1,
+    describe: (_used, subject) => `the file of the web certificate has a problem: ${subject}`,
+    advice:
+      'correct the file of --web-certificate; if the node had a good certificate before, it serves that one, but only until its next restart',
   },
   'unbounded-store': {
     unit: 'bytes',
@@ -187,7 +207,8 @@ export function warningsOf(limits: readonly LimitUsage[], now: number): LimitWar
     if (!rule || used < rule.warnAt(max)) return []
     const format = USAGE_FORMATS[rule.unit]
     const period = () => (rule.isLead ? `until ${timeText(now + 1000 * used)}` : `since ${timeText(now - 1000 * used)}`)
-    const context = rule.unit === 'seconds' ? period() : `${Math.floor((100 * used) / max)}% of ${format(max)}`
+    const share = () => `${Math.floor((100 * used) / max)}% of ${format(max)}`
+    const context = rule.context?.(used, max) ?? (rule.unit === 'seconds' ? period() : share())
     const fact = rule.describe(format(used), subject ?? '')
     return [{ ...usage, message: rule.isIncident ? fact : `${fact} (${context})`, advice: rule.advice }]
   })

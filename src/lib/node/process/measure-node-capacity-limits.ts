@@ -13,6 +13,7 @@ import { countOpenDescriptors, processLimits } from '../../system/process-limits
 import { reuseResult } from '../../system/reuse-result.js'
 import type { LimitMeasure } from './capacity-limit-monitor.js'
 import { usageOf } from './capacity-limit-warnings.js'
+import { type CertificateReport, certificateUsage } from './web-certificate-usage.js'
 
 /** The parts of a running node whose limits are measured. */
 export interface MeasuredNode {
@@ -25,6 +26,7 @@ export interface MeasuredNode {
   sinks?: { readonly disks: readonly (DiskSpace & { name: string })[] }
   /** Undefined if the node writes no checkpoints. */
   checkpoints: { readonly blockers: readonly PruningBlocker[] } | undefined
+  webCertificate?: { report(): CertificateReport } | undefined
 }
 
 /** The most entries that a JavaScript `Map` can hold. */
@@ -49,6 +51,7 @@ export function nodeLimitMeasures({
   disk,
   sinks,
   checkpoints,
+  webCertificate,
 }: MeasuredNode): LimitMeasure[] {
   return [
     () => {
@@ -61,6 +64,7 @@ export function nodeLimitMeasures({
       const damage = readDamageRecord(folder)
       return damage ? [usageOf('store-damage', damage.count, 1, damage.latest)] : []
     },
+    () => (webCertificate ? certificateUsage(webCertificate.report()) : []),
     () => {
       const heap = getHeapStatistics()
       return [usageOf('heap', heap.used_heap_size, heap.heap_size_limit)]
