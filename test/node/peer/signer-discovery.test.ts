@@ -119,9 +119,10 @@ test('a refusal after the relayed handshake of another signer does not count', a
 })
 
 /** Returns the virtual second in which one of n signers, with these links, first starts a search. */
-async function firstSearch(n: number, linksAt: (second: number) => number): Promise<number> {
+async function firstSearch(n: number, linksAt: (second: number) => number, isFed = false): Promise<number> {
   const time = new VirtualTime()
   const journal = new Journal({ ...manifest, n })
+  if (isFed) Object.defineProperty(journal.logs, 'count', { get: () => Math.floor(time.now / 1000) })
   const restoreGlobals = virtualizeGlobals(time, new Dice('discovery'))
   try {
     const search = new Promise<number>((resolve) => {
@@ -158,6 +159,10 @@ test('in a large cluster, a signer searches 4n² ms after its links have peaked,
   // A link that keeps closing and opening does not prolong the wait.
   assert.is(await firstSearch(100, (second) => (second % 4 === 2 ? 2 : 1)), 2 + 40)
   assert.is(await firstSearch(500, () => 0), 120)
+})
+
+test('an evicted signer cannot prevent the search by supplying one old batch in each second', async () => {
+  assert.is(await firstSearch(5, () => 0, true), 30)
 })
 
 test.run()

@@ -1,6 +1,8 @@
 /** A node starts state sync only if an honest signer has pruned batches that it lacks. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import type { Effect } from '../../../src/lib/core/events-and-effects.js'
+import type { Journal } from '../../../src/lib/core/journal/journal.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { PruningReports } from '../../../src/lib/replica/snapshots/pruning-reports.js'
 import { journalWhen } from '../../core/renewed-records.js'
@@ -58,6 +60,39 @@ test('a node with sinks keeps fetching for as long as it makes progress', () => 
     node.isLeftBehindAt(3000)
     assert.is(node.isLeftBehindAt(5000), true)
   }
+})
+
+/** Returns the second in which a node with sinks stops waiting for the history, if it does. */
+function givesUpAt({ batchesPerSecond = 1, bytes = 100, secondsPerEpoch = 1000, isBusy = false }): number | undefined {
+  const { manifest } = journalWhen(({ logs }) => logs.count === 1, ONE_BYZANTINE)
+  const journal = { manifest, logs: { count: 0 } }
+  const reports = new PruningReports(
+    () => journal as Journal,
+    () => manifest,
+    true,
+    () => isBusy,
+  )
+  const execution = { type: 'execute', executed: { batch: { bytes: new Uint8Array(bytes) } } } as Effect
+  const message = { type: 'page' as const, from: 0, ids: [], executed: 10 ** 9, pruned: 10 ** 9 }
+  for (let second = 1; second < 600; second++) {
+    const now = 1000 * second
+    journal.manifest = { ...manifest, epoch: Math.floor(second / secondsPerEpoch) }
+    journal.logs.count += batchesPerSecond
+    reports.onStep({ type: 'tick', now }, Array(batchesPerSecond).fill(execution))
+    for (const from of [1, 2]) reports.onStep({ type: 'message', now, from, message })
+    if (reports.isLeftBehind) return second
+  }
+  return undefined
+}
+
+test('a signer cannot keep a node with sinks from state sync by supplying one old batch in each second', () => {
+  assert.ok((givesUpAt({}) ?? 600) < 70)
+  assert.ok((givesUpAt({ secondsPerEpoch: 30 }) ?? 600) < 100)
+})
+
+test('a node with sinks keeps fetching many batches, large ones or short epochs, and while it is slow itself', () => {
+  for (const history of [{ batchesPerSecond: 20 }, { bytes: 128 * 1024 }, { secondsPerEpoch: 1 }, { isBusy: true }])
+    assert.is(givesUpAt(history), undefined, JSON.stringify(history))
 })
 
 test('without retention, reports of missing batches only make the node look for a later epoch', () => {

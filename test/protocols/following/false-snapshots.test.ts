@@ -718,4 +718,66 @@ test('a source cannot keep its turn with logs under which the certificates of th
   assert.equal(beside.suspected, [])
 })
 
+/** Starts state sync from a snapshot of many parts, of which these signers send one in each `partMs`. */
+function withSlowParts(
+  cluster: SmallCluster,
+  slow: readonly number[],
+  partMs: number,
+  limitMs: number,
+  bend?: BesideOptions['bend'],
+) {
+  const { partBytes } = LIMITS
+  Object.assign(LIMITS, { partBytes: 128 })
+  let [dueAt, withheldBy] = [cluster.now + partMs, undefined as number | undefined]
+  const beside = new BeginningBeside(cluster, {
+    first: LIAR,
+    bend: (from, message) => {
+      if (message.type !== 'part' || !slow.includes(from)) return bend ? bend(from, message) : message
+      withheldBy = cluster.now < dueAt ? from : undefined
+      if (withheldBy === undefined) dueAt = cluster.now + partMs
+      return withheldBy === undefined ? message : undefined
+    },
+  })
+  try {
+    beside.run(limitMs, () => {
+      if (withheldBy === undefined || cluster.now < dueAt) return
+      // The node then requests the part again.
+      beside.setLink(withheldBy, 'connected')
+      withheldBy = undefined
+    })
+  } finally {
+    Object.assign(LIMITS, { partBytes })
+  }
+  return beside
+}
+
+test('a source cannot keep its turn by sending each part just before the timeout', () => {
+  assert.ok(withSlowParts(withBatches(), [LIAR], 29_000, MINUTE_MS).isOver)
+})
+
+test('a node gets a snapshot although all signers send the parts slowly', () => {
+  const beside = withSlowParts(withBatches(), [0, 1, 2, 3, 4, 5, 6], 5000, 10 * MINUTE_MS)
+  assert.ok(beside.isOver)
+  assert.equal(beside.suspected, [])
+})
+
+test('a source gains no time for an unverifiable snapshot by delaying its offer', () => {
+  const cluster = withBatches()
+  const offerAt = cluster.now + 85_000
+  const beside = new BeginningBeside(cluster, {
+    first: LIAR,
+    bend: (_, message) => {
+      const isWithheld = message.type === 'state' || (message.type === 'snapshot' && cluster.now < offerAt)
+      return isWithheld ? undefined : message
+    },
+  })
+  beside.run(85_000)
+  beside.setLink(LIAR, 'connected')
+  beside.run(4 * MINUTE_MS)
+  assert.is(beside.beginning.progress.phase, 'rehearsing')
+  assert.is(beside.beginning.turnCount, 1)
+  beside.run(1.5 * MINUTE_MS)
+  assert.is(beside.beginning.turnCount, 2)
+})
+
 test.run()

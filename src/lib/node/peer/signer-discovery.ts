@@ -1,8 +1,8 @@
 /**
  * Finds the current signers for a node that is stuck in an earlier epoch, because the signers of
  * that epoch, or the node itself, were evicted (protocol/epochs.md, *Finding the current signers*).
- * While the node makes no progress, it asks every address in its addresses file for the chain of
- * reconfigurations, over peer links with a temporary key. `epoch-confirmation.ts` judges them.
+ * The node asks every address in its addresses file for the chain of reconfigurations, over peer
+ * links with a temporary key. `epoch-confirmation.ts` judges them.
  */
 import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
@@ -54,6 +54,11 @@ type LaterEpoch = { type: 'manifest'; manifest: Manifest } | { type: 'eviction';
 /** The pause before a search, in milliseconds. It doubles after each search without a result. */
 const FIRST_PAUSE_MS = 2_000
 const LONGEST_PAUSE_MS = 10_000
+/**
+ * For how long progress postpones a search. An evicted signer could otherwise keep the node to
+ * itself, by supplying one old batch before each check.
+ */
+const LONGEST_POSTPONEMENT_MS = 30_000
 /** The time limit of one search, in milliseconds. */
 const SEARCH_MS = 10_000
 /** A cluster that starts on one machine opens n² connections, and each may take this long. */
@@ -76,6 +81,8 @@ export class SignerDiscovery {
   /** The highest number of links that a check has found, and since when it has had them. */
   #maxLinks = 0
   #maxLinksSince = performance.now()
+  /** When the node last considered a search. */
+  #consideredAt = performance.now()
 
   constructor(options: SignerDiscoveryOptions) {
     this.#options = options
@@ -87,9 +94,10 @@ export class SignerDiscovery {
     const { journal, log } = this.#options
     const executed = journal().logs.count
     this.#timer = setTimeout(async () => {
-      if (journal().logs.count !== executed) this.#pauseMs = FIRST_PAUSE_MS
-      else
-        await this.#searchIfNeeded().catch((error: unknown) =>
+      const hasProgressed = journal().logs.count !== executed
+      if (hasProgressed) this.#pauseMs = FIRST_PAUSE_MS
+      if (!hasProgressed || performance.now() >= this.#consideredAt + LONGEST_POSTPONEMENT_MS)
+        await this.#searchIfNeeded(hasProgressed).catch((error: unknown) =>
           log.warn({ reason: reasonOf(error) }, 'cannot search for the current signers'),
         )
       this.start()
@@ -102,7 +110,8 @@ export class SignerDiscovery {
     this.#search?.abort()
   }
 
-  async #searchIfNeeded(): Promise<void> {
+  async #searchIfNeeded(hasProgressed: boolean): Promise<void> {
+    this.#consideredAt = performance.now()
     const { addresses, journal, isNeeded, signer, discovered, log, restart } = this.#options
     // A signer that has lately had more links than ever is still connecting. In a large cluster
     // that starts, searches by all signers would keep the remaining links from opening.
@@ -122,6 +131,10 @@ export class SignerDiscovery {
       discovered.evictedIn = found.epoch
       log.warn({ epoch: found.epoch }, `evicted in epoch ${found.epoch} while this signer was away; stop it`)
     } else if (needsSigners && found.manifest.epoch > journal().manifest.epoch) {
+      // A restart would only interrupt a node that already catches up from all of these signers.
+      const sources = epochAhead(discovered, journal().manifest) ?? journal().manifest
+      const isKnown = found.manifest.signers.every(({ publicKey }) => signerIndexOf(sources, publicKey) >= 0)
+      if (hasProgressed && isKnown) return
       discovered.laterEpoch = found.manifest
       log.info(
         { epoch: journal().manifest.epoch, laterEpoch: found.manifest.epoch },

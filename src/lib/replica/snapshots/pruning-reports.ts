@@ -4,7 +4,7 @@
  * sender has pruned. One such report proves nothing, because the sender may be Byzantine.
  */
 import type { Id } from '../../base/bytes.js'
-import type { Event } from '../../core/events-and-effects.js'
+import type { Effect, Event } from '../../core/events-and-effects.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { MessageOf } from '../../core/model/message.js'
@@ -15,6 +15,16 @@ import { byzantineBoundOf } from '../../core/model/witnesses.js'
  * that has just started from a snapshot reports even the latest batches as pruned.
  */
 const PATIENCE_MS = 2_000
+/**
+ * A node that prefers the history waits for it for at most this long, plus the time that each batch
+ * earns by itself and by its size. A Byzantine signer could otherwise keep the node from state sync
+ * by supplying one old batch just before each timeout.
+ */
+const HISTORY_WAIT_MS = 60_000
+const EARNED_MS_PER_BATCH = 50
+const EARNED_MS_PER_BYTE = 1000 / (128 * 1024)
+/** The links are opened again for each epoch, which may have only a single batch. */
+const EARNED_MS_PER_EPOCH = 2_000
 
 export class PruningReports {
   /** For each signer, the number of batches that it last reported as pruned. */
@@ -28,34 +38,52 @@ export class PruningReports {
   #executed = 0
   /** Since when enough signers have reported pruning batches that this node lacks. */
   #since: number | undefined
+  /** How much longer the node waits for the history, as of its latest step. */
+  #historyWait = { leftMs: HISTORY_WAIT_MS, at: 0 }
   /** Whether this node needs state sync to catch up. */
   isLeftBehind = false
 
   /**
    * `sources` returns the manifest of the signers that report.
    *
-   * With `prefersHistory`, the node does not count as left behind for as long as it executes
-   * batches, for example from an archive node. State sync would leave a gap in its sinks.
+   * With `prefersHistory`, the node does not count as left behind for as long as it receives
+   * batches at a useful rate, for example from an archive node. State sync would leave a gap in its
+   * sinks. The time in which the node `isBusy` with its own work does not count against that rate.
    */
   constructor(
     private readonly journal: () => Journal,
     private readonly sources: () => Manifest,
     private readonly prefersHistory: boolean,
+    private readonly isBusy: () => boolean = () => false,
   ) {}
 
   /** Call this after every step of the node. */
-  onStep(event: Event): void {
+  onStep(event: Event, effects: readonly Effect[] = []): void {
     const { manifest, logs } = this.journal()
     // Signer indexes may change with the epoch.
     if (manifest.epoch !== this.#epoch) for (const reports of [this.#pruned, this.#lacked]) reports.clear()
     // Higher link indexes belong to peers.
     if (event.type === 'message' && event.message.type === 'page' && event.from < this.sources().n)
       this.#onPage(event.from, event.message)
-    const isFetching = this.prefersHistory && logs.count !== this.#executed
-    this.#since = this.areCredible && !isFetching ? (this.#since ?? event.now) : undefined
+    const { areCredible } = this
+    if (this.prefersHistory) this.#updateHistoryWait(event.now, effects, areCredible)
+    const isFetching = this.prefersHistory && logs.count !== this.#executed && this.#historyWait.leftMs > 0
+    this.#since = areCredible && !isFetching ? (this.#since ?? event.now) : undefined
     this.isLeftBehind = this.#since !== undefined && event.now - this.#since >= PATIENCE_MS
     this.#epoch = manifest.epoch
     this.#executed = logs.count
+  }
+
+  #updateHistoryWait(now: number, effects: readonly Effect[], isNeeded: boolean): void {
+    let { leftMs, at } = this.#historyWait
+    // Each epoch clears the reports, so the wait must not start afresh whenever they are missing.
+    if (!isNeeded) leftMs += now - at
+    else if (!this.isBusy()) leftMs -= now - at
+    if (this.journal().manifest.epoch !== this.#epoch) leftMs += EARNED_MS_PER_EPOCH
+    for (const effect of effects)
+      if (effect.type === 'execute')
+        leftMs += EARNED_MS_PER_BATCH + EARNED_MS_PER_BYTE * effect.executed.batch.bytes.length
+    this.#historyWait = { leftMs: Math.max(-PATIENCE_MS, Math.min(leftMs, HISTORY_WAIT_MS)), at: now }
   }
 
   #onPage(signer: number, { from, ids, pruned }: MessageOf<'page'>): void {
