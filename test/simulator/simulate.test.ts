@@ -13,6 +13,7 @@ import { headerLine, scenarioOf, traceText } from '../../src/lib/simulator/forma
 import { DEFAULT_SCENARIO, replayCommand, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { flagOf, SETTINGS, scenarioFrom } from '../../src/lib/simulator/scenario-flags.js'
 import { SweepAggregator } from '../../src/lib/simulator/seed-sweep.js'
+import { historyOf, startRun } from '../../src/lib/simulator/set-up-simulation.js'
 import { type RunOptions, type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 import type { SimulatedSigner } from '../../src/lib/simulator/simulated-machine-running-a-signer.js'
 import { isLongRun, longTest } from '../long-run.js'
@@ -88,6 +89,13 @@ test('a batch without conflicts takes 2·depth hops to return to its root in a t
     (['tree', 'star', 'mesh'] as const).map((topology) => simulate({ ...alone, topology }).latency),
     [8, 2, 2].map((hops) => ({ hops, ms: hops * 5, p95Ms: hops * 5, maxMs: hops * 5 })),
   )
+})
+
+test('the checkers know the size of an epoch that begins while a run settles', () => {
+  const run = startRun({ ...DEFAULT_SCENARIO, n: 4 }, {})
+  const history = historyOf(run)
+  run.world.recorder.onEpochEntered({ ...run.manifest, epoch: 1, n: 5 })
+  assert.is(history.sizes.get(1), 5)
 })
 
 test('one signer alone works', () => {

@@ -304,7 +304,8 @@ export function historyOf(run: Run): History {
   ]
   return {
     n,
-    sizes: new Map([...world.recorder.manifests].map(([epoch, one]) => [epoch, one.n])),
+    // The batches keep growing while the run settles, so a copy could lack the epoch of one.
+    sizes: world.recorder.sizes,
     tolerance: manifest.tolerance,
     clusterId: manifest.clusterId,
     signers: world.recorder.signers.filter(({ signer }) => signer < n && !byzantineSigners.has(signer)),
