@@ -55,8 +55,17 @@ test('four signers get the advice to use the tolerance 1/3', async () => {
   const { code, stderr } = await create(...far, '--out', join(bench.home, 'advice'))
   assert.is(code, 0)
   assert.match(stderr, /guard is on.* use --tolerance 1\/3/)
-  const followed = await create(...far, '--tolerance', '1/3', '--out', join(bench.home, 'followed'))
+  const followed = await create(...far, '--tolerance', '1/3', '--distance', '0', '--out', join(bench.home, 'followed'))
   assert.equal([followed.code, followed.stderr], [0, ''])
+})
+
+test('a forgotten --distance gets a warning, unless all signers are on one host', async () => {
+  const forgotten = await create(...far, '--tolerance', '1/3', '--out', join(bench.home, 'forgotten'))
+  assert.is(forgotten.code, 0)
+  assert.match(forgotten.stderr, /on 4 hosts.*--distance/s)
+  const near = far.map((signer, i) => signer.replace(/\w\.example:7000/, `a.example:700${i}`))
+  const together = await create(...near, '--tolerance', '1/3', '--out', join(bench.home, 'together'))
+  assert.equal([together.code, together.stderr], [0, ''])
 })
 
 test('a manifest has a priority unless it has no time bound', async () => {

@@ -3,6 +3,7 @@
 import { chosenFanout, MAX_SIGNERS_IN_FLAT_TREE } from '../../core/model/fanout.js'
 import { type Bounds, boundsOf, type Manifest, type Thresholds } from '../../core/model/manifest.js'
 import { isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
+import { hostOf, isThisMachine } from '../../system/address-validation.js'
 
 /** The most signers with which the simulator's sweeps run the tolerance 1/3. */
 const MAX_SWEPT_SIGNERS = 31
@@ -27,6 +28,15 @@ export function productionAdvice(settings: Settings): string[] {
       !sandboxOf(machine) &&
       "the state machine runs outside the sandbox, so one transaction can halt the cluster; for production, give --machine a module that imports 'musig:sandbox'",
   ].filter((line) => typeof line === 'string')
+}
+
+/** Returns the warning for a cluster that is created without `--distance`, if it has several hosts. */
+export function missingDistanceWarning(addresses: readonly string[]): string | undefined {
+  const hosts = new Set(
+    addresses.map((address) => hostOf(new URL(address))).map((host) => (isThisMachine(host) ? '' : host)),
+  )
+  if (hosts.size < 2) return undefined
+  return `the signers are on ${hosts.size} hosts, but without --distance the timeouts assume no delay between them, which slows a distant signer down and cannot be changed later. Unless all are in one data centre (--distance 0), remove the written files and run this command again with --distance MS, which is half of the longest ping time between two signers`
 }
 
 /** Returns a warning if a reconfiguration shrinks a cluster to a size that one fault can break. */
