@@ -273,6 +273,12 @@ export interface SignerStatusResponse extends NodeStatus {
   faults: LinkFault[]
   /** Cluster time, and how far each signer's clock is from it. Earlier releases omit it. */
   clock?: ClockStatus
+  /**
+   * With the synchrony guard: how many milliseconds a round trip to each of two other signers has
+   * taken in the last minute, if that is more than the 2Δ that the guard assumes. Otherwise it is
+   * null. Earlier releases omit it.
+   */
+  slowRoundTripMs?: number | null
 }
 
 /**

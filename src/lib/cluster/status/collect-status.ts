@@ -45,6 +45,7 @@ import { pollCluster } from './find-current-manifest.js'
 import { findMajorityHead } from './majority-head.js'
 import { type Software, softwareOf } from './node-versions.js'
 import { findDivergentOrders } from './order-divergence.js'
+import { findSlowMessages, type RoundTripReport, type SlowMessages } from './slow-messages.js'
 import { expiresNewTransactions, findOverdue, type Overdue } from './stall.js'
 import { type Agreement, type ComparedNode, compareMachines } from './state-machine-divergence.js'
 import { readHealth, readMachineHistory, readSignerStatus } from './validate-status-responses.js'
@@ -150,6 +151,8 @@ export interface ClusterStatus {
   syncByzantineBound: number
   /** Δ of the synchrony guard in milliseconds; 0: off. */
   deltaMs: number
+  /** Null unless several signers have recently seen messages take longer than Δ. */
+  slowMessages?: SlowMessages | null
   /** Whether a quorum of signers can commit. */
   ready: boolean
   /** Whether the cluster is not ready only because signers have stopped executing. */
@@ -228,6 +231,7 @@ async function collectStatus(
     record.peers.map((peer) => statusOfPeer(client, record, peer, running.get(peerProcessName(peer)) ?? null)),
   )
   const clocks: { epoch: number; clock: ClockStatus }[] = []
+  const roundTrips: RoundTripReport[] = []
   const reported = await Promise.all(
     record.signers.map(async (signer): Promise<Omit<SignerStatus, 'seat' | 'clockSkewMs'>> => {
       const pid = running.get(processName(signer.index, record)) ?? null
@@ -236,6 +240,7 @@ async function collectStatus(
       const { status, health, unreachable = null } = !runs || paused ? {} : await querySigner(client, signer)
       if (status) onReport?.(signer.index, status)
       if (status?.clock) clocks.push({ epoch: status.epoch, clock: status.clock })
+      if (signer.evictedIn === null) roundTrips.push({ index: signer.index, slowRoundTripMs: status?.slowRoundTripMs })
       return {
         index: signer.index,
         name: signer.name,
@@ -318,6 +323,7 @@ async function collectStatus(
     timeBoundMs: manifest.timeBoundMs ?? null,
     order: orderModeOf(manifest),
     ...bounds,
+    slowMessages: findSlowMessages(roundTrips, deltaMs),
     ready: hasQuorum && !isStalled,
     halted,
     stalled: hasQuorum && isStalled,
