@@ -189,11 +189,16 @@ test('a timer that needs too many keys, or new ones for ever, fails and does not
   ann.submit('startGreedy', {})
   assert.throws(() => kit.advance(1000), /more than 63 keys/)
   assert.equal(kit.timers, [])
-  const timer = { atMs: 0, value: { id: [], attempts: 100 } }
-  const restless = await TestKit.open(notesFile(2), { initialValues: { 'musig:timer:restless': timer } })
-  assert.throws(() => restless.advance(1), /derive no key from the clock/)
-  ann.submit('startRestless', {})
-  assert.equal(kit.advance(1000)[1]?.value, { id: [], attempts: 1 })
+  // The kit's clock stands still between firings, so each kit here takes over the timer at a later time.
+  async function valueAfterFiring(timeMs: number, value: Json): Promise<{ attempts: number }> {
+    const initialValues = { 'musig:timer:restless': { atMs: 0, value } }
+    const restless = await TestKit.open(notesFile(2), { initialValues, timeMs })
+    return restless.advance(0)[1]?.value as { attempts: number }
+  }
+  const first = await valueAfterFiring(1, { id: [], attempts: 0 })
+  const last = await valueAfterFiring(2, { ...first, attempts: 99 })
+  assert.is(last.attempts, 100)
+  assert.match(await failureOf(() => valueAfterFiring(3, last)), 'derive no key from the clock')
 })
 
 test('the test kit notices a secret in the key of an index', async () => {

@@ -25,6 +25,8 @@ export function inTheApplication(account: Account, text: string): void {
   indexed.find('item.byName', 'public', 'a')
   // @ts-expect-error: a migration must return a whole row
   items.migrate(2, ({ id }) => ({ id }))
+  // @ts-expect-error: the schema allows rows of another type
+  items.schema(z.object({ id: z.string(), price: z.string() }))
   // @ts-expect-error: a group has a slash
   addToGroup(account, 'admins')
   // @ts-expect-error: any text could name another's account

@@ -63,7 +63,7 @@ const greedy = timer('greedy', () => {
   for (let i = 0; !counters.get('private', `${i}`); i++);
 })
 /** Each firing makes the next one need another key. */
-const restless = timer('restless', () => counters.put({ name: `${Date.now()}`, value: 1 }))
+timer('restless', () => counters.put({ name: `${Date.now()}`, value: 1 }))
 
 /** A Standard Schema of another make, whose paths have objects as their steps. */
 const pair = {
@@ -122,7 +122,6 @@ const app = defineApp({
     }),
     inviteLater: signedIn(z.object({}), (context) => invitation.set(context.timeMs + 1000, context.account)),
     startGreedy: signedIn(z.object({}), ({ timeMs }) => greedy.set(timeMs + 1000)),
-    startRestless: signedIn(z.object({}), ({ timeMs }) => restless.set(timeMs + 1000)),
     openLocker: signedIn(z.object({ id: text }), (_, { id }) => lockers.get('private', id) !== undefined),
     clearLocker: signedIn(z.object({ id: text }), (_, { id }) => lockers.delete('private', id)),
     setIssuer: anyKey(z.object({ name: text, publicKey: z.nullable(text) }), ({ sender }, { name, publicKey }) => {

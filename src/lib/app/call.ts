@@ -10,7 +10,7 @@ import { CODE_FORM, reasonFor } from './failures.js'
 export type CallState = Omit<SandboxState, 'getTimer' | 'delete'>
 
 export interface Call {
-  readonly state: CallState
+  state: CallState
   /** The keys that `read` and `write` have used, with repetitions. */
   readonly usedKeys: string[]
   /** What remains to be done if the handler succeeds, by the name of the timer that it sets. */
@@ -80,6 +80,14 @@ export function runHandler(call: Call, handler: () => unknown): Receipt {
 export function execute(state: CallState, handler: () => unknown): Receipt {
   const call = newCall(state)
   const receipt = runHandler(call, handler)
-  if (call.pendingTimers && receipt.ok) for (const setTimer of call.pendingTimers.values()) setTimer()
-  return receipt
+  if (!call.pendingTimers || !receipt.ok) return receipt
+  // The result may be an object of the module, such as a default row, which a timer's trial changes.
+  const { result } = receipt
+  const copy = typeof result === 'object' && result !== null ? JSON.parse(JSON.stringify(result)) : result
+  setPendingTimers(call)
+  return { ok: true, result: copy }
+}
+
+export function setPendingTimers({ pendingTimers }: Call): void {
+  if (pendingTimers) for (const setTimer of pendingTimers.values()) setTimer()
 }

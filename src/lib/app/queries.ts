@@ -1,7 +1,7 @@
 /** The queries of an application: pages of rows for clients, and its layout for musig's commands. */
 import type { Json } from '../base/canonical-json.js'
 import type { KeyRange } from '../machines/keyed-state-machine.js'
-import { ENTRIES_PATH, LAYOUT_PATH, type Layout, MAX_PAGE_ROWS, type Page } from './keys.js'
+import { ENTRIES_PATH, IS_INITIAL_ROW, LAYOUT_PATH, type Layout, MAX_PAGE_ROWS, type Page } from './keys.js'
 import { definedTables } from './tables.js'
 
 /** A page reads only keys that begin as its path does, so the grant of the path covers them. */
@@ -29,7 +29,9 @@ export function layoutOf(dataVersion: number): Layout {
 /** Returns undefined for a table that the application does not define. */
 function entriesOf(rowByTable: ReadonlyMap<string, Json>): unknown {
   const [[name, row] = ['', null]] = rowByTable
-  return definedTables.get(name)?.entriesOf(row as Record<string, unknown>)
+  const table = definedTables.get(name)
+  const fields = row as Record<string, unknown>
+  return table?.entriesOf(rowByTable.has(IS_INITIAL_ROW) ? table.parseInitial(fields) : fields)
 }
 
 function pageOf(values: ReadonlyMap<string, Json>, limit: number): Page<Json> {

@@ -1,5 +1,5 @@
 /** Asks a file that was built with `musig-paxos/app` how it stores its rows. */
-import { ENTRIES_PATH, LAYOUT_PATH, type Layout } from '../../app/keys.js'
+import { ENTRIES_PATH, IS_INITIAL_ROW, LAYOUT_PATH, type Layout } from '../../app/keys.js'
 import { MusigError } from '../../base/errors.js'
 import { type BlockingKeyedMachine, startBlockingKeyedMachine } from '../../execution/keyed/blocking-keyed-machine.js'
 import type { MachineCode } from '../../execution/machine-code.js'
@@ -36,11 +36,13 @@ export class AppFile {
 
   /**
    * Returns the entry of a row and then those of its indexes, or undefined if the file has no such
-   * table. Throws what the application's key functions throw.
+   * table. Throws what the application's key functions throw, and for an initial row also its schema.
    */
-  entriesOf(table: string, rowText: string): [key: string, value: unknown][] | undefined {
+  entriesOf(table: string, rowText: string, isInitial = false): [key: string, value: unknown][] | undefined {
     const reader = this.machine.application.startQuery(ENTRIES_PATH)
-    return readEntries(reader, [[table, rowText] satisfies StoredEntry]) as [string, unknown][] | undefined
+    const values: StoredEntry[] = [[table, rowText]]
+    if (isInitial) values.push([IS_INITIAL_ROW, 'true'])
+    return readEntries(reader, values) as [string, unknown][] | undefined
   }
 
   close(): void {

@@ -77,7 +77,7 @@ class InitialEntries {
     if (!isMapping(row)) this.#refuse(`${place} must map fields to values`)
     let entries: [string, unknown][] | undefined
     try {
-      entries = this.app.entriesOf(table, toStoredText(row))
+      entries = this.app.entriesOf(table, toStoredText(row), true)
     } catch (error) {
       this.#refuse(`${place} does not suit the application: ${reasonOf(error)}`)
     }

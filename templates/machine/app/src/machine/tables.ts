@@ -1,26 +1,41 @@
 /** The data. The first part of each key says who may read the row. Money is in cents. */
-import { type Account, table } from 'musig-paxos/app'
+import { type Account, isAccount, table } from 'musig-paxos/app'
+import * as z from 'zod'
 
 export const MAX_TIME_MS = Date.UTC(2200, 0)
 
-export type Shop = { name: string; staffKey: string }
+const id = z.string().regex(/^[a-z0-9-]{1,24}$/)
+const time = z.int().min(0).max(MAX_TIME_MS)
+const title = z.string().min(1).max(200)
+const lateFee = z.int().min(0).max(100_000)
+const account = z.custom<Account>(isAccount)
 
-export type Member = { account: Account; openBookings: number; feesOwed: number }
+const Shop = z.strictObject({ name: id, staffKey: z.string().regex(/^[0-9a-f]{64}$/) })
+export type Shop = z.infer<typeof Shop>
 
-export type Period = { fromMs: number; toMs: number }
+const Member = z.strictObject({ account, openBookings: z.int().min(0), feesOwed: z.int().min(0) })
+export type Member = z.infer<typeof Member>
+
+const Period = z.strictObject({ fromMs: time, toMs: time })
+export type Period = z.infer<typeof Period>
 
 /** `periods` shows everybody when the item is taken, but not by whom. */
-export type Item = { id: string; shop: string; title: string; lateFee: number; periods: Period[] }
+const Item = z.strictObject({ id, shop: id, title, lateFee, periods: z.array(Period) })
+export type Item = z.infer<typeof Item>
 
-export type Booking = Period & {
-  member: Account
-  ref: string
-  item: string
-  title: string
-  shop: string
-  lateFee: number
-  status: 'booked' | 'late' | 'returned' | 'cancelled'
-}
+const Booking = Period.extend({
+  member: account,
+  ref: id,
+  item: id,
+  title,
+  shop: id,
+  lateFee,
+  status: z.enum(['booked', 'late', 'returned', 'cancelled']),
+})
+export type Booking = z.infer<typeof Booking>
+
+/** The schemas check initial-values.yaml. The compiler checks the rows that operations put, at no cost. */
+const onlyInitialRows = { checkPuts: false }
 
 /** A key has at most 128 bytes, and a transaction at most 64 keys, so this keeps ten short words. */
 function wordsOf(title: string): string[] {
@@ -28,18 +43,17 @@ function wordsOf(title: string): string[] {
   return words.slice(0, 10).map((word) => (word.length > 16 ? [...word].slice(0, 16).join('') : word))
 }
 
-export const shops = table('shop', (shop: Shop) => ['private', shop.name])
+export const shops = table('shop', (shop: Shop) => ['private', shop.name]).schema(Shop, onlyInitialRows)
 
-export const members = table('member', (member: Member) => [member.account])
+export const members = table('member', (member: Member) => [member.account]).schema(Member, onlyInitialRows)
 
-// The function of an index sees only the fields that the index lists.
-export const items = table('item', (item: Item) => ['public', item.id]).index(
-  'search',
-  ['id', 'shop', 'title'],
-  ({ id, title }) => wordsOf(title).map((word) => ['public', word, id]),
-)
+export const items = table('item', (item: Item) => ['public', item.id])
+  .schema(Item, onlyInitialRows)
+  // The function of an index sees only the fields that the index lists, and no other row or clock.
+  .index('search', ['id', 'shop', 'title'], ({ id, title }) => wordsOf(title).map((word) => ['public', word, id]))
 
 export const bookings = table('booking', (booking: Booking) => [booking.member, booking.ref])
+  .schema(Booking, onlyInitialRows)
   // Keys sort upwards, so the subtraction puts the latest booking first.
   .index('latest', ['member', 'ref', 'title', 'fromMs', 'toMs', 'status'], ({ member, ref, fromMs }) => [
     [member, MAX_TIME_MS - fromMs, ref],
