@@ -191,7 +191,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: 'choice',
     choices: TREES,
     summary:
-      'Layout of the vote aggregation tree across regions: “regional” keeps each subtree within one region, and “random” ignores regions.',
+      'Layout of the vote aggregation tree across regions: “regional” places the signers of a region next to each other, and “random” ignores regions.',
   },
   {
     name: 'bandwidth',
