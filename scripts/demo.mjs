@@ -183,7 +183,7 @@ async function play(stage, n) {
   )
   await stage.musig(['inspect', 'tree', id])
   say(
-    '5. Why this order? Each signer votes for the order in which it received the transactions. A transaction that most signers received earlier (the lower line) goes first.',
+    '5. Why this order? Each signer votes for the order in which it received the transactions. A transaction that most signers received earlier (the lower line) goes first. The score is the share of all signers that agree on a batch’s order; above 75 %, phase 3 is skipped.',
   )
   await stage.musig(['inspect', 'order', id])
   say(

@@ -135,7 +135,7 @@ function showFacts({ valid, batchId, transactions, predecessors, score, distinct
           ],
         ]
       : []),
-    ...(valid && score !== null ? [['Score', [`${Math.round(score * manifest.n)} of ${manifest.n}`]]] : []),
+    ...(valid && score !== null ? [['Score', [`${Math.round(100 * score)} % of all signers`]]] : []),
     ...(path === 'slow' ? [['Ballot', [String(ballot)]]] : []),
     ...(valid
       ? [

@@ -61,7 +61,7 @@ test('tree: the document, the same tree offline, text, SVG and DOT', async () =>
   assert.match(
     text.stdout,
     new RegExp(
-      `^[✓?] .*\nVotes counted: 4 of 4.\n\nTree of batch ${slowId().slice(0, 8)} \\(tx .*\\) · ballot 0 · root ${tree.root} · depth 2 · 4 signers\n`,
+      `^[✓?] .*\nVotes counted: 4 of 4.\nscore  \\d+ % .*\n.*\n.*\n\nTree of batch ${slowId().slice(0, 8)} \\(tx .*\\) · ballot 0 · root ${tree.root} · depth 2 · 4 signers\n`,
     ),
   )
   const dot = await cluster.good(['inspect', 'tree', slowId(), '--dot', '-'])

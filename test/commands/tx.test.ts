@@ -63,7 +63,7 @@ test('open and transfer print the JSON that scripts rely on, or readable text', 
   const { stdout, stderr } = await cluster.good(['tx', 'transfer', 'alice', 'acct:bob', '10'])
   assert.match(
     stdout,
-    /^Executed [0-9a-f]{64}\nbatch +[0-9a-f]{64}\nposition +acct:alice 2, acct:bob 2\ndecided +fast path, .*all 4 votes agree\nphases +1a: [\d.]+ ms · 1b: .* · 2: /,
+    /^Executed [0-9a-f]{64}\nbatch +[0-9a-f]{64}\nposition +acct:alice 2, acct:bob 2\ndecided +fast path, .*\nscore +100 % .*\n +4 of 4 agree\n +4 \(100 %\) are enough to skip phase 3\nlatency /,
   )
   assert.match(stdout, /^receipt +\{"balances":\{"alice":90,"bob":10\}\}$/m)
   assert.is(stderr, '')
@@ -95,7 +95,7 @@ test('tx submit: the first example in its help works unchanged, and without a pa
 
 test('tx submit with keys and no payload orders an empty transaction, which changes no state', async () => {
   const { stdout, stderr } = await cluster.good(['tx', 'submit', '--deps', 'acct:nobody'])
-  assert.match(stdout, /^Executed .*\nbatch .*\nposition +acct:nobody 1\ndecided .*all 4 votes agree\nphases +1a: /)
+  assert.match(stdout, /^Executed .*\nbatch .*\nposition +acct:nobody 1\ndecided .*\nscore +100 % /)
   assert.is(stderr, '')
   await cluster.refused(['query', 'acct:nobody'], 2, 'NOT_FOUND', /nothing at/)
   const piped = await cluster.good(['tx', 'submit', '--payload', '-', '--deps', 'acct:nobody'])

@@ -90,7 +90,7 @@ test('a certificate verifies offline with both implementations: as a saved file,
   const text = await cluster.good(['verify', 'cert', '-', '--manifest', manifestFile], JSON.stringify(slow))
   assert.match(
     text.stdout,
-    /^Valid: batch [0-9a-f]{16} is committed, by accepts in ballot \d+\nsigned by +4 of 4 signers, 4 make a quorum\n/,
+    /^Valid: batch [0-9a-f]{16} is committed, by accepts in ballot \d+\nscore +\d+ % .*\n +\d of 4 agree.*\n.*\nsigned by +4 of 4 signers, 4 make a quorum\n/,
   )
   const sig = await cluster.document(['verify', 'sig', file, '--manifest', manifestFile])
   assert.is(sig['valid'], true)

@@ -10,7 +10,7 @@ const MUSIG = 'musig() { node "$CLONE/bin/run.js" "$@"; }\n'
 /** For each section, what its text says beyond the words that it quotes. */
 const EXPECTED = [
   /6 hops.*messages +[\d.]+ +[1-7]\n.*14 hops.*messages +[\d.]+ +[1-7]\n/s,
-  /4 of 5 signers agree: decided at once.*3 of 5 signers agree: decided in a second round/s,
+  /T1 +80 % .* fast\nT2 +60 % .* slow /,
   /^ok:.*convicted by evidence: signer \d \([^)]*\)\n/s,
   /^unsafe:.*guard off.*\nok: \d batches.*guard on.*signers’ start/s,
   / 0 in phase 3.*4 hops.*8 hops/s,

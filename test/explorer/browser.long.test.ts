@@ -66,7 +66,7 @@ if (chromiumPath === undefined) {
       await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
       await page.getByRole('button', { name: 'Copy the transaction id' }).click()
       assert.is(await page.evaluate('navigator.clipboard.readText()'), txId)
-      for (const fold of ['Decision and certificate', 'Tree: how']) await page.getByText(fold).click()
+      await page.getByText('Decision and certificate').click()
       await page.getByText(/^✓ The batch was decided: .* does not cover positions or receipts/).waitFor()
       const slider = page.getByLabel('Votes over time')
       await slider.press('Home')

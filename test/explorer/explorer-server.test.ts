@@ -68,7 +68,7 @@ test('each page shows its content, and no data from the cluster becomes markup',
   const one = await page(`/tx/${txId.slice(0, 8)}`)
   assert.match(
     one.text,
-    /Succeeded.*Order: why the batch has this position.*Protocol details.*Tree: how the batch and its votes/s,
+    /Succeeded.*Order: why the batch has this position.*class="score".*Tree: how the batch.*Signatures: who.*Protocol details/s,
   )
   const key = await page(`/key/${encodeURIComponent(KEY)}`)
   assert.ok(key.text.includes(`href="/tx/${txId}"`), 'the log of a key leads to its transactions')

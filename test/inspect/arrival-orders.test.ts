@@ -1,5 +1,6 @@
 // runs in CI
-/** An order diagram shows an honest signer only with arrival orders that the signer really saw. */
+/** An order diagram shows an honest signer only with the positions at which batches reached it. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { keysConflict } from '../../src/lib/core/model/dependency-keys.js'
@@ -7,71 +8,104 @@ import { Signer } from '../../src/lib/core/signer.js'
 import { describeBatch, neighboursOf } from '../../src/lib/diagnostics/batch-description.js'
 import { orderDataOf } from '../../src/lib/inspect/batch/build-diagram-data.js'
 import type { OrderData } from '../../src/lib/inspect/batch/diagram-data.js'
-import { layOutOrder, positionDiagram } from '../../src/lib/inspect/order/order-layout.js'
+import { layOutOrder, nearestBatches, positionDiagram } from '../../src/lib/inspect/order/order-layout.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { DEFAULT_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
+import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
 
+const SEED = freshSeed()
 const SEEDS = isLongRun ? 100 : 4
 
-/** Returns the diagram data of every batch that a signer has executed. */
+/** Returns the diagram data of every batch that a signer knows, whole and cut to a screen. */
 function diagramsAt({ journal }: Signer): OrderData[] {
   const known = (ids: readonly string[]) => ids.flatMap((id) => journal.get(id) ?? [])
-  return known(journal.logs.executed).map((batch) => {
+  return known([...journal.logs.executed, ...journal.arrivals()]).flatMap((batch) => {
     const group = neighboursOf(journal, batch)
     const described = known(group).map((one) => describeBatch(journal.manifest, journal, one, undefined, group))
-    return { ...orderDataOf(described, journal.manifest), asked: { batchId: batch.batch.id } }
+    const data = { ...orderDataOf(described, journal.manifest), asked: { batchId: batch.batch.id } }
+    return [data, nearestBatches(data, 4)]
   })
 }
 
-test('every drawn order is true, and the requested batch is ordered against all that conflict with it', () => {
-  const pairs = { ordered: 0, unordered: 0 }
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const signers: Signer[] = []
-    let history: History | undefined
-    const load = { txs: 16, windowMs: seed % 2 === 0 ? 30 : 400, contention: 1, hotKeys: 2 + (seed % 3) }
-    simulate(
-      { ...DEFAULT_SCENARIO, ...load, n: 7, seed, regions: 3, liars: seed % 4 < 2 ? 1 : 0, lie: 'equivocate' },
-      {
-        countBytes: false,
-        make(options) {
-          const signer = new Signer(options)
-          signers[options.self] = signer
-          return signer
-        },
-        history(recorded) {
-          history = recorded
-        },
+/** Simulates conflicts, and returns one honest signer's diagrams from the middle and the end. */
+function run(round: number): { diagrams: OrderData[]; honest: History['signers'] } {
+  const signers: Signer[] = []
+  const early = new Map<number, OrderData[]>()
+  let history: History | undefined
+  const load = { txs: 16, windowMs: round % 2 === 0 ? 30 : 400, contention: 1, hotKeys: 1 + (round % 3) }
+  const faults = { liars: round % 4 < 2 ? 1 : 0, lie: 'equivocate' } as const
+  simulate(
+    { ...DEFAULT_SCENARIO, ...load, ...faults, n: 9, seed: SEED + round, regions: 3 },
+    {
+      countBytes: false,
+      make({ self, ...options }) {
+        const signer = new Signer({ self, ...options })
+        signers[self] = signer
+        return {
+          get wakeAt() {
+            return signer.wakeAt
+          },
+          restore: (records) => signer.restore(records),
+          step(event) {
+            const effects = signer.step(event)
+            if (self < 2 && !early.has(self) && signer.journal.logs.count >= 3) early.set(self, diagramsAt(signer))
+            return effects
+          },
+        }
       },
-    )
-    const honest = history?.signers.filter(({ signer }) => !history?.byzantineSigners.has(signer)) ?? []
-    const describer = signers[honest[seed % honest.length]?.signer ?? -1]
-    assert.ok(describer)
-    for (const data of diagramsAt(describer)) {
+      history(recorded) {
+        history = recorded
+      },
+    },
+  )
+  const honest = history?.signers.filter(({ signer }) => !history?.byzantineSigners.has(signer)) ?? []
+  const describer = honest[0]?.signer ?? -1
+  const last = signers[describer]
+  assert.ok(last)
+  return { diagrams: [...(early.get(describer) ?? []), ...diagramsAt(last)], honest }
+}
+
+test('every drawn position is the true one, also where votes were not counted', () => {
+  const seen = { exact: 0, grouped: 0, uncounted: 0, gaps: 0 }
+  for (let round = 1; round <= SEEDS; round++) {
+    const { diagrams, honest } = run(round)
+    for (const data of diagrams) {
       const shape = layOutOrder(data)
-      const { columns } = positionDiagram(shape, shape.columns ?? [])
+      const { columns, ticks } = positionDiagram(shape, shape.columns ?? [])
       for (const { signer, arrivals } of honest) {
-        const points = (columns[signer]?.points ?? []).map(({ line, level }) => {
-          const { id = '', keys = [] } = shape.lines[line.line]?.batch ?? {}
-          return { ...line, level, keys, arrivedAt: arrivals.indexOf(id) }
-        })
-        const where = `seed ${seed}, signer ${signer}, batch ${data.asked?.batchId}`
-        for (const a of points)
-          for (const b of points) {
-            if (a.level < b.level) {
-              assert.ok(a.arrivedAt >= 0 && a.arrivedAt < b.arrivedAt, where)
-              pairs.ordered++
-            } else if (a.level === b.level && a.line < b.line) {
-              assert.not.ok((a.isRequested || b.isRequested) && keysConflict(a.keys, b.keys), where)
-              pairs.unordered++
-            }
+        const where = `seed ${SEED + round}, signer ${signer}, batch ${data.asked?.batchId}`
+        const truth = arrivals.filter((id) => data.batches.some((batch) => batch.id === id))
+        const points = columns[signer]?.points ?? []
+        const voted = shape.lines.filter(({ batch }) => batch.views?.some(({ signers }) => signers.includes(signer)))
+        for (const line of shape.lines) {
+          const point = points.find((one) => one.line === line)
+          const rivals = shape.lines.filter(
+            (other) => other !== line && keysConflict(other.batch.keys ?? [], line.batch.keys ?? []),
+          )
+          // One vote is enough to place a batch that conflicts with all others.
+          const isPlaced =
+            voted.includes(line) && line.batch.status === 'executed' && rivals.length === shape.lines.length - 1
+          if (!point) {
+            assert.not.ok(isPlaced, where)
+            seen.gaps++
+            continue
           }
+          const [drawn, position] = [Number(ticks[point.level]?.label), truth.indexOf(line.batch.id) + 1]
+          const isGrouped = points.some((other) => other !== point && other.level === point.level)
+          const last = isGrouped ? Number(/ to (\d+)$/.exec(point.tip)?.[1]) : drawn
+          assert.ok(drawn <= position && position <= last, `${where}: ${point.tip}, but truly at ${position}`)
+          assert.not.ok(isPlaced && isGrouped, where)
+          seen[isGrouped ? 'grouped' : voted.includes(line) ? 'exact' : 'uncounted']++
+        }
       }
     }
   }
-  assert.ok(pairs.ordered > 1000 && pairs.unordered > 100, JSON.stringify(pairs))
-  if (isLongRun) console.log(pairs)
+  assert.ok(
+    Object.values(seen).every((times) => times > 20),
+    JSON.stringify(seen),
+  )
 })
 
 test.run()

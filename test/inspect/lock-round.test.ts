@@ -49,7 +49,11 @@ const { batchId } = batch
 test('the order view names both thresholds, and blames no disagreement', () => {
   const order = { ...orderDataOf(described, manifest), asked: { batchId } }
   const text = drawOrderText(order, WIDE)
-  assert.match(text, 'all 3 counted votes agree, but the fast path needs 4; two more rounds decided it.')
+  assert.match(text, 'slow path, with the lock round and phase 3, because too few votes were counted.')
+  assert.match(
+    text,
+    /75 % .*\n +3 of 4 agree, and 1 vote was not counted\n +4 \(100 %\) would have skipped the lock round/,
+  )
   assert.match(text, 'quorum 3, fast quorum 4')
   assert.match(text, '4 are needed to skip the lock round and phase 3')
   assert.match(explainOrderText(order, WIDE), 'too few votes')

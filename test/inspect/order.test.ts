@@ -9,7 +9,7 @@ import type { BatchDescription } from '../../src/lib/diagnostics/batch-descripti
 import { orderDataOf, viewsOf } from '../../src/lib/inspect/batch/build-diagram-data.js'
 import type { OrderBatch, OrderData, OrderPair } from '../../src/lib/inspect/batch/diagram-data.js'
 import { orderSentences, sentencesAbout } from '../../src/lib/inspect/order/order-explanations.js'
-import { drawOrderSvg } from '../../src/lib/inspect/order/order-svg.js'
+import { drawDetailedOrderSvg, drawOrderSvg } from '../../src/lib/inspect/order/order-svg.js'
 import { drawOrderText } from '../../src/lib/inspect/order/order-text.js'
 import { explainOrderText } from '../../src/lib/inspect/order/tables-text.js'
 import { deriveFromVotes } from '../../src/lib/inspect/order/votes-file.js'
@@ -33,13 +33,12 @@ arrival position, first at the bottom
 signer    0    1    2    3    4
 
 Decided order: T1 → T3 → T4
-batch  score                                                 after
-T1     ███████████┃░░ 4 of 5 signers agree: decided at once
-T3     ███████████┃░░ 4 of 5 signers agree: decided at once  T1
-T4     ███████████┃░░ 4 of 5 signers agree: decided at once  T3
-Score: the signers whose counted votes agree on the batch’s most disputed pair.
-With 4 (the tick in each bar), a batch is decided at once; with fewer, it needs
-phase 3.
+batch score                                    path
+T1     80 %  █████████████████████████┃▒▒▒▒▒▒  fast
+T3     80 %  █████████████████████████┃▒▒▒▒▒▒  fast
+T4     80 %  █████████████████████████┃▒▒▒▒▒▒  fast
+Score: the share of all signers that agree on the batch’s most disputed pair.
+█ agree  ▒ disagree  · not counted  ┃ 4 (80 %) skip phase 3
 `
   assert.equal(drawOrderText(seedOrder(), PLAIN), expected.slice(1))
 })
@@ -50,7 +49,7 @@ test('batches are labelled by their content, and the requested batch is marked',
   const batches = seed.batches.map((batch) => ({ ...batch, transactions: first(batch.id) }))
   const asked = { batchId: 'T3', txId: 'fedcba' }
   const text = drawOrderText({ ...seed, batches, asked }, { ...PLAIN, width: 120 })
-  assert.match(text, /^▸ the requested batch · \+N more transactions$/m)
+  assert.match(text, /^▸ the requested batch; \+N more transactions$/m)
   assert.match(text, /^A {2}T1 \(tx 1abcdef0\) .*\nB ▸T3 \(tx fedcba\+2\) /m)
   assert.match(
     explainOrderText({ ...seed, batches, asked }, PLAIN),
@@ -86,7 +85,7 @@ test('batches that begin with the same transaction are told apart by their ids',
 
 test('the original design’s example is explained: votes, pairs, predecessors, components, order', () => {
   const expected = `
-Votes  arrival position at each signer, equal if unordered; · means no vote
+Votes  arrival position at each signer, equal if unordered; · means not known
 signer    T1  T3  T4
   0, 1     1   2   3
      2     2   1   3
@@ -102,12 +101,11 @@ Distinct votes  number of signers, and the batches they received earlier
  T4         4 ███████████████████       T1 T3  —
             1 █████                     T1  ·  —
 
-Pairs  votes that list the other as earlier; support for a first : for b first;
-       decisive if 4 agree
- a       b       a lists b  b lists a      support
- T1      T3            1/5        4/5    80 : 20 %  ✓ decisive
- T1      T4            0/5        5/5    100 : 0 %  ✓ decisive
- T3      T4            1/5        4/5    80 : 20 %  ✓ decisive
+Pairs  votes for a first : for b first; decisive if 4 agree on each batch
+ a       b       votes on a  votes on b
+ T1      T3           4 : 1       4 : 1  ✓ decisive
+ T1      T4           5 : 0       5 : 0  ✓ decisive
+ T3      T4           4 : 1       4 : 1  ✓ decisive
 
 Predecessors  batches that 2 or more votes list as earlier
  T1 after none of these
@@ -245,7 +243,7 @@ test('one sentence explains the order of each adjacent pair', () => {
   ]
   for (const [data, sentence] of cases) {
     assert.equal(orderSentences(data), [sentence])
-    const { texts } = readSvg(drawOrderSvg(data))
+    const { texts } = readSvg(drawDetailedOrderSvg(data))
     assert.ok(
       texts
         .map(({ content }) => content)
@@ -342,7 +340,7 @@ test('a cycle of majorities: which pairs were locked and which one was skipped',
   const text = explainOrderText(data, PLAIN)
   assert.match(text, /^ A → B {2}predecessor in this direction only · ✓ locked$/m)
   assert.match(text, /^ C → A {2}by 2 · ✗ skipped: it would close a cycle$/m)
-  const { texts } = readSvg(drawOrderSvg(data))
+  const { texts } = readSvg(drawDetailedOrderSvg(data))
   const said = texts.map(({ content }) => content)
   assert.ok(said.includes('Ranked pairs of 1 component of 3 batches, strongest first'))
   assert.ok(said.includes('by 2 · ✗ skipped: it would close a cycle'))
@@ -392,10 +390,10 @@ test('31 signers and 12 batches fit into 80 columns; more signers are summarised
 })
 
 test('lines of a diagram differ in shape and dash without their colour', () => {
-  const svg = drawOrderSvg(sampleOrder(5, 12))
+  const svg = drawDetailedOrderSvg(sampleOrder(5, 12))
   const samples = [
     ...svg
-      .slice(svg.indexOf('Scores: '), svg.indexOf('Distinct votes: '))
+      .slice(svg.indexOf('Scores and paths'), svg.indexOf('Distinct votes: '))
       .matchAll(/<path d="M20,\S+54,\S+" [^>]*?(?:stroke-dasharray="([^"]*)")?\/>(<\w+ [^>]*>)/g),
   ]
   const looks = samples.map(

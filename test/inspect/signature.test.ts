@@ -37,7 +37,7 @@ signer         0  1  2  3  4  5  6
 after T1, T3   ●  ●  ●  ·  ·  ·  ●     4  aabbccdd
 after T1       ·  ·  ·  ·  ●  ·  ·     1  ffee0011
 missing        ·  ·  ·  ○  ·  ○  ·     2
-quorum    █████████████████░░░│░░░  5 of 7 signed, 6 make a quorum: too few
+quorum    5 of 7 signed, 6 make a quorum: too few
 pairings  3 pairings for 2 distinct messages, verified in 4.2 ms
 
 Each row is one signed message. A vote names the batches that arrived earlier,
@@ -101,14 +101,14 @@ test('signers are listed as ranges', () => {
   assert.is(signerRanges([]), '')
 })
 
-test('a signer that was not needed looks different from one that does not respond', () => {
+test('a signer that was not counted looks different from one that does not respond', () => {
   const signature = { ...sampleSignature(7, 1), missing: [3, 5], isEnough: true, unresponsive: [5] }
   const text = drawSignatureText([signature], { color: false, width: 100 })
   assert.match(
     text,
-    /^not needed +· {2}· {2}· {2}◇ {2}· {2}· {2}· +1\nnot responding +· {2}· {2}· {2}· {2}· {2}▽ {2}· +1$/m,
+    /^not counted +· {2}· {2}· {2}◇ {2}· {2}· {2}· +1\nnot responding +· {2}· {2}· {2}· {2}· {2}▽ {2}· +1$/m,
   )
-  assert.match(drawSignatureSvg([signature]), /not needed: signer 3<.*not responding: signer 5</s)
+  assert.match(drawSignatureSvg([signature]), /not counted: signer 3<.*not responding: signer 5</s)
 })
 
 test.run()

@@ -6,7 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { orderSentences } from '../../src/lib/inspect/order/order-explanations.js'
-import { drawOrderSvg } from '../../src/lib/inspect/order/order-svg.js'
+import { drawDetailedOrderSvg, drawOrderSvg } from '../../src/lib/inspect/order/order-svg.js'
 import { drawSignatureSvg } from '../../src/lib/inspect/signature/signature-svg.js'
 import { drawTimelineSvg } from '../../src/lib/inspect/timeline/timeline-svg.js'
 import { drawTreeSvg } from '../../src/lib/inspect/tree/tree-svg.js'
@@ -39,6 +39,7 @@ for (const [n, txs] of isLongRun ? SIZES : SIZES.slice(0, 1)) {
     const drawn = {
       tree: drawTreeSvg(tree),
       order: drawOrderSvg(order),
+      details: drawDetailedOrderSvg(order),
       timeline: drawTimelineSvg(timeline),
       signatures: drawSignatureSvg(signatures),
     }

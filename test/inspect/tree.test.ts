@@ -60,11 +60,11 @@ executed.
   assert.equal(drawTreeText(EXAMPLE, PLAIN), expected.slice(1))
 })
 
-test('votes beyond those that were enough are not needed, unless their signer does not respond', () => {
+test('votes beyond those that were enough are not counted, unless their signer does not respond', () => {
   const textOf = (unresponsive: number[]) =>
     drawTreeText({ ...EXAMPLE, counted: 3, hasEnoughVotes: true, unresponsive }, { ...PLAIN, width: 120 })
-  assert.match(textOf([]), /^Votes counted: 3 of 7, and 2 were not needed; reported as invalid: signer 4\.$/m)
-  assert.match(textOf([]), /◇ signer 0 .* not needed/)
+  assert.match(textOf([]), /^Votes counted: 3 of 7; reported as invalid: signer 4\.$/m)
+  assert.match(textOf([]), /◇ signer 0 .* not counted/)
   assert.match(textOf([0]), /▽ signer 0 .* not responding/)
 })
 

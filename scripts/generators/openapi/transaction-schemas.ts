@@ -98,14 +98,21 @@ const receipt = named<Receipt>(
   ),
 )
 
-component<Phases>('Phases', 'The milliseconds that a batch spent in each phase, at one node.', {
-  '1a': optional(number, 'The batch travels down its tree.'),
-  '1b': optional(number, 'The votes travel up.'),
-  '2': optional(number, 'The certificate or the order travels down.'),
-  lock: optional(number, 'With a lock round, the endorsements travel up and the lock travels down.'),
-  '3a': optional(number, 'On the slow path, the accepts travel up.'),
-  '3b': optional(number, 'On the slow path, the certificate travels down.'),
-})
+component<Phases>(
+  'Phases',
+  'The milliseconds between the events of a batch that one node saw. Only the timelines of all signers give the true duration of each phase.',
+  {
+    '1a': optional(
+      number,
+      'From the arrival of the batch until the node first receives or sends votes. This includes the way down its subtree, and the first way back.',
+    ),
+    '1b': optional(number, 'From then until the node has the certificate or the order.'),
+    '2': optional(number, 'From the certificate or the order until the next phase, or until execution.'),
+    lock: optional(number, 'With a lock round, from the first endorsements until the first accepts.'),
+    '3a': optional(number, 'On the slow path, from the first accepts until the certificate.'),
+    '3b': optional(number, 'On the slow path, from the certificate until execution.'),
+  },
+)
 
 const packedRow: Schema<unknown> = named<unknown>(
   'PackedRow',

@@ -24,7 +24,7 @@ import { fetchOrder } from '../../lib/inspect/batch/fetch-diagrams.js'
 import { sentenceLines, verdictOf } from '../../lib/inspect/batch/verdict.js'
 import { printLines, shortId } from '../../lib/inspect/drawing/terminal-formatting.js'
 import { nearestBatches } from '../../lib/inspect/order/order-layout.js'
-import { drawOrderSvg } from '../../lib/inspect/order/order-svg.js'
+import { drawDetailedOrderSvg, drawOrderSvg } from '../../lib/inspect/order/order-svg.js'
 import { drawOrderText } from '../../lib/inspect/order/order-text.js'
 import { explainOrderText } from '../../lib/inspect/order/tables-text.js'
 import { deriveFromVotes } from '../../lib/inspect/order/votes-file.js'
@@ -33,7 +33,7 @@ export default class InspectOrder extends MusigCommand {
   static override summary =
     'Explain the order of conflicting batches: arrival order at each signer, ordering scores, predecessors and a line diagram.'
   static override description =
-    'Begins with the signers that are provably faulty (✗) or suspected (?). Shows a batch (given by its id or the id of a transaction in it) and the nearby batches that share its keys. Batches that a signer’s votes do not put in one order are drawn as a group. On a cluster with fair order, the id of a transaction shows when each signer received that transaction and its neighbours instead. With --votes, derives the order of up to 2,000 batches offline from a file: {"n":5,"tolerance":"1/2","batches":{"T1":["acct:a"],…},"arrivals":[["T1","T3"],…]} with one arrival list for each signer, or "votes":{"T1":[{"signer":0,"before":["T3"]},…]} instead of arrivals. The smaller name wins a tie, unless the file has "priorities":{"T1":{"rank":2,"sequence":0},…} for all batches.'
+    'Begins with the signers that are provably faulty (✗) or suspected (?). Shows a batch (given by its id or the id of a transaction in it) and the nearby batches that share its keys. Batches that a signer’s votes do not put in one order are drawn as a group, and a gap means that no counted vote shows a position. On a cluster with fair order, the id of a transaction shows when each signer received that transaction and its neighbours instead. With --votes, derives the order of up to 2,000 batches offline from a file: {"n":5,"tolerance":"1/2","batches":{"T1":["acct:a"],…},"arrivals":[["T1","T3"],…]} with one arrival list for each signer, or "votes":{"T1":[{"signer":0,"before":["T3"]},…]} instead of arrivals. The smaller name wins a tie, unless the file has "priorities":{"T1":{"rank":2,"sequence":0},…} for all batches.'
   static override examples = [
     '<%= config.bin %> inspect order',
     '<%= config.bin %> inspect order 3f2a91 --details',
@@ -48,9 +48,9 @@ export default class InspectOrder extends MusigCommand {
   }
   static override flags = {
     votes: fileFlag({ description: 'Derive the order from the votes in this file, - for stdin.', exclusive: ['from'] }),
-    svg: fileFlag({ description: 'Write the line diagram to this SVG file, - for stdout.' }),
+    svg: fileFlag({ description: 'Write the line diagram and the scores to this SVG file, - for stdout.' }),
     details: Flags.boolean({
-      description: 'Draw all nearby batches, and print the votes, pairs, predecessors and components.',
+      description: 'Draw all nearby batches, and add the tables of votes, pairs, predecessors and components.',
     }),
     ...fromFlag,
     ...clusterFlag,
@@ -72,8 +72,10 @@ export default class InspectOrder extends MusigCommand {
         'the diagram and --json cannot both go to stdout; give a file name for the diagram',
       )
     const marked = arrivalTimes && { ...arrivalTimes, findings: data.findings }
+    const shown = flags.details ? data : nearestBatches(data, DIAGRAM_LIMITS.batchesOnScreen)
     if (svg !== undefined) {
-      writeOutput(svg, marked ? drawArrivalsSvg(marked) : drawOrderSvg(data))
+      const drawSvg = flags.details ? drawDetailedOrderSvg : drawOrderSvg
+      writeOutput(svg, marked ? drawArrivalsSvg(marked) : drawSvg(shown))
       if (svg !== '-') this.note(`The line diagram is in ${svg}`)
     } else if (marked) {
       const batch = `musig inspect order ${shortId(marked.transaction.batchId)} shows the votes on its batch.`
@@ -85,7 +87,6 @@ export default class InspectOrder extends MusigCommand {
         ]),
       )
     } else if (!this.jsonEnabled()) {
-      const shown = flags.details ? data : nearestBatches(data, DIAGRAM_LIMITS.batchesOnScreen)
       const more = data.batches.length - shown.batches.length
       this.draw((options) => drawOrderText(shown, options))
       if (more > 0)

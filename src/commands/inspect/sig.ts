@@ -15,9 +15,9 @@ import type { BatchSignature } from '../../lib/inspect/verification/verify-batch
 
 export default class InspectSig extends MusigCommand {
   static override summary =
-    'Show the aggregate signatures of a batch: which signers signed which message, the quorum, and the verification cost.'
+    'Show the aggregate signatures of a batch: which signers signed which message, its ordering score, and the verification cost.'
   static override description =
-    'Begins with the signers that are provably faulty (✗) or suspected (?). Shows the aggregate signature of the votes. If the batch needed a second round (phase 3) or a later ballot, the command also shows the aggregate signature of that round’s accept messages and, with the tolerance 1/3, that of the endorsements before them. A vote lists the conflicting batches that its signer received earlier; the output omits the history that is common to all votes. This command verifies these signatures. If the aggregate signature of the votes is invalid, the command requests the individual votes to find the bad shares. Exit code 1: a signature does not verify.'
+    'Begins with the signers that are provably faulty (✗) or suspected (?). Shows the aggregate signature of the votes. If the batch needed phase 3 or a later ballot, the command also shows the aggregate signature of that round’s accept messages and, with the tolerance 1/3, that of the endorsements before them. A vote lists the conflicting batches that its signer received earlier; the output omits the history that is common to all votes. This command verifies these signatures. If the aggregate signature of the votes is invalid, the command requests the individual votes to find the bad shares. Exit code 1: a signature does not verify.'
   static override examples = [
     '<%= config.bin %> inspect sig',
     '<%= config.bin %> inspect sig 3f2a91',
@@ -50,10 +50,11 @@ export default class InspectSig extends MusigCommand {
       )
     const request = { home: this.home(flags), cluster, from, id: args.id, draw: this.draw.bind(this) }
     const { batch, asked, signers, signatures } = await withBatch(request, async (open) => {
-      const { source, batch } = open
+      const { source } = open
+      const batch = await source.rootView(open.batch.batchId)
       const all = await fetchSignatures(source, { bls: loadCrypto().bls, now: () => performance.now() }, batch, from)
       const signatures = all.filter((signature) => phase === undefined || signature.phase === phase)
-      if (signatures.length > 0) return { ...open, signatures }
+      if (signatures.length > 0) return { ...open, batch, signatures }
       throw new MusigError(
         'NOT_FOUND',
         `this signer holds no ${phase ?? 'vote'} signature of batch ${batch.batchId.slice(0, 12)}${batch.status === 'pending' ? ': it is not decided yet' : ''}`,

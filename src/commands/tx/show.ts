@@ -8,12 +8,12 @@ import { fileFlag } from '../../lib/cli/path-flags.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { fetchOldCertificate } from '../../lib/cluster/submission/fetch-old-certificate.js'
-import { transactionText } from '../../lib/inspect/report/format-transaction.js'
+import { transactionText, withThresholds } from '../../lib/inspect/report/format-transaction.js'
 import { proofFileText } from '../../lib/protocols/results/proof-file.js'
 
 export default class TxShow extends MusigCommand {
   static override summary =
-    'Show a transaction: its sender, payload and time, its position in the order, and its result.'
+    'Show a transaction: its sender, payload and time, its position in the order, its score, and its result.'
   static override description =
     'The id may be shortened to six or more characters. The command shows the current status and does not wait for execution. A rejected (invalid) transaction is known only to the signer that rejected it. The sender, payload and time are known until the signers prune the batch.'
   static override examples = [
@@ -51,7 +51,7 @@ export default class TxShow extends MusigCommand {
       throw new MusigError('BAD_INPUT', `--proof and --certificate both name ${flags.proof}; give two different files`)
     const location = { home: this.home(flags), cluster, ...verifySettingsOf(flags) }
     const found = await withCluster(location, async ({ client, numbering }) => {
-      const result = await client.show(id, { from })
+      const result = withThresholds(await client.show(id, { from }), numbering.manifestOf(0))
       const { txId } = result
       return {
         result,

@@ -7,7 +7,6 @@ import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { judgeCertificate } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
-import { listSigners } from '../../lib/inspect/drawing/signer-numbers.js'
 import { certificateText } from '../../lib/inspect/verification/format-certificate.js'
 import { readCertificateFile } from '../../lib/inspect/verification/verify-certificate.js'
 
@@ -37,8 +36,7 @@ export default class VerifyCert extends MusigCommand {
     const { epoch } = file.certificate
     const { manifest, verdict } = judgeCertificate(crypto, given, clusterLocation, file)
     if (!verdict.valid) this.markCheckFailed()
-    const signers = listSigners(verdict.signers, manifest, readNumbers(clusterLocation, manifest))
-    this.draw((options) => certificateText(verdict, manifest.n, options, signers))
+    this.draw((options) => certificateText(verdict, manifest, options, readNumbers(clusterLocation, manifest)))
     return { ...verdict, epoch }
   }
 }

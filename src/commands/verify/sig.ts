@@ -149,8 +149,7 @@ export default class VerifySig extends MusigCommand {
     const given = manifestFile === undefined ? undefined : await readJsonInput(manifestFile)
     const { manifest, verdict } = judgeCertificate(crypto, given, location, file)
     if (!verdict.valid) this.markCheckFailed()
-    const signers = listSigners(verdict.signers, manifest, readNumbers(location, manifest))
-    this.draw((options) => certificateText(verdict, manifest.n, options, signers))
+    this.draw((options) => certificateText(verdict, manifest, options, readNumbers(location, manifest)))
     return { ...verdict, epoch }
   }
 

@@ -22,12 +22,6 @@ export function benchRows(result: BenchResult): [what: string, figure: string][]
       'latency',
       `p50 ${msText(l.p50)} · p90 ${msText(l.p90)} · p99 ${msText(l.p99)} · p99.9 ${msText(l.p999)} · max ${msText(l.max)}`,
     ],
-    [
-      'phases, mean',
-      Object.entries(result.phasesMs)
-        .map(([phase, value]) => `${phase} ${msText(value)}`)
-        .join(' · ') || '-',
-    ],
     ...costRows(result),
     ['the client', `${result.clientCpuMsPerTransaction} ms of CPU per transaction`],
     [

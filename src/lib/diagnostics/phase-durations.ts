@@ -1,6 +1,9 @@
 /**
  * Computes how long each phase of a batch (protocol/ballot-0.md, *Ballot 0*) took at one signer,
  * from the batch's timeline. A phase ends with the first event of the next phase.
+ * One signer cannot see when a phase begins elsewhere: at the root signer, `1a` lasts until the
+ * first vote is back, and so includes the way up. Only JSON has these times, and people get those
+ * of `inspect timeline`, which asks all signers.
  */
 import type { TimelineEvent, TimelineEventKind } from './batch-timeline.js'
 

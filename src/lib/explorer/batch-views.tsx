@@ -1,33 +1,82 @@
 /** The order, signature and tree views of a batch on web pages, and the page that has all three. */
+import { useContext } from 'preact/hooks'
 import { Card, Diagram, Notice } from '../design/components.js'
-import type { SignatureData, SignerFindings } from '../inspect/batch/diagram-data.js'
+import {
+  DIAGRAM_LIMITS,
+  type OrderData,
+  type SignatureData,
+  type SignerFindings,
+  type TreeData,
+} from '../inspect/batch/diagram-data.js'
+import type { BatchDiagrams } from '../inspect/batch/fetch-diagrams.js'
 import { quotesOf, type Sentence, verdictOf } from '../inspect/batch/verdict.js'
 import { type DrawingParts, svgDocument } from '../inspect/drawing/svg-primitives.js'
+import { nearestBatches } from '../inspect/order/order-layout.js'
 import { orderDrawing } from '../inspect/order/order-svg.js'
 import type { ReportBatch } from '../inspect/report/report-data.js'
 import { signatureDrawing } from '../inspect/signature/signature-svg.js'
 import { treeDrawing } from '../inspect/tree/tree-svg.js'
 import { explorerPage } from './page-layout.js'
-import { encoded, Id } from './values.js'
+import { Score } from './score.js'
+import { encoded, Id, IsReport, Sentences } from './values.js'
 
 /** A picture between its verdict and its quotes, which are text, so that they wrap on a phone. */
-export function View({ of: { verdict = [], quotes = [], ...picture } }: { of: DrawingParts }) {
+function View({ of: { verdict = [], score, quotes = [], ...picture } }: { of: DrawingParts }) {
   return (
     <div class="stack">
       <Verdict of={verdict} />
+      {score && <Score of={score} />}
       <Diagram svg={svgDocument(picture)} />
       <Quotes of={quotes} />
     </div>
   )
 }
 
-/** The signature view, or the reason why there is none. */
+/** Keeps the batches that `inspect order` draws, so that they have the same letters. */
+export function nearest(order: OrderData): OrderData {
+  return nearestBatches(order, DIAGRAM_LIMITS.batchesOnScreen)
+}
+
+/** The order view, which is the first of a page. It has the findings and the score. */
+export function OrderView({ of }: { of: OrderData }) {
+  return <View of={orderDrawing(nearest(of))} />
+}
+
+/** The tree view, without the findings and the score, which the order view has given. */
+export function TreeView({ of }: { of: TreeData }) {
+  const drawing = treeDrawing(of)
+  return <View of={{ ...drawing, verdict: drawing.verdict?.slice(-1) ?? [], score: undefined }} />
+}
+
+/** The signature view without what the order view has given, or the reason why there is none. */
 export function SignatureView({ of }: { of: readonly SignatureData[] }) {
-  return of.length > 0 ? (
-    <View of={signatureDrawing(of)} />
-  ) : (
-    <p>The queried node returned no signature for this batch.</p>
+  if (of.length === 0) return <p>The queried node returned no signature for this batch.</p>
+  const drawing = signatureDrawing(of)
+  return <View of={{ ...drawing, verdict: drawing.verdict?.slice(-1) ?? [], score: undefined, quotes: [] }} />
+}
+
+/** The cards of a batch's tree and signatures. */
+export function TreeAndSignatureCards({ of: { tree, signatures } }: { of: BatchDiagrams }) {
+  return (
+    <>
+      <Card id="tree" title="Tree: how the batch and its votes were forwarded">
+        <TreeView of={tree} />
+      </Card>
+      <Card id="signatures" title="Signatures: who signed what">
+        <SignatureView of={signatures} />
+        <Verification of={signatures} />
+      </Card>
+    </>
   )
+}
+
+/** Says who has verified the signatures, or why one is invalid. */
+export function Verification({ of }: { of: BatchDiagrams['signatures'] }) {
+  const verified = useContext(IsReport) ? 'verified when this report was generated' : 'verified by the explorer'
+  const verdicts = of.map(
+    ({ phase, valid, reason }) => `${phase}: ${valid ? verified : `invalid: ${reason ?? 'no reason is known'}`}`,
+  )
+  return <Sentences of={verdicts} />
 }
 
 function Verdict({ of }: { of: readonly Sentence[] }) {
@@ -69,14 +118,9 @@ export function batchPage(
       ) : (
         <>
           <Card id="order" title="Order" aside={<a href={`/tx/${encoded(batchId)}`}>Its transactions</a>}>
-            <View of={orderDrawing(pictures.order)} />
+            <OrderView of={pictures.order} />
           </Card>
-          <Card id="signatures" title="Signatures">
-            <SignatureView of={pictures.signatures} />
-          </Card>
-          <Card id="tree" title="Tree">
-            <View of={treeDrawing(pictures.tree)} />
-          </Card>
+          <TreeAndSignatureCards of={pictures} />
         </>
       )}
     </>,

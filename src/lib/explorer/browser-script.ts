@@ -51,7 +51,7 @@ const replay = (tree) => {
 }
 const activate = (main) => {
   main.querySelectorAll('[data-check]').forEach(verify)
-  main.querySelectorAll('details').forEach(replay)
+  main.querySelectorAll('#tree').forEach(replay)
 }
 
 const isInUse = () => document.hidden || (getSelection().toString() !== '' && !document.activeElement.form)

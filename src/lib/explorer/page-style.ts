@@ -71,10 +71,19 @@ search button{flex:none}
 .fields{display:inline-flex;flex-wrap:wrap;gap:.125rem .75rem;align-items:baseline}
 .fields .fields{padding:0 .5rem;border-radius:.25rem;background:var(--shade)}
 .fields b{padding:0 .5rem;border-radius:.25rem;font-weight:500;background:color-mix(in srgb,var(--info) 12%,var(--paper))}
+.transactions [data-of=keys] .fields{flex-wrap:nowrap}
+.score{display:grid;grid-template-columns:auto minmax(0,1fr);gap:.125rem 1rem;align-items:center}
+.score>strong{font-size:var(--title);font-weight:600;white-space:nowrap}
+.score>p{grid-column:2}
+.score>.bar{width:min(100%,20rem);height:1.375rem}
+.bar{width:4rem;height:.875rem;overflow:visible;vertical-align:-.1em}
+.bar rect{fill:var(--tone)}
+.bar .uncounted{fill:var(--rule)}
+.bar line{stroke:var(--ink);stroke-width:2}
 .lines{white-space:pre-wrap}
 .result .facts{row-gap:.75rem}
 .facts .stack{gap:.125rem}
-figure .wide,.fold>.wide:has(>svg){border:1px solid var(--rule);border-radius:.375rem}
+figure .wide,:is(#order,#tree,#signatures) .wide,.fold>.wide:has(>svg){border:1px solid var(--rule);border-radius:.375rem}
 .wide>svg{margin:0 auto}
 .fold{padding-top:.75rem;border-top:1px solid var(--rule)}
 .fold>:not(summary)+*{margin-top:.75rem}
@@ -97,7 +106,7 @@ time{white-space:nowrap}
 .able,[data-able] .unable{display:none}
 [data-able] .able{display:grid}
 
-@media (min-width:64.01rem){.transactions :is(th,td):not(:last-child){padding-right:2rem}.wide>svg:not(.mp-large){zoom:1.15}}
+@media (min-width:64.01rem){.result .facts{grid-template-columns:repeat(2,5rem minmax(0,1fr))}.transactions :is(th,td):not(:last-child){padding-right:.875rem}.wide>svg:not(.mp-large){zoom:1.15}}
 @media (max-width:64rem){
 #health{grid-template-columns:auto minmax(0,1fr)}
 #health .stats{grid-column:1/-1}
@@ -116,9 +125,10 @@ time{white-space:nowrap}
 .transactions thead{display:none}
 .transactions tr{display:flex;flex-wrap:wrap;gap:.25rem .75rem;padding:.625rem 0;border-top:1px solid var(--rule)}
 .transactions td{padding:0;border:0}
+.transactions [data-of=keys],.transactions [data-of=keys] .fields{flex-wrap:wrap;white-space:normal}
 .transactions [data-of=status]{margin-left:auto}
 .transactions [data-of=operation]{order:1}
-.transactions :is([data-of=sender],[data-of=position]){order:2}
-.transactions :is([data-of=sender],[data-of=position])::before{content:attr(data-of)" ";font-size:var(--small);color:var(--faint)}
+.transactions :is([data-of=sender],[data-of=position],[data-of=keys],[data-of=path],[data-of=score]){order:2}
+.transactions :is([data-of=sender],[data-of=position],[data-of=keys],[data-of=path],[data-of=score])::before{content:attr(data-of)" ";font-size:var(--small);color:var(--faint)}
 }
 `

@@ -8,7 +8,7 @@ import { drawArrivalLinesSvg } from '../inspect/arrivals/arrival-times-svg.js'
 import { count } from '../inspect/drawing/terminal-formatting.js'
 import { stepSummaryOf } from '../inspect/manifest/step-summary.js'
 import { orderSentences } from '../inspect/order/order-explanations.js'
-import { drawOrderCountsSvg, orderDrawing } from '../inspect/order/order-svg.js'
+import { drawOrderCountsSvg } from '../inspect/order/order-svg.js'
 import {
   displayStatusOf,
   type TransactionData,
@@ -17,8 +17,7 @@ import {
 } from '../inspect/report/format-transaction.js'
 import { payloadText, type ReportBatch, type ReportTransaction } from '../inspect/report/report-data.js'
 import { drawTimelineSvg } from '../inspect/timeline/timeline-svg.js'
-import { treeDrawing } from '../inspect/tree/tree-svg.js'
-import { SignatureView, View } from './batch-views.js'
+import { nearest, OrderView, SignatureView, TreeView, Verification } from './batch-views.js'
 import { ageText, dateText, encoded, Fields, Fold, Id, IsReport, PageLink, Sentences } from './values.js'
 
 /** The maximum number of characters of a payload or result that are shown. */
@@ -103,14 +102,23 @@ export function ResultCard({ one: { data, content }, proof }: { one: ReportTrans
 
 /** Explains a transaction's position. With fair order, a diagram shows the arrival times. */
 export function PositionCard({ one, children }: { one: ReportTransaction; children?: ComponentChildren }) {
-  const { data, why, arrivals } = one
+  const { data, arrivals } = one
   return (
     <Card title={data.status === 'executed' ? 'Why it has this position' : 'Why it is not executed'}>
-      <p>{why.sentence}</p>
-      <Sentences of={why.details.map((detail) => detail.replace(/\b([0-9a-f]{8})[0-9a-f]{56}\b/g, '$1'))} />
+      <Why of={one} />
       {arrivals && <Arrivals times={arrivals} />}
       {children}
     </Card>
+  )
+}
+
+/** What `tx why` says about a transaction. */
+export function Why({ of: { why } }: { of: ReportTransaction }) {
+  return (
+    <>
+      <p>{why.sentence}</p>
+      <Sentences of={why.details.map((detail) => detail.replace(/\b([0-9a-f]{8})[0-9a-f]{56}\b/g, '$1'))} />
+    </>
   )
 }
 
@@ -138,7 +146,7 @@ export function OrderFigure({ batch: { pictures } }: { batch: ReportBatch }) {
   if (typeof pictures === 'string') return <p>{pictures}</p>
   return (
     <Figure title="Order: why the batch has this position">
-      <View of={orderDrawing(pictures.order)} />
+      <OrderView of={pictures.order} />
     </Figure>
   )
 }
@@ -157,13 +165,13 @@ function Figure({ title, children }: { title: string; children?: ComponentChildr
 /** The folded details of a transaction: how it was decided, and its whole payload and result. */
 export function TransactionDetails({ one, certificate }: { one: ReportTransaction; certificate?: ComponentChildren }) {
   const { data, content } = one
-  const { position, decided, phases, latency } = Object.fromEntries(transactionFacts(data))
+  const { position, decided, latency } = Object.fromEntries(transactionFacts(data))
   const batch = data.batchId && <Id id={data.batchId} under="/tx/" copy="batch id" />
   const result = data.receipt?.ok ? JSON.stringify(data.receipt.result ?? null, null, 2) : undefined
   return (
     <>
       <Fold title="Decision and certificate">
-        <Facts of={{ transaction: <code>{data.txId}</code>, batch, position, decided, phases, latency, certificate }} />
+        <Facts of={{ transaction: <code>{data.txId}</code>, batch, position, decided, latency, certificate }} />
       </Fold>
       <Fold title="Raw payload and result">
         {content ? (
@@ -187,28 +195,28 @@ function Raw({ text, name }: { text: string; name: string }) {
   )
 }
 
-/** The folded diagrams of a batch. */
+/** The folded diagrams of a batch. A report also folds the tree and the signatures. */
 export function BatchDetails({ batch: { pictures } }: { batch: ReportBatch }) {
-  const verified = useContext(IsReport) ? 'verified when this report was generated' : 'verified by the explorer'
+  const isReport = useContext(IsReport)
   if (typeof pictures === 'string') return null
   const { tree, order, signatures, timeline } = pictures
-  const verdicts = signatures.map(({ phase, valid, reason }) => {
-    const verdict = valid ? verified : `invalid: ${reason ?? 'no reason is known'}`
-    return `${phase}: ${verdict}`
-  })
   return (
     <>
       <Fold title="Votes and pairs">
         <Sentences of={orderSentences(order)} />
-        <Diagram svg={drawOrderCountsSvg(order)} />
+        <Diagram svg={drawOrderCountsSvg(nearest(order))} />
       </Fold>
-      <Fold title="Tree: how the batch and its votes were forwarded">
-        <View of={treeDrawing(tree)} />
-      </Fold>
-      <Fold title="Signatures: who signed what">
-        <SignatureView of={signatures} />
-        <Sentences of={verdicts} />
-      </Fold>
+      {isReport && (
+        <>
+          <Fold title="Tree: how the batch and its votes were forwarded">
+            <TreeView of={tree} />
+          </Fold>
+          <Fold title="Signatures: who signed what">
+            <SignatureView of={signatures} />
+            <Verification of={signatures} />
+          </Fold>
+        </>
+      )}
       <Fold title="Timeline: the phases at each signer">
         <Diagram svg={drawTimelineSvg(timeline)} />
       </Fold>

@@ -1,11 +1,18 @@
 /** Renders lists of transactions: the latest ones, the results of a search, and a key's history. */
 
+import { cut } from '../base/terminal-width.js'
 import type { TransactionPage } from '../contract/transactions.js'
 import { Card, Preformatted, Table } from '../design/components.js'
-import { PRUNED_NOTE, type TransactionData, timeOf } from '../inspect/report/format-transaction.js'
+import { pathText } from '../inspect/batch/score.js'
+import { PRUNED_NOTE, type TransactionData, timeOf, transactionScore } from '../inspect/report/format-transaction.js'
 import { explorerPage } from './page-layout.js'
+import { ShortScore } from './score.js'
 import { Operation, Sender, Status } from './transaction-cards.js'
-import { ageText, dateText, encoded, Fields, Id } from './values.js'
+import { ageText, dateText, encoded, Fields, Id, PageLink } from './values.js'
+
+/** The most keys that a row names, and the most columns of each. */
+const MAX_KEYS = 3
+const MAX_KEY_COLUMNS = 24
 
 interface ListProps {
   title: string
@@ -34,7 +41,7 @@ export function TransactionList({
   empty,
 }: ListProps) {
   const rows = transactions.map((one) => {
-    const time = timeOf(one)
+    const [time, score] = [timeOf(one), transactionScore(one)]
     return [
       <Id id={one.txId} under="/tx/" />,
       ...(onKey === undefined ? [] : [one.position[onKey]]),
@@ -48,10 +55,23 @@ export function TransactionList({
           </small>
         )}
       </span>,
+      <Keys of={one} />,
+      one.path && pathText({ path: one.path, ballot: one.ballot ?? 0 }),
+      score && <ShortScore of={score} />,
       <Status of={one} />,
     ]
   })
-  const head = ['transaction', ...(onKey === undefined ? [] : ['position']), 'time', 'sender', 'operation', 'status']
+  const head = [
+    'transaction',
+    ...(onKey === undefined ? [] : ['position']),
+    'time',
+    'sender',
+    'operation',
+    'keys',
+    'path',
+    'score',
+    'status',
+  ]
   const none =
     next || before
       ? 'No match in this part of the history.'
@@ -76,6 +96,22 @@ export function TransactionList({
       {rows.length > 0 && <Table class="transactions" head={head} rows={rows} />}
       {(isCutByPruning || rows.length === 0) && <p class="empty faint">{isCutByPruning ? PRUNED_NOTE : none}</p>}
     </Card>
+  )
+}
+
+function Keys({ of: { position, keys: declared, status } }: { of: TransactionData }) {
+  // A Byzantine node may list anything as the keys.
+  const keys = Array.isArray(declared) ? declared.map(String) : Object.keys(position)
+  if (keys.length === 0) return <small>{status === 'executed' ? 'none' : 'not known'}</small>
+  return (
+    <span class="fields">
+      {keys.slice(0, MAX_KEYS).map((key) => (
+        <PageLink to={`/key/${encoded(key)}`}>
+          <bdi>{cut(key, MAX_KEY_COLUMNS)}</bdi>
+        </PageLink>
+      ))}
+      {keys.length > MAX_KEYS && <small>and {keys.length - MAX_KEYS} more</small>}
+    </span>
   )
 }
 

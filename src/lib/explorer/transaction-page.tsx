@@ -1,11 +1,13 @@
 /** Renders the page of a transaction, or of a batch that has several. */
+
 import { jsonText } from '../base/sanitize-output.js'
 import { Card } from '../design/components.js'
 import type { ReportData } from '../inspect/report/report-data.js'
+import { OrderView, TreeAndSignatureCards } from './batch-views.js'
 import { explorerPage } from './page-layout.js'
-import { BatchDetails, OrderFigure, PositionCard, ResultCard, TransactionDetails } from './transaction-cards.js'
+import { BatchDetails, PositionCard, ResultCard, TransactionDetails, Why } from './transaction-cards.js'
 import { TransactionList } from './transaction-list-pages.js'
-import { encoded, Id } from './values.js'
+import { encoded, Fold, Id } from './values.js'
 
 /** Renders the page. `count` is the number of the batch's transactions, of which some are given. */
 export function transactionPage(
@@ -16,7 +18,9 @@ export function transactionPage(
   const isLive = transactions.some(({ data: { status } }) => status !== 'executed' && status !== 'rejected')
   const one = count === 1 ? transactions[0] : undefined
   const title = one ? 'Transaction' : 'Batch'
-  const order = batch && <OrderFigure batch={batch} />
+  const pictures = batch?.pictures
+  // The order view says why an executed batch has its position, except with fair order.
+  const isExplainedByOrder = typeof pictures === 'object' && one?.data.status === 'executed' && !one.arrivals
   const { txId = '', batchId, index, position, receipt, status, path } = transactions[0]?.data ?? {}
   const shown = { txId, batchId, index, position, receipt }
   const proof = status === 'executed' && <Check name="proof" of={txId} request={{ shown }} />
@@ -30,20 +34,28 @@ export function transactionPage(
       {one ? (
         <>
           <ResultCard one={one} proof={proof} />
-          <PositionCard one={one}>{order}</PositionCard>
+          {!isExplainedByOrder && <PositionCard one={one} />}
         </>
       ) : (
-        <>
-          <TransactionList
-            title={
-              count > transactions.length ? `The first ${transactions.length} of ${count} transactions` : 'Transactions'
-            }
-            transactions={transactions.map(({ data }) => data)}
-          />
-          <Card title="Why it has this position">{order}</Card>
-        </>
+        <TransactionList
+          title={
+            count > transactions.length ? `The first ${transactions.length} of ${count} transactions` : 'Transactions'
+          }
+          transactions={transactions.map(({ data }) => data)}
+        />
       )}
+      {pictures !== undefined && (
+        <Card id="order" title="Order: why the batch has this position">
+          {typeof pictures === 'string' ? <p>{pictures}</p> : <OrderView of={pictures.order} />}
+        </Card>
+      )}
+      {typeof pictures === 'object' && <TreeAndSignatureCards of={pictures} />}
       <Card title="Protocol details">
+        {isExplainedByOrder && (
+          <Fold title="Why it has this position">
+            <Why of={one} />
+          </Fold>
+        )}
         {one ? <TransactionDetails one={one} certificate={certificate} /> : certificate}
         {batch && <BatchDetails batch={batch} />}
       </Card>

@@ -1,9 +1,10 @@
 /** The sentences with which the play page's event log describes each step of a transaction. */
+import type { BatchScore } from '../inspect/batch/diagram-data.js'
+import { scoreSentence } from '../inspect/batch/score.js'
 
 interface SlowPath {
   hasLockRound: boolean
-  /** Whether all counted votes agree, but are fewer than a fast quorum. */
-  lacksVotes: boolean
+  score: BatchScore | undefined
 }
 
 export const EVENT_TEXTS = {
@@ -14,11 +15,12 @@ export const EVENT_TEXTS = {
   built: (signer: number, name: string, reports: number) =>
     `Signer ${signer} proposes ${name} with ${reports} arrival reports.`,
   votes: (name: string) => `The votes on ${name} travel up its tree.`,
-  ordered(signer: number, name: string, ballot: number, { hasLockRound, lacksVotes }: SlowPath) {
+  ordered(signer: number, name: string, ballot: number, { hasLockRound, score }: SlowPath) {
     const request = `and asks all signers to ${hasLockRound ? 'endorse' : 'accept'} it.`
+    const lacksVotes = score && score.counted < score.fastQuorum && score.agreeing === score.counted
     const cause = lacksVotes ? 'agree, but are too few for the fast path' : 'disagree'
     return ballot === 0
-      ? `The votes on ${name} ${cause}. Signer ${signer} sends the order that follows from them, ${request}`
+      ? `The votes on ${name} ${cause}. ${score ? `${scoreSentence(score)} ` : ''}Signer ${signer} sends the order that follows from them, ${request}`
       : `Signer ${signer} sends the order that follows from the signers’ responses about ${name}, ${request}`
   },
   locked: (signer: number, name: string) =>

@@ -1,4 +1,5 @@
 /** Draws the diagram that explains an order, from one signer's state and with display names. */
+
 import type { Id } from '../base/bytes.js'
 import { type Batch, encodedReportsOf } from '../core/model/transaction.js'
 import { describeBatch, neighboursOf } from '../diagnostics/batch-description.js'
@@ -6,6 +7,7 @@ import { explainArrivals, ReportedBatch } from '../inspect/arrivals/arrival-time
 import { drawArrivalLinesSvg } from '../inspect/arrivals/arrival-times-svg.js'
 import { orderDataOf } from '../inspect/batch/build-diagram-data.js'
 import type { OrderData } from '../inspect/batch/diagram-data.js'
+import { orderSentences } from '../inspect/order/order-explanations.js'
 import { layOutOrder } from '../inspect/order/order-layout.js'
 import { drawOrderSvg } from '../inspect/order/order-svg.js'
 import type { Session } from './interactive-session.js'
@@ -32,7 +34,7 @@ export function drawOrderDiagram(session: Session, batchId: Id): string | undefi
   const data = renamed(orderDataOf(described, journal.manifest), (id) => watcher.names.batch(id))
   // The diagram colours its lines by position. Give them the colours of the rest of the page.
   const tones = layOutOrder(data).lines.map(({ batch }) => toneOf(batch.id))
-  return drawOrderSvg({ ...data, asked: undefined, n: run.manifest.n }).replace(
+  return drawOrderSvg({ ...data, asked: undefined, n: run.manifest.n }, orderSentences(data)).replace(
     /(?<=[" ]mp-[fs]-)line(\d)/g,
     (tone, line: string) => tones[Number(line)] ?? tone,
   )

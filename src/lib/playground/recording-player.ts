@@ -5,7 +5,7 @@
 import { MusigError } from '../base/errors.js'
 import type { Message } from '../core/model/message.js'
 import type { OrderData, TimelineData, TimelineStep } from '../inspect/batch/diagram-data.js'
-import { fastQuorumOf, scoreVotes } from '../inspect/order/order-layout.js'
+import { batchScore } from '../inspect/order/order-layout.js'
 import { drawOrderSvg } from '../inspect/order/order-svg.js'
 import { EVENT_TEXTS } from './event-descriptions.js'
 import { styleIndexOf } from './message-styles.js'
@@ -251,9 +251,8 @@ function linesOf({ id, name, text, why, timeline, order, events }: Scene): LogLi
   const lock = first('lock seen')
   const { hasLockRound = false } = order
   const batch = order.batches.find((one) => one.id === id)
-  const lacksVotes =
-    batch !== undefined && batch.votes < fastQuorumOf(order) && scoreVotes(order, batch) === batch.votes
-  const request = EVENT_TEXTS.ordered(ordered?.by ?? 0, name, ordered?.ballot ?? 0, { hasLockRound, lacksVotes })
+  const score = batch && batchScore(order, batch)
+  const request = EVENT_TEXTS.ordered(ordered?.by ?? 0, name, ordered?.ballot ?? 0, { hasLockRound, score })
   const lines = [
     ...line(first('proposed'), `${EVENT_TEXTS.taken(timeline.root, name)} Content: ${text}`, '1a'),
     ...line(first('vote sent'), EVENT_TEXTS.votes(name), '1b'),

@@ -294,10 +294,11 @@ export class Watcher implements RunObserver {
         return this.#logOnce(`1b ${batchId}`, atMs, EVENT_TEXTS.votes(name), '1b')
       case 'order': {
         const { ballot, value } = message.order
-        const { hasLockRound = false, fastQuorum = 0 } = this.#run?.manifest ?? {}
+        const { n = 0, hasLockRound = false, fastQuorum = 0 } = this.#run?.manifest ?? {}
         const tally = value.tallies && { votes: value.tallies.m, base: value.base, inc: value.tallies.inc }
-        const lacksVotes = tally !== null && tally.votes < fastQuorum && scoreOf(tally) === tally.votes
-        const text = EVENT_TEXTS.ordered(host, name, ballot, { hasLockRound, lacksVotes })
+        const votes = tally && { agreeing: scoreOf(tally), counted: tally.votes }
+        const score = votes ? ({ ...votes, n, fastQuorum, hasLockRound, path: 'slow' } as const) : undefined
+        const text = EVENT_TEXTS.ordered(host, name, ballot, { hasLockRound, score })
         const phase = hasLockRound ? 'lock' : '3a'
         if (progress.decided === undefined && !this.#loggedEvents.has(`3a ${batchId} ${ballot}`)) progress.phase = phase
         return this.#logOnce(`${phase} ${batchId} ${ballot}`, atMs, text, phase)

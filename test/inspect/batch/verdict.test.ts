@@ -152,6 +152,8 @@ test('a long order is narrowed to a screen, and keeps the batches of the proof',
   const text = drawOrderText(nearestBatches(order, DIAGRAM_LIMITS.batchesOnScreen), SCREEN)
   assert.match(text, '{✗A B C D E ✗F}')
   assert.ok(text.split('\n').length < 39, text)
+  const narrow = drawOrderText(nearestBatches(order, DIAGRAM_LIMITS.batchesOnScreen), { ...SCREEN, width: 80 })
+  assert.match(narrow, /^ +1 │( A){5} ✗( A){25}$/m)
 })
 
 test.run()

@@ -9,11 +9,12 @@ import {
   transactionLine,
   transactionRow,
   transactionText,
+  withThresholds,
 } from '../../../src/lib/inspect/report/format-transaction.js'
 import { drawTreeDot } from '../../../src/lib/inspect/tree/tree-graphviz.js'
 
 const ID = 'ab'.repeat(32)
-const executed: TransactionData = {
+const reported: TransactionData = {
   txId: ID,
   batchId: 'cd'.repeat(32),
   position: { 'acct:a': 3, 'acct:b': 1 },
@@ -28,6 +29,7 @@ const executed: TransactionData = {
   latencyMs: 12.5,
   phases: { 2: 0.4, '1a': 1, '3b': 250, '1b': 3, '3a': 5 },
 }
+const executed = withThresholds(reported, { tolerance: { a: 1, b: 2 } })
 const blank = {
   ...executed,
   batchId: null,
@@ -43,13 +45,15 @@ const blank = {
 }
 const options = { color: false, width: 120 }
 
-test('an executed transaction shows its position, its decision and its phases in protocol order', () => {
+test('an executed transaction shows its position, its decision and its score, and no time for a phase', () => {
   assert.equal(transactionText(executed, options).split('\n'), [
     `Executed ${ID}`,
     `batch     ${'cd'.repeat(32)}`,
     'position  acct:a 3, acct:b 1 (+2 in its batch)',
-    'decided   slow path, in ballot 1 · 24 of 30 counted votes agree',
-    'phases    1a: 1 ms · 1b: 3 ms · 2: 0.4 ms · 3a: 5 ms · 3b: 250 ms',
+    'decided   slow path, in ballot 1, because the root signer did not finish in time',
+    'score     77 %  ████████████████████████┃▒▒▒▒▒▒·',
+    '          24 of 31 agree, 6 disagree, and 1 vote was not counted',
+    '          24 (77 %) normally skip phase 3',
     'latency   13 ms',
     'receipt   {"balance":1}',
     '',
@@ -58,14 +62,14 @@ test('an executed transaction shows its position, its decision and its phases in
     'abababab',
     'acct:a 3, acct:b 1',
     'slow, ballot 1',
-    '24 of 30',
+    '77 %',
     '1a 1b 2 3a 3b',
     13,
     '{"balance":1}',
   ])
   assert.is(
     transactionLine(executed),
-    'abababab · acct:a 3, acct:b 1 · slow, ballot 1 · 24 of 30 votes agree · 13 ms · {"balance":1}',
+    'abababab · acct:a 3, acct:b 1 · slow, ballot 1 · score 77 % · 13 ms · {"balance":1}',
   )
 })
 
@@ -93,11 +97,11 @@ test('transactions in other states show what is known', () => {
   ])
 })
 
-test('votes that were not needed do not count against a transaction', () => {
+test('uncounted votes are told from those that disagree, and an earlier release still gives the percentage', () => {
   const lone = { ...executed, path: 'fast' as const, ballot: 0, votes: 24 }
-  assert.match(transactionText(lone, options), 'all 24 counted votes agree, and 7 were not needed\n')
-  const { n: _, ...fromEarlierRelease } = lone
-  assert.match(transactionText(fromEarlierRelease, options), 'by the votes alone · 24 votes\n')
+  assert.match(transactionText(lone, options), '24 of 31 agree, and 7 votes were not counted\n')
+  const { n: _, ...fromEarlierRelease } = { ...reported, path: 'fast' as const, ballot: 0 }
+  assert.match(transactionText(fromEarlierRelease, options), 'by the votes alone · score 77 %\n')
 })
 
 test('further lines of a reason are indented, and a table joins them', () => {

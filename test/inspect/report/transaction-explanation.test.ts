@@ -66,8 +66,8 @@ test('the text says what a committed transaction waits for, where an executed on
   )
   const place = { status: 'executed' as const, position: { k: 4 }, ballot: 0 }
   assert.match(
-    explainPosition(facts({ ...place, path: 'fast', votes: 7 })).sentence,
-    /executed at position k 4\. Its batch was decided on the fast path: at least 6 of 7/,
+    explainPosition(facts({ ...place, path: 'fast', votes: 7, score: 6 / 7 })).sentence,
+    /executed at position k 4\. Its batch was decided on the fast path, by the votes alone\. The score is 86 %: 6 of 7 agree/,
   )
   const [first] = explainPosition(
     facts({ ...place, path: 'slow', neighbours: ['a before b: 5 of 7 saw it first.'] }),

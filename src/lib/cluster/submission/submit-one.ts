@@ -17,6 +17,7 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
 import { nodeEd25519 } from '../../crypto/ed25519.js'
+import { withThresholds } from '../../inspect/report/format-transaction.js'
 import { isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
 import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import {
@@ -77,7 +78,7 @@ export function submitOne(
     const { manifest, folder } = connection
     const mismatch = machine === undefined ? undefined : findMismatch(machine, manifest.machine, folder)
     if (mismatch && !isMachineFile(await findCurrentMachine(connection))) throw mismatch
-    const { transaction, ...result } = await submitContent(connection, settings, content)
+    const { transaction, ...result } = withThresholds(await submitContent(connection, settings, content), manifest)
     if (isAccepted(result) || isRemoteCluster(folder.read())) return result
     const exception = await findException(connection.client, transaction, result)
     return { ...result, ...(exception && { exception }) }

@@ -5,15 +5,16 @@
  */
 
 import type { Id } from '../../base/bytes.js'
-import { conflictsWith } from '../../core/model/dependency-keys.js'
+import { conflictsWith, isFence } from '../../core/model/dependency-keys.js'
 import type { Bounds, Manifest, Thresholds } from '../../core/model/manifest.js'
 import { isDecisivePair, scoreOf, type Tally } from '../../core/model/ordering-score.js'
 import { orderOf } from '../../core/ordering/dependency-graph.js'
 import { type DecidedBatch, type RankedPair, supportOf } from '../../core/ordering/ranked-pairs.js'
 import type { BatchDescription } from '../../diagnostics/batch-description.js'
 import { shortId } from '../drawing/terminal-formatting.js'
-import { orderedGroups } from '../verification/partial-order.js'
+import { orderedGroups, sortTopologically } from '../verification/partial-order.js'
 import type {
+  BatchScore,
   NodeTimes,
   OrderBatch,
   OrderData,
@@ -26,6 +27,7 @@ import type {
   TimelineSigner,
   TreeData,
 } from './diagram-data.js'
+import { reportedScore } from './score.js'
 
 /** The maximum number of batches that the summary of a vote lists. */
 const MAX_LISTED_BATCHES = 2
@@ -68,7 +70,19 @@ export function treeDataOf(
   }))
   const counted = countVotes(batch)
   const votes = batch.votes && { counted, hasEnoughVotes: counted >= (manifest.fastQuorum ?? signers.length) }
-  return { batchId, ballot, root: tree.root, depth: tree.depth, nodes, ...votes }
+  const { fastQuorum, hasLockRound } = manifest
+  const agreement = fastQuorum && scoreIn(batch, { n: signers.length, fastQuorum, hasLockRound })
+  return { batchId, ballot, root: tree.root, depth: tree.depth, nodes, ...votes, ...(agreement && { agreement }) }
+}
+
+/** Returns the score of a described batch, or undefined if the description has no votes. */
+function scoreIn(
+  batch: BatchDescription,
+  thresholds: Pick<BatchScore, 'n' | 'fastQuorum' | 'hasLockRound'>,
+): BatchScore | undefined {
+  const tally = tallyOf(batch)
+  const decision = { path: batch.path ?? 'undecided', ballot: batch.ballot, isFence: isFence(batch.keys) } as const
+  return reportedScore({ score: scoreOf(tally) / thresholds.n, votes: tally.votes }, { ...thresholds, ...decision })
 }
 
 /** Returns the number of votes in a description. */
@@ -110,7 +124,7 @@ function timesOf(reported: TimelineSigner | undefined): { times?: NodeTimes; tim
 export function signatureDataOf(
   batch: BatchDescription,
   phase: SignatureData['phase'],
-  { n, quorum, fastQuorum }: Thresholds,
+  { n, quorum, fastQuorum, hasLockRound }: Thresholds,
 ): Omit<SignatureData, 'valid'> | undefined {
   const [aggregate, verb] = phase === 'accept' ? [batch.accepts, 'accepts'] : [batch.endorsements, 'endorses']
   const entries =
@@ -135,6 +149,7 @@ export function signatureDataOf(
     entries,
     missing,
     isEnough,
+    agreement: scoreIn(batch, { n, fastQuorum, hasLockRound }),
     pairings: entries.length + 1,
   }
 }
@@ -251,6 +266,7 @@ function toOrderBatch(
     score: score / n,
     decisive: score >= fastQuorum,
     path: batch.path ?? 'undecided',
+    status: batch.status,
     predecessors: batch.predecessors.filter((id) => known.has(id)),
     ...(batch.priority && { priority: batch.priority }),
     views: viewsOf(
@@ -292,35 +308,20 @@ export function pairsOf(
 }
 
 /**
- * Derives each signer's arrival order from its votes: a batch arrived after every batch that the
- * signer's vote on it lists as earlier. An omission establishes nothing, because the describing
- * node may lack the log that the vote refers to.
+ * Orders the batches on which each signer has a counted vote: a batch arrived after every batch
+ * that the signer's vote on it lists as earlier. Diagrams use `order/arrivals-from-votes.ts`, which
+ * also places the other batches.
  */
 function arrivalGroupsOf(batches: readonly BatchDescription[], known: ReadonlySet<Id>, n: number): Id[][][] {
-  const votes = Array.from({ length: n }, () => new Map<Id, readonly Id[]>())
+  const votes = Array.from({ length: n }, () => new Map<Id, ReadonlySet<Id>>())
   for (const { batchId, votes: set } of batches) {
     for (const { signers, before } of set?.entries ?? []) {
-      const named = before.filter((id) => known.has(id))
+      const named = new Set(before.filter((id) => known.has(id)))
       for (const signer of signers) votes[signer]?.set(batchId, named)
     }
   }
-  return votes.map((own) => orderedGroups(sortByArrival(own), (a, b) => own.get(b)?.includes(a) === true))
-}
-
-/**
- * Sorts one signer's batches topologically by its votes. Sorting by the number of earlier batches
- * would not suffice, because a vote lists only conflicting batches.
- */
-function sortByArrival(votes: ReadonlyMap<Id, readonly Id[]>): Id[] {
-  const left = new Map(votes)
-  const arrived: Id[] = []
-  while (left.size > 0) {
-    // The votes of a Byzantine signer may form a cycle. In that case, take the first remaining
-    // batch.
-    const [next] = [...left].find(([, before]) => !before.some((id) => left.has(id))) ?? [...left][0] ?? []
-    if (next === undefined) break
-    arrived.push(next)
-    left.delete(next)
-  }
-  return arrived
+  return votes.map((own) => {
+    const precedes = (a: Id, b: Id) => own.get(b)?.has(a) === true
+    return orderedGroups(sortTopologically([...own.keys()], precedes), precedes)
+  })
 }

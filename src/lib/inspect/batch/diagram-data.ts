@@ -3,6 +3,7 @@
  * one diagram shows. The data comes from a signer, a file or a simulation.
  */
 import type { EvidenceKind } from '../../core/model/evidence.js'
+import type { BatchStatus } from '../../diagnostics/batch-description.js'
 import type { TimelineEventKind } from '../../diagnostics/batch-timeline.js'
 
 /** Data that identifies signers by their indexes in the manifest of one epoch. */
@@ -101,12 +102,30 @@ export interface TreeData extends AskedBatch, SignerFindings {
   readonly nodes: readonly TreeNode[]
   /** The number of votes that were counted, if the describing node knows them. */
   readonly counted?: number | undefined
-  /** Whether the counted votes were enough, so that no other vote was needed. */
+  /** Whether at least a fast quorum of votes was counted. */
   readonly hasEnoughVotes?: boolean | undefined
+  /** The batch's ordering score, if the describing node knows its votes. */
+  readonly agreement?: BatchScore | undefined
 }
 
 /** How a batch was decided: by its votes alone (fast), with phase 3 (slow), or not yet. */
 export type Path = 'fast' | 'slow' | 'undecided'
+
+/** The ordering score of a batch, which is `agreeing` divided by `n`, and how it was decided. */
+export interface BatchScore {
+  /** The number of votes that agree on the batch's most disputed pair. */
+  readonly agreeing: number
+  /** The number of votes that were counted. */
+  readonly counted: number
+  readonly n: number
+  /** The number of agreeing votes that decide a batch on the fast path. */
+  readonly fastQuorum: number
+  readonly hasLockRound?: boolean | undefined
+  readonly path: Path
+  readonly ballot?: number | undefined
+  /** Whether the batch is a reconfiguration that no score decides. */
+  readonly isFence?: boolean | undefined
+}
 
 /**
  * A set of identical votes on a batch: the batches that they list as earlier, and the signers that
@@ -133,6 +152,8 @@ export interface OrderBatch {
   readonly score: number
   readonly decisive: boolean
   readonly path: Path
+  /** The progress of the batch at the describing node, if a node described it. */
+  readonly status?: BatchStatus | undefined
   readonly predecessors: readonly string[]
   /** What breaks ties with other batches. Absent if the id does. */
   readonly priority?: { readonly rank: number; readonly sequence: number }
@@ -219,8 +240,12 @@ export interface SignatureData extends AskedBatch, SignerFindings {
   readonly fastQuorum?: number | undefined
   readonly entries: readonly SignatureEntry[]
   readonly missing: readonly number[]
-  /** Whether the signatures were enough, so that those in `missing` were not needed. */
+  /** Whether the signatures reach the quorum or, for votes, the fast quorum. */
   readonly isEnough?: boolean | undefined
+  /** The signers whose share of this signature a node has reported as invalid. */
+  readonly reportedInvalid?: readonly number[] | undefined
+  /** The batch's ordering score, if the describing node knows its votes. */
+  readonly agreement?: BatchScore | undefined
   readonly pairings: number
   readonly verificationMs?: number | undefined
   readonly valid: boolean

@@ -104,15 +104,28 @@ export function signerFindings(
 }
 
 /**
- * Returns the tree of a batch. The root signer's description tells of an invalid share for only a
- * few seconds, so the nodes' suspicions, which last, mark it too.
+ * Returns the indexes of the signers whose share was reported as invalid, each with the phase. The
+ * root signer's description tells of an invalid share for only a few seconds, so the nodes'
+ * suspicions, which last, count too.
  */
+function invalidShares(source: BatchSource, batch: BatchInEpoch): { signer: number; phase: string }[] {
+  const numbers = numbersIn(source, batch.epoch)
+  const suspected = (source.faults ? suspicionsAbout(source.faults, batch.batchId) : []).flatMap(
+    ({ signer, reason }) => {
+      const [, phase] = /^invalid (\w+) share$/.exec(reason) ?? []
+      return phase === undefined ? [] : [{ signer: numbers.indexOf(signer), phase }]
+    },
+  )
+  const described = batch.tree.nodes
+    .filter(({ signer, state }) => state === 'invalid' && !suspected.some((one) => one.signer === signer))
+    .map(({ signer }) => ({ signer, phase: 'vote' }))
+  return [...suspected, ...described]
+}
+
+/** Returns the tree of a batch, in which every reported invalid share is marked. */
 export function treeWithFaults(source: BatchSource, batch: BatchInEpoch, timeline: TimelineData): TreeData {
   const tree = treeDataOf(batch, source.manifestOf(batch.epoch), timeline)
-  const numbers = numbersIn(source, batch.epoch)
-  const invalid = (source.faults ? suspicionsAbout(source.faults, batch.batchId) : [])
-    .filter(({ reason }) => /^invalid \w+ share$/.test(reason))
-    .map(({ signer }) => numbers.indexOf(signer))
+  const invalid = invalidShares(source, batch).map(({ signer }) => signer)
   return {
     ...tree,
     nodes: tree.nodes.map((node) => (invalid.includes(node.signer) ? { ...node, state: 'invalid' } : node)),
@@ -162,19 +175,23 @@ export async function fetchOrder(
  * requests every signer's own vote to find the faulty signers.
  */
 export async function fetchSignatures(
-  { client, manifestOf, numberOf }: BatchSource,
+  source: BatchSource,
   verifier: Omit<VerificationContext, 'manifest'>,
   batch: BatchInEpoch,
   from: From['from'],
 ): Promise<BatchSignature[]> {
+  const { client, manifestOf, numberOf } = source
   const manifest = manifestOf(batch.epoch)
+  const invalid = invalidShares(source, batch)
   const verifying = { ...verifier, manifest }
   const certificate =
     batch.accepts === null
       ? undefined
       : fromJson(certificateCodec, (await client.certificate(batch.batchId, { from })).certificate, 'certificate')
   return Promise.all(
-    batchSignatures(verifying, batch, certificate).map(async (signature) => {
+    batchSignatures(verifying, batch, certificate).map(async (verified) => {
+      const reportedInvalid = invalid.filter(({ phase }) => phase === verified.phase).map(({ signer }) => signer)
+      const signature = reportedInvalid.length === 0 ? verified : { ...verified, reportedInvalid }
       if (signature.valid || signature.phase !== 'vote') return signature
       return withBadVoters(
         verifying,

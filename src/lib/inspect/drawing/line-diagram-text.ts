@@ -32,7 +32,8 @@ function widthOf(cell: Cell): number {
   return columns(cell.map(([, text]) => text).join(''))
 }
 
-function cellAt({ points }: DiagramColumn, level: number, label: Label): Cell {
+function cellAt({ points, contradictedLevels }: DiagramColumn, level: number, label: Label): Cell {
+  if (contradictedLevels?.includes(level)) return [['bad', FINDING_STYLES.proof.mark]]
   const here = points.filter((point) => point.level === level)
   const pieces = here.flatMap(
     ({ line, isHighlighted, isContradicted }, i): Cell => [

@@ -35,6 +35,8 @@ export interface DiagramColumn {
   readonly points: readonly DiagramPoint[]
   /** Whether the signer has made no statement, as opposed to one that omits the lines. */
   readonly isAbsent?: boolean
+  /** The levels at which the signer's contradictory votes are marked instead of drawn. */
+  readonly contradictedLevels?: readonly number[]
 }
 
 /**

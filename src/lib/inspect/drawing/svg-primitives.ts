@@ -7,7 +7,8 @@
 import { columns, wrap } from '../../base/terminal-width.js'
 import { PALETTE } from '../../design/colours.js'
 import { inReadingOrder } from '../../design/reading-order.js'
-import type { Finding } from '../batch/diagram-data.js'
+import type { BatchScore, Finding } from '../batch/diagram-data.js'
+import { describeScore, scoreSentence } from '../batch/score.js'
 import { FINDING_STYLES, type Sentence, wrapSentences } from '../batch/verdict.js'
 import type { Tone } from './terminal-formatting.js'
 import { type Attributes, element, escapeXml, round } from './xml-elements.js'
@@ -20,7 +21,7 @@ export type Ink = Exclude<Tone, 'strong'> | `line${number}`
 
 const COLUMN = 0.602
 const NOTE = { margin: 20, size: 11, line: 18 }
-const VERDICT = { size: 13, minWidth: 640 }
+const VERDICT = { size: 13, minWidth: 720 }
 const FONT = "ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', 'Liberation Mono', monospace"
 
 const rules = (side: 0 | 1) =>
@@ -171,41 +172,44 @@ export function findingFrame(type: Finding['type'], x: number, y: number, width:
   return element('rect', { x, y, width, height, rx: 4, ...style, 'stroke-dasharray': dash })
 }
 
-/** Draws a horizontal bar filled to value/total, with a tick at the quorum `at`. */
-export function quorumBar(
-  x: number,
-  y: number,
-  width: number,
-  height: number,
-  value: number,
-  at: number,
-  total: number,
-): string {
-  const enough = value >= at
-  const tick = x + (width * at) / total
+/** The size of every score's bar, in pixels. Its width stands for all signers. */
+export const SCORE_BAR = { width: 186, height: 12 }
+
+/**
+ * Draws the bar of a score, vertically centred on `y`: the votes that agree, those that disagree,
+ * the rest, and a tick where the fast path begins.
+ */
+export function scoreBar(score: BatchScore, x: number, y: number): string {
+  const { agreeing, counted, n, fastQuorum } = score
+  const { width, height } = SCORE_BAR
+  const upTo = (signers: number, fill: Ink | 'rule') =>
+    element('rect', { x, y: y - height / 2, width: (width * signers) / n, height, class: `mp-f-${fill}` })
+  const tick = [-1, 1].map((side) => [x + (width * fastQuorum) / n, y + side * (height / 2 + 3)] as const)
   return [
-    element('rect', { x, y, width, height, class: 'mp-f-rule', fill: '#ddd' }),
-    element('rect', {
-      x,
-      y,
-      width: (width * Math.min(value, total)) / total,
-      height,
-      class: `mp-f-${enough ? 'good' : 'warn'}`,
-    }),
-    polyline(
-      [
-        [tick, y - 4],
-        [tick, y + height + 4],
-      ],
-      'ink',
-      { 'stroke-width': 2 },
-    ),
+    upTo(n, 'rule'),
+    upTo(counted, 'warn'),
+    upTo(agreeing, describeScore(score).isEnough ? 'good' : 'info'),
+    polyline(tick, 'ink', { 'stroke-width': 2 }),
   ].join('')
 }
 
+/** Draws a score as a terminal does, in three lines, of which the first has the baseline `y`. */
+function scoreBlock(score: BatchScore, y: number): string[] {
+  const { percent, votes, threshold } = describeScore(score)
+  const { size } = VERDICT
+  const left = NOTE.margin + textWidth('score  ', size)
+  return [
+    text(NOTE.margin, y, 'score', { size, tone: 'faint' }) +
+      text(left, y, percent, { size, strong: true }) +
+      scoreBar(score, left + textWidth(`${percent}  `, size), y - 4.5),
+    text(left, y + NOTE.line, votes, { size }),
+    text(left, y + 2 * NOTE.line, threshold, { size }),
+  ]
+}
+
 /**
- * The contents of a diagram. `title` and `description` are for screen readers. `verdict` is
- * printed above the diagram, and `quotes` and `notes` below it.
+ * The contents of a diagram. `title` and `description` are for screen readers. `verdict` and
+ * `score` are printed above the diagram, and `quotes` and `notes` below it.
  */
 export interface DrawingParts {
   readonly title: string
@@ -215,6 +219,7 @@ export interface DrawingParts {
   readonly body: readonly string[]
   readonly notes?: readonly string[]
   readonly verdict?: readonly Sentence[]
+  readonly score?: BatchScore | undefined
   readonly quotes?: readonly Sentence[]
 }
 
@@ -226,14 +231,17 @@ const LARGE = 1400
 
 /** Renders a complete, self-contained SVG document. */
 export function svgDocument(parts: DrawingParts): string {
-  const { verdict = [], quotes = [], notes = [] } = parts
+  const { verdict = [], score, quotes = [], notes = [] } = parts
   const width = Math.ceil(Math.max(parts.width, verdict.length > 0 ? VERDICT.minWidth : 0))
   const perLine = (size: number) => Math.floor((width - 2 * NOTE.margin) / textWidth('x', size))
-  const above = wrapSentences(verdict, perLine(VERDICT.size)).map(({ tone, text: line }, i) =>
+  const sentences = wrapSentences(verdict, perLine(VERDICT.size)).map(({ tone, text: line }, i) =>
     text(NOTE.margin, 28 + NOTE.line * i, line, { size: VERDICT.size, tone, strong: tone === 'bad' }),
   )
+  const above = [...sentences, ...(score ? ['', ...scoreBlock(score, 28 + NOTE.line * (sentences.length + 1))] : [])]
+  const summary = [...verdict.map((one) => one.text), ...(score ? [scoreSentence(score)] : []), parts.description]
   const below = [
     ...wrapSentences(quotes, perLine(NOTE.size)),
+    ...(quotes.length > 0 ? [{ tone: 'ink' as const, text: '' }] : []),
     ...notes.flatMap((note) => wrap(note, perLine(NOTE.size))).map((line) => ({ tone: 'faint' as const, text: line })),
   ].map(({ tone, text: line }, i) =>
     text(NOTE.margin, parts.height + 6 + NOTE.line * i, line, { size: NOTE.size, tone }),
@@ -253,7 +261,7 @@ export function svgDocument(parts: DrawingParts): string {
       'font-family': FONT,
     },
     element('title', {}, escapeXml(parts.title)),
-    element('desc', {}, escapeXml([...verdict.map((one) => one.text), parts.description].join(' '))),
+    element('desc', {}, escapeXml(summary.join(' '))),
     element('style', {}, STYLE),
     element('rect', { width, height, class: 'mp-f-paper', fill: '#fff' }),
     ...above,

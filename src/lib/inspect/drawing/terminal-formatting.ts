@@ -121,22 +121,6 @@ export function shortIds(ids: readonly string[]): (id: string) => string {
   return (id) => names.get(id) ?? shortId(id)
 }
 
-/** Draws a bar of `width` columns, filled to value/total, with a tick at the value `mark`. */
-export function bar(
-  value: number,
-  mark: number,
-  total: number,
-  width: number,
-): { readonly filled: string; readonly rest: string } {
-  const at = Math.min(width - 1, Math.max(0, Math.ceil((mark / total) * width) - 1))
-  const end = Math.round((Math.min(value, total) / total) * width)
-  const cells = Array.from({ length: width }, (_, i) => {
-    if (i === at) return value >= mark ? '┃' : '│'
-    return i < end ? '█' : '░'
-  })
-  return { filled: cells.slice(0, end).join(''), rest: cells.slice(end).join('') }
-}
-
 /** Formats a duration for display: “0.42 ms”, “4.2 ms”, “340 ms”. */
 export function milliseconds(value: number): string {
   return `${value >= 100 || Number.isInteger(value) ? Math.round(value) : Number(value.toPrecision(2))} ms`

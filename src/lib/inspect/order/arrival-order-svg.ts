@@ -7,7 +7,7 @@ import { DIAGRAM_LIMITS } from '../batch/diagram-data.js'
 import { DIGITS, drawLines, LABEL, type Scales } from '../drawing/line-diagram-svg.js'
 import { lineColorOf, nameOf, type Part, sample, shapeOf } from '../drawing/line-styles.js'
 import { mark, text, textWidth } from '../drawing/svg-primitives.js'
-import { type ArrivalColumn, type OrderLayout, positionDiagram, positionIn } from './order-layout.js'
+import { type ArrivalColumn, arrivalPosition, type OrderLayout, positionDiagram } from './order-layout.js'
 
 /** The font size of a position in the vote matrix, unless the columns are too narrow for it. */
 const POSITION_SIZE = 11
@@ -23,7 +23,11 @@ export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[], w
   const diagram = positionDiagram(shape, signers)
   const hasMatrix = signers.length <= DIAGRAM_LIMITS.matrixSigners
   const cellWidth = (size: number): number => Math.ceil(textWidth(String(shape.lines.length), size)) + 4
-  const step = Math.max(8, Math.min(64, Math.floor(1000 / signers.length)), hasMatrix ? cellWidth(DIGITS) : 0)
+  const step = Math.max(
+    8,
+    Math.min(64, Math.floor((sorted ? 1000 : 750) / signers.length)),
+    hasMatrix ? cellWidth(DIGITS) : 0,
+  )
   const rise = Math.max(22, Math.min(48, Math.floor((sorted ? TALL : LOW) / diagram.levels)))
   const caption = [
     diagram.caption,
@@ -56,11 +60,11 @@ function matrix(
   size: number,
 ): Part {
   const start = right + 26
-  const head = 'Votes: arrival position at each signer (equal if unordered; · means no vote)'
+  const head = 'Votes: arrival position at each signer (equal if unordered; · means not known)'
   const rows = lines.map((line, i) => {
     const y = top + 22 + i * LABEL
     const cells = signers.map((column, at) => {
-      const position = positionIn(column.groups, line) ?? 0
+      const position = arrivalPosition(column, line) ?? 0
       const style = { size, anchor: 'middle', tone: position === 0 ? 'faint' : 'ink' } as const
       return text(x(at), y + 4, position === 0 ? '·' : String(position), style)
     })

@@ -4,52 +4,72 @@
  * that conflict with it.
  */
 
-import { agreementText, slowRoundsText } from '../batch/agreement.js'
-import type { OrderBatch, OrderData, OrderPair } from '../batch/diagram-data.js'
-import { type Sentence, verdictOf } from '../batch/verdict.js'
-import { batchText, count, milliseconds } from '../drawing/terminal-formatting.js'
+import type { BatchScore, OrderBatch, OrderData, OrderPair } from '../batch/diagram-data.js'
+import { decisionText, fastQuorumText, slowRoundsText } from '../batch/score.js'
+import { quotesOf, type Sentence, verdictOf } from '../batch/verdict.js'
+import { batchText, count, milliseconds, shortId } from '../drawing/terminal-formatting.js'
 import {
+  batchScore,
   decidedText,
+  decisionOf,
   fastQuorumOf,
   isDisputed,
   layOutOrder,
   type OrderLayout,
   type OrderLine,
   pairOf,
-  scoreVotes,
   tieBreakText,
 } from './order-layout.js'
 
-/** Returns the verdict on an order: the findings, and the requested batch's score or the order. */
-export function orderVerdict(data: OrderData, shape: OrderLayout): Sentence[] {
-  const { asked, n } = data
+/**
+ * Returns what a view of an order begins with: the findings, and how the requested batch was
+ * decided or else the order. Batches are named by their letters, as in the diagram.
+ */
+export function orderOpening(
+  data: OrderData,
+  shape: OrderLayout,
+): { verdict: Sentence[]; score: BatchScore | undefined; quotes: Sentence[] } {
+  const { asked } = data
   const batch = data.batches.find(({ id }) => id === asked?.batchId)
-  if (!asked || !batch) return verdictOf(data, `Order: ${decidedText(data, shape)}.`)
-  const name = `B${batchText({ ...asked, transactions: batch.transactions }).slice(1)}`
-  if (batch.path === 'undecided')
-    return verdictOf(data, `${name} is not decided; the queried node holds ${batch.votes} of ${n} votes.`)
-  const outcome = `${deciderOf(data, batch)} decided it`
-  if (batch.votes === 0) return verdictOf(data, `${name} has no votes at the queried node; ${outcome}.`)
-  const agreeing = scoreVotes(data, batch)
-  const agreement = { agreeing, counted: batch.votes, n }
-  if (batch.path === 'fast') return verdictOf(data, `${name}: ${agreementText(agreement, 'fast')}.`)
-  const shortfall = agreeing < fastQuorumOf(data) ? `, but the fast path needs ${fastQuorumOf(data)}` : ''
-  return verdictOf(data, `${name}: ${agreementText(agreement, null)}${shortfall}; ${outcome}.`)
+  const score = batch && batchScore(data, batch)
+  let summary = `Order: ${decidedText(data, shape)}.`
+  if (asked && batch) {
+    const { letter } = shape.lines.find((line) => line.batch === batch && !line.letter.includes(batch.id)) ?? {}
+    const name = batchText({ ...asked, transactions: batch.transactions }).replace(
+      'batch',
+      `Batch ${letter ?? ''}`.trim(),
+    )
+    const unknown = score ? '' : '; the queried node has none of its votes'
+    summary = `${name}: ${decisionText(decisionOf(data, batch), score)}${unknown}.`
+  }
+  return {
+    verdict: withLetters(verdictOf(data, summary), shape, true),
+    score,
+    quotes: withLetters(quotesOf(data), shape, false),
+  }
 }
 
-/** Says a batch's score and its effect, as in “6 of 7 signers agree: decided at once”. */
-export function scoreText(data: OrderData, batch: OrderBatch): string {
-  const agreeing = scoreVotes(data, batch)
-  const score = `${agreeing} of ${data.n} signers ${agreeing === 1 ? 'agrees' : 'agree'}`
-  const outcomes = { fast: 'decided at once', slow: `decided in ${deciderOf(data, batch)}`, undecided: 'undecided' }
-  return `${batch.votes === 0 ? 'votes not known' : score}: ${outcomes[batch.path]}`
+/** Names the batches of a proof as the diagram does, and optionally keeps their short ids. */
+function withLetters(sentences: readonly Sentence[], shape: OrderLayout, keepsIds: boolean): Sentence[] {
+  const rename = (prefix: string) => {
+    const [line, other] = shape.lines.filter(({ batch }) => batch.id.startsWith(prefix))
+    return line && !other ? `${line.letter}${keepsIds ? ` ${shortId(prefix)}` : ''}` : prefix
+  }
+  return sentences.map(({ tone, text }) => ({
+    tone,
+    text: tone === 'bad' ? text.replace(/\b[0-9a-f]{8,12}\b/g, rename) : text,
+  }))
 }
 
-/** Names what decided a batch. */
-function deciderOf({ hasLockRound }: OrderData, { path, ballot = 0 }: OrderBatch): string {
-  if (path === 'slow' && ballot > 0) return `ballot ${ballot}`
-  if (path === 'slow') return hasLockRound ? 'two more rounds' : 'a second round'
-  return path === 'fast' ? 'its votes' : 'undecided'
+/** Explains the scores of a diagram. `legend` explains a bar, and ends with its tick. */
+export function scoreNotes(data: OrderData, legend = ''): string[] {
+  const threshold = `${fastQuorumText({ n: data.n, fastQuorum: fastQuorumOf(data) })} skip ${slowRoundsText(data)}`
+  const hasUncounted = data.arrivalGroups && data.batches.some(({ votes }) => votes < data.n)
+  return [
+    'Score: the share of all signers that agree on the batch’s most disputed pair.',
+    `${legend} ${threshold}`.trim(),
+    ...(hasUncounted ? ['A root signer does not wait for every vote, so an uncounted vote is no fault.'] : []),
+  ]
 }
 
 /**
@@ -85,7 +105,8 @@ export function sentencesAbout(data: OrderData, id: string, label = ({ name }: O
 }
 
 function orderedLines(data: OrderData): OrderLine[] {
-  return layOutOrder(data).lines.filter(({ batch }) => data.order.includes(batch.id))
+  const { lines } = layOutOrder({ ...data, arrivals: undefined, arrivalGroups: undefined })
+  return lines.filter(({ batch }) => data.order.includes(batch.id))
 }
 
 function explainPair(data: OrderData, first: OrderLine, second: OrderLine): string {
@@ -95,11 +116,16 @@ function explainPair(data: OrderData, first: OrderLine, second: OrderLine): stri
   // Both batches need a fast quorum. If the second has one, the first explains the slow path.
   const isFirstShort = !pair.decisive && pair.before[1] >= fastQuorumOf(data)
   const shortfall = isFirstShort ? `, but ${votesOnFirstText(first, pair)}` : ''
-  const saw = `${pair.before[1]} of ${second.batch.votes || data.n} saw it first${shortfall}`
+  const voters = second.batch.votes || data.n
+  const saw = `${pair.before[1]} of ${voters}${voters < data.n ? ' voters' : ''} saw it first${shortfall}`
   const [support, against] = pair.support
   const end = pair.decisive
     ? `${fastQuorumOf(data)} are enough to skip ${slowRoundsText(data)}.`
     : `${fastQuorumOf(data)} are needed to skip ${slowRoundsText(data)}${phase3Text(data, first.batch, second.batch)}.`
+  if (support > against && 2 * pair.before[1] <= voters && first.batch.votes > 0) {
+    const others = `${first.batch.votes - pair.before[0]} of the ${first.batch.votes} votes on ${first.name}`
+    return `${start} only ${saw}, but with ${others} that is the majority; ${end}`
+  }
   if (support > against || pair.decisive) return `${start} ${saw}; ${end}`
   const named = second.batch.predecessors.includes(first.batch.id)
   if (named && !first.batch.predecessors.includes(second.batch.id))

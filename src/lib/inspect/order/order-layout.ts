@@ -4,8 +4,10 @@
  */
 
 import { getOrAdd } from '../../base/collections.js'
-import { thresholdsText } from '../batch/agreement.js'
+import { columns as widthOf } from '../../base/terminal-width.js'
+import { isFence } from '../../core/model/dependency-keys.js'
 import {
+  type BatchScore,
   DIAGRAM_LIMITS,
   type Finding,
   type OrderBatch,
@@ -14,11 +16,13 @@ import {
   type OrderRank,
   type OrderView,
 } from '../batch/diagram-data.js'
+import { reportedScore, thresholdsText } from '../batch/score.js'
 import { batchesIn, findingOn, proofsIn } from '../batch/verdict.js'
-import type { DiagramLine, LineDiagram } from '../drawing/line-diagram.js'
+import type { DiagramColumn, DiagramLine, DiagramPoint, LineDiagram } from '../drawing/line-diagram.js'
 import { toNumber } from '../drawing/signer-numbers.js'
 import { contentText, count, shortIds } from '../drawing/terminal-formatting.js'
 import { ancestorsOf, orderedGroups } from '../verification/partial-order.js'
+import { arrivalsFromVotes, type KnownArrivals } from './arrivals-from-votes.js'
 
 /** One batch in an order diagram. Undecided batches come last. */
 export interface OrderLine extends DiagramLine {
@@ -32,6 +36,8 @@ export type LineGroups = readonly (readonly OrderLine[])[]
 export interface ArrivalColumn {
   readonly signer: number
   readonly groups: LineGroups
+  /** The batches of `groups` that are not drawn, because no counted vote gives their position. */
+  readonly gaps: ReadonlySet<OrderLine>
   readonly finding: Finding['type'] | undefined
   /** The batches that the proof against the signer is about. */
   readonly contradicted: readonly OrderLine[]
@@ -51,31 +57,41 @@ export interface OrderLayout {
   readonly nameOf: (id: string) => string
 }
 
+/** The maximum width of a batch name that needs no letter, in columns. */
+const SHORT_NAME = 4
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
 
 /**
  * Prepares a group of batches for drawing. Ignores ids in `arrivals` that are repeated or not in
- * the group.
+ * the group. With `hasLetters`, each long name begins with the batch's letter.
  */
-export function layOutOrder(data: OrderData): OrderLayout {
+export function layOutOrder(data: OrderData, hasLetters = false): OrderLayout {
   const byId = new Map(data.batches.map((batch) => [batch.id, batch]))
   const ids = [...new Set([...data.order.filter((id) => byId.has(id)), ...byId.keys()])]
   const named = new Set(ids)
   for (const { predecessors } of data.batches) for (const id of predecessors) named.add(id)
   const nameOf = namesOf(data, [...named])
-  const lines = ids.slice(0, DIAGRAM_LIMITS.batches).flatMap((id, line): OrderLine[] => {
+  const drawn = ids.slice(0, DIAGRAM_LIMITS.batches)
+  const needsLetters = drawn.some((id) => widthOf(nameOf(id)) > SHORT_NAME)
+  const lines = drawn.flatMap((id, line): OrderLine[] => {
     const batch = byId.get(id)
-    return batch
-      ? [{ batch, line, name: nameOf(id), letter: LETTERS[line] ?? '?', isRequested: id === data.asked?.batchId }]
-      : []
+    const letter = needsLetters ? (LETTERS[line] ?? '?') : nameOf(id)
+    const name = needsLetters && hasLetters ? `${letter} ${nameOf(id)}` : nameOf(id)
+    return batch ? [{ batch, line, name, letter, isRequested: id === data.asked?.batchId }] : []
   })
   const lineOf = new Map(lines.map((line) => [line.batch.id, line]))
-  const arrivals = data.arrivalGroups ?? data.arrivals?.map((list) => [...new Set(list)].map((id) => [id]))
-  const columns = arrivals?.map((groups, index) => columnOf(data, toNumber(data)(index), groups, lineOf))
-  const conflicts = new Set(
-    data.pairs.flatMap(({ a, b }) => (lineOf.has(a) && lineOf.has(b) ? [`${a}\n${b}`, `${b}\n${a}`] : [])),
-  )
-  const precedes = (a: OrderLine, b: OrderLine) => a.line < b.line && conflicts.has(`${a.batch.id}\n${b.batch.id}`)
+  const rivals = new Map(lines.map(({ batch }) => [batch.id, new Set<string>()]))
+  for (const { a, b } of data.pairs) {
+    rivals.get(a)?.add(b)
+    rivals.get(b)?.add(a)
+  }
+  const conflict = (a: OrderLine, b: OrderLine) => rivals.get(a.batch.id)?.has(b.batch.id) === true
+  const precedes = (a: OrderLine, b: OrderLine) => a.line < b.line && conflict(a, b)
+  const linesOf = (listed: readonly string[]) => [...new Set(listed)].flatMap((id) => lineOf.get(id) ?? [])
+  const arrivals = data.arrivalGroups
+    ? data.arrivalGroups.map((_, index) => arrivalsFromVotes(lines, index, conflict))
+    : data.arrivals?.map((list) => ({ groups: linesOf(list).map((line) => [line]), gaps: new Set<OrderLine>() }))
+  const columns = arrivals?.map((known, index) => columnOf(data, toNumber(data)(index), known, linesOf))
   const ordered = lines.filter(({ batch }) => data.order.includes(batch.id))
   return {
     lines,
@@ -90,11 +106,9 @@ export function layOutOrder(data: OrderData): OrderLayout {
 function columnOf(
   data: OrderData,
   signer: number,
-  arrived: readonly (readonly string[])[],
-  lineOf: ReadonlyMap<string, OrderLine>,
+  { groups, gaps }: KnownArrivals<OrderLine>,
+  linesOf: (ids: readonly string[]) => OrderLine[],
 ): ArrivalColumn {
-  const linesOf = (ids: readonly string[]) => ids.flatMap((id) => lineOf.get(id) ?? [])
-  const groups = arrived.map(linesOf).filter(({ length }) => length > 0)
   const finding = findingOn(data, signer)
   const proof = finding?.type === 'proof' ? finding : undefined
   const contradicted = linesOf(proof ? batchesIn(proof) : [])
@@ -105,14 +119,17 @@ function columnOf(
       uncounted.length > 0 || group.some((line) => contradicted.includes(line))
     const [from, to] = [Math.max(0, groups.findIndex(isInvolved)), groups.findLastIndex(isInvolved)]
     groups.splice(from, to - from + 1, [...groups.slice(from, to + 1).flat(), ...uncounted])
+    for (const line of contradicted) gaps.delete(line)
   }
   for (const group of groups) group.sort((a, b) => a.line - b.line)
-  return { signer, groups, finding: finding?.type, contradicted }
+  return { signer, groups, gaps, finding: finding?.type, contradicted }
 }
 
 /**
  * Keeps the batches that matter most for the requested one: those in a proof about it, the nearest
- * one whose order with it was disputed, and then its neighbours in the order.
+ * one whose order with it was disputed, and then its neighbours in the order. No vote compares two
+ * batches without a common key, so they would form an unordered group in every column. A neighbour
+ * is therefore kept only if it conflicts with all kept batches, or was disputed too.
  */
 export function nearestBatches(data: OrderData, limit: number): OrderData {
   const requested = data.asked?.batchId
@@ -121,9 +138,13 @@ export function nearestBatches(data: OrderData, limit: number): OrderData {
   const distance = (id: string) => Math.abs(ids.indexOf(id) - ids.indexOf(requested))
   const nearest = ids.toSorted((a, b) => distance(a) - distance(b))
   const proved = proofsIn(data).flatMap((proof) => (proof.isAboutBatch ? batchesIn(proof) : []))
-  const disputed = nearest.find((id) => isDisputed(pairOf(data, id, requested))) ?? requested
-  const wanted = [requested, ...proved, disputed, ...nearest].filter((id) => ids.includes(id))
-  const kept = new Set([...new Set(wanted)].slice(0, limit))
+  const disputed = nearest.filter((id) => isDisputed(pairOf(data, id, requested)))
+  const kept = new Set(
+    [...new Set([requested, ...proved, ...disputed.slice(0, 1)])].filter((id) => ids.includes(id)).slice(0, limit),
+  )
+  for (const id of nearest)
+    if (kept.size < limit && (disputed.includes(id) || [...kept].every((other) => pairOf(data, id, other))))
+      kept.add(id)
   return {
     ...data,
     batches: data.batches.filter(({ id }) => kept.has(id)),
@@ -142,6 +163,19 @@ export function positionIn(groups: LineGroups, line: OrderLine): number | null {
   return null
 }
 
+/** Returns the position at which a signer's column shows a batch, or null if it has a gap. */
+export function arrivalPosition({ groups, gaps }: ArrivalColumn, line: OrderLine): number | null {
+  return gaps.has(line) ? null : positionIn(groups, line)
+}
+
+/** Writes a signer's arrival order as `{A B} → · → D`, or returns nothing if none of it is known. */
+export function columnText({ groups, gaps }: ArrivalColumn, label: (line: OrderLine) => string): string {
+  const isGap = (line: OrderLine) => gaps.has(line)
+  if (groups.flat().every(isGap)) return ''
+  const shown = groups.flatMap((group) => (group.every(isGap) ? group.map((line) => [line]) : [group]))
+  return groupsText(shown, (line) => (isGap(line) ? '·' : label(line)))
+}
+
 /** Writes a partial order as `{A B} → C`. */
 export function groupsText(groups: LineGroups, label: (line: OrderLine) => string, separator = ' '): string {
   const parts = groups.map((group) => group.map(label).join(separator))
@@ -155,23 +189,39 @@ export function decidedText({ order }: OrderData, { decided }: OrderLayout): str
   return order.length === 0 ? 'no batch is ordered yet' : `${listed}${more > 0 ? ` and ${more} more` : ''}`
 }
 
-/** Returns the line diagram of these signers' arrival orders, with one level for each position. */
-export function positionDiagram({ lines, decided }: OrderLayout, signers: readonly ArrivalColumn[]): LineDiagram {
-  const used = signers.flatMap(({ groups }) => lines.flatMap((line) => positionIn(groups, line) ?? []))
+/**
+ * Returns the line diagram of these signers' arrival orders, with one level for each position. With
+ * `isNarrow`, the batches that a faulty signer's votes leave unordered are only marked.
+ */
+export function positionDiagram(
+  { lines, decided }: OrderLayout,
+  signers: readonly ArrivalColumn[],
+  isNarrow = false,
+): LineDiagram {
+  const used = signers.flatMap((column) => lines.flatMap((line) => arrivalPosition(column, line) ?? []))
   const positions = [...new Set([1, ...used])].sort((a, b) => a - b)
-  const pointsOf = ({ signer, groups, contradicted }: ArrivalColumn) =>
-    groups.flatMap((group) =>
-      group.map((line) => {
-        const position = positionIn(groups, line) ?? 1
-        const range = group.length === 1 ? '' : ` to ${position + group.length - 1}`
-        const tip = `signer ${signer}: ${line.name} arrived at position ${position}${range}`
-        return { line, level: positions.indexOf(position), tip, isContradicted: contradicted.includes(line) }
-      }),
-    )
+  const drawColumn = ({ signer, finding, groups, gaps, contradicted }: ArrivalColumn): DiagramColumn => {
+    const points: DiagramPoint[] = []
+    const contradictedLevels: number[] = []
+    let first = 1
+    for (const group of groups) {
+      const last = first + group.length - 1
+      const where = `arrived at position ${first}${last > first ? ` to ${last}` : ''}`
+      if (isNarrow && group.some((line) => contradicted.includes(line)))
+        contradictedLevels.push(...positions.flatMap((one, level) => (one >= first && one <= last ? [level] : [])))
+      else
+        for (const line of group.filter((one) => !gaps.has(one))) {
+          const tip = `signer ${signer}: ${line.name} ${where}`
+          points.push({ line, level: positions.indexOf(first), tip, isContradicted: contradicted.includes(line) })
+        }
+      first = last + 1
+    }
+    return { signer, finding, points, contradictedLevels }
+  }
   return {
     caption: 'arrival position, first at the bottom',
     lines,
-    columns: signers.map((column) => ({ signer: column.signer, finding: column.finding, points: pointsOf(column) })),
+    columns: signers.map(drawColumn),
     ticks: positions.map((position, level) => ({ level, label: String(position) })),
     levels: positions.length,
     decided: lines.map((line) => positionIn(decided, line)),
@@ -192,27 +242,30 @@ function namesOf({ batches, asked: requested }: OrderData, ids: readonly string[
   }
 }
 
-/** Explains the marks that occur in a diagram. `marks` says how it draws two of them. */
+/** Explains the marks that occur in a diagram. `marks` says how it draws three of them. */
 export function orderNotes(
   { batches, asked }: OrderData,
   { columns = [], decided, lines }: OrderLayout,
-  marks: { group: string; proof: string },
+  marks: { group: string; proof: string; gap: string },
 ): string[] {
+  const drawnGroups = columns.flatMap(({ groups, gaps }) =>
+    groups.map((group) => group.filter((line) => !gaps.has(line))),
+  )
   const notes: [boolean, string][] = [
     [asked !== undefined, '▸ the requested batch'],
     [batches.some(({ transactions }) => (transactions?.count ?? 1) > 1), '+N more transactions'],
     [
-      [decided, ...columns.map(({ groups }) => groups)].flat().some(({ length }) => length > 1),
+      marks.group !== '' && [...decided, ...drawnGroups].some(({ length }) => length > 1),
       `${marks.group} the votes give no single order`,
     ],
     [columns.some(({ contradicted }) => contradicted.length > 0), `${marks.proof} named in the proof`],
     [columns.some(({ finding }) => finding === 'suspicion'), '? suspected'],
     [
-      columns.some(({ groups }) => groups.flat().length < lines.length),
-      'positions count only the batches with a known vote of that signer',
+      drawnGroups.flat().length < columns.length * lines.length,
+      `${marks.gap} no counted vote shows what arrived there`,
     ],
   ]
-  const line = notes.flatMap(([applies, note]) => (applies ? [note] : [])).join(' · ')
+  const line = notes.flatMap(([applies, note]) => (applies ? [note] : [])).join('; ')
   return line === '' ? [] : [line]
 }
 
@@ -231,11 +284,10 @@ export function isDisputed(pair: OrderPair | undefined): boolean {
   return pair !== undefined && !pair.decisive && Math.min(...pair.support) > 0
 }
 
-/** Each signer votes on both batches, so counts would seem to exceed the number of signers. */
-export function supportText({ support: [first, second] }: OrderPair): string {
-  if (first + second === 0) return '–'
-  const percent = Math.round((100 * first) / (first + second))
-  return `${percent} : ${100 - percent} %`
+/** Splits the votes on each batch of a pair into those for `a` first and for `b` first: “23 : 1”. */
+export function splitTexts({ batches }: OrderData, { a, b, before }: OrderPair): [onA: string, onB: string] {
+  const [onA = 0, onB = 0] = [a, b].map((id) => batches.find((batch) => batch.id === id)?.votes)
+  return [onA === 0 ? '–' : `${onA - before[0]} : ${before[0]}`, onB === 0 ? '–' : `${before[1]} : ${onB - before[1]}`]
 }
 
 /** Says whether the votes on a pair decide it. */
@@ -307,16 +359,21 @@ export function rankText({ strength, locked }: OrderRank, data: Pick<OrderData, 
   return `${how} · ${locked ? '✓ locked' : '✗ skipped: it would close a cycle'}`
 }
 
-/** Converts a batch's ordering score from a fraction to a number of votes. */
-export function scoreVotes(data: OrderData, batch: OrderBatch): number {
-  return Math.round(batch.score * data.n)
+/** Returns how a batch was decided. */
+export function decisionOf({ hasLockRound }: OrderData, { path, ballot, keys = [] }: OrderBatch) {
+  return { path, ballot, hasLockRound, isFence: isFence(keys) }
+}
+
+/** Returns the score of a batch, or undefined if its votes are not known. */
+export function batchScore(data: OrderData, batch: OrderBatch): BatchScore | undefined {
+  return reportedScore(batch, { n: data.n, fastQuorum: fastQuorumOf(data), ...decisionOf(data, batch) })
 }
 
 /** Groups columns with equal arrival orders: signers with a finding first, then by frequency. */
 export function arrivalOrders(columns: readonly ArrivalColumn[]): { column: ArrivalColumn; signers: number[] }[] {
   const orders = new Map<string, { column: ArrivalColumn; signers: number[] }>()
   for (const column of columns) {
-    const order = groupsText(column.groups, ({ letter }) => letter)
+    const order = columnText(column, ({ letter }) => letter)
     const key = column.finding === 'proof' ? String(column.signer) : `${column.finding} ${order}`
     getOrAdd(orders, key, () => ({ column, signers: [] })).signers.push(column.signer)
   }

@@ -1,17 +1,15 @@
 /**
- * Draws the order of conflicting batches as SVG: the line diagram with the vote matrix, the final
- * order with an explanation for each pair of neighbours, and then the scores, distinct votes,
- * ranked pairs and all pairs. Each batch has the same dash pattern, marker, colour and label
- * throughout.
+ * Draws the order of conflicting batches as SVG: the line diagram and the scores. The detailed form
+ * adds the vote matrix, an explanation for each pair of neighbours, the distinct votes, the ranked
+ * pairs and all pairs. Each batch has the same dash pattern, marker, colour and letter throughout.
  */
 
 import { wrap } from '../../base/terminal-width.js'
 import type { OrderData } from '../batch/diagram-data.js'
-import { quotesOf } from '../batch/verdict.js'
 import type { Part } from '../drawing/line-styles.js'
 import { type DrawingParts, svgDocument, text, textWidth } from '../drawing/svg-primitives.js'
 import { lineDiagram } from './arrival-order-svg.js'
-import { orderSentences, orderVerdict } from './order-explanations.js'
+import { orderOpening, orderSentences, scoreNotes, sentencesAbout } from './order-explanations.js'
 import { decidedText, layOutOrder, type OrderLayout, orderNotes, orderTitle } from './order-layout.js'
 import { pairRows, rankRows, scoreRows, viewRows } from './tables-svg.js'
 
@@ -28,20 +26,25 @@ const READABLE = 560
  * are printed below the diagram.
  */
 export function drawOrderSvg(data: OrderData, notes: readonly string[] = []): string {
-  const drawing = drawParts(data, [diagram(true), scoreRows, sentences, ...COUNTS])
-  // The tables are long, so the quotes stand at the top.
-  const verdict = [...drawing.verdict, ...drawing.quotes]
-  return svgDocument({ ...drawing, verdict, quotes: [], notes: [...drawing.notes, ...notes] })
+  const drawing = orderDrawing(data)
+  return svgDocument({ ...drawing, notes: [...(drawing.notes ?? []), ...notes] })
 }
 
-/** Returns the verdict, the line diagram and the scores, for pages that fold the rest away. */
+/** Draws the order with all tables from which it is derived. */
+export function drawDetailedOrderSvg(data: OrderData): string {
+  const drawing = drawParts(data, [diagram(true), scoreRows, sentences, ...COUNTS])
+  // The tables are long, so the quotes stand at the top.
+  return svgDocument({ ...drawing, verdict: [...drawing.verdict, ...drawing.quotes], quotes: [] })
+}
+
+/** Returns the verdict, the line diagram and the scores. */
 export function orderDrawing(data: OrderData): DrawingParts {
   return drawParts(data, [diagram(false), scoreRows])
 }
 
 /** Draws only the votes and pairs from which the order is derived. */
 export function drawOrderCountsSvg(data: OrderData): string {
-  return svgDocument({ ...drawParts(data, COUNTS), verdict: [], quotes: [], notes: [] })
+  return svgDocument({ ...drawParts(data, COUNTS), verdict: [], score: undefined, quotes: [], notes: [] })
 }
 
 /** A function that draws one part of the diagram, starting at the y coordinate `top`. */
@@ -50,7 +53,7 @@ type MakePart = (data: OrderData, shape: OrderLayout, top: number) => Part
 const COUNTS: readonly MakePart[] = [viewRows, rankRows, pairRows]
 
 function drawParts(data: OrderData, makers: readonly MakePart[]): Required<DrawingParts> {
-  const shape = layOutOrder(data)
+  const shape = layOutOrder(data, true)
   const title = orderTitle(data)
   const parts: Part[] = []
   for (const make of makers) {
@@ -58,13 +61,16 @@ function drawParts(data: OrderData, makers: readonly MakePart[]): Required<Drawi
     if (part.body.length > 0) parts.push(part)
   }
   return {
-    verdict: orderVerdict(data, shape),
-    quotes: quotesOf(data),
-    notes: orderNotes(data, shape, { group: 'boxed:', proof: 'ringed:' }),
+    ...orderOpening(data, shape),
+    notes: [
+      ...(data.asked ? sentencesAbout(data, data.asked.batchId, ({ letter }) => letter) : []),
+      ...scoreNotes(data, 'In a bar, from the left: agree, disagree, not counted (grey). At the tick,'),
+      ...orderNotes(data, shape, { group: 'boxed:', proof: 'ringed:', gap: 'gap:' }),
+    ],
     title,
     description: `Final order: ${decidedText(data, shape)}. ${orderSentences(data).join(' ')}`,
     width: Math.max(...parts.map(({ width }) => width), LEFT + textWidth(title, 15)) + LEFT,
-    height: (parts.at(-1)?.bottom ?? HEAD) + 24,
+    height: (parts.at(-1)?.bottom ?? HEAD) + 32,
     body: [text(LEFT, 28, title, { size: 15, strong: true }), ...parts.flatMap(({ body }) => body)],
   }
 }

@@ -6,35 +6,32 @@
 
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { columns, pad } from '../../base/terminal-width.js'
-import { slowRoundsText } from '../batch/agreement.js'
 import { DIAGRAM_LIMITS, type OrderData } from '../batch/diagram-data.js'
-import { FINDING_STYLES, quotesOf, type Sentence, sentenceLines } from '../batch/verdict.js'
+import { describeScore } from '../batch/score.js'
+import { FINDING_STYLES, sentenceLines } from '../batch/verdict.js'
 import type { DiagramLine } from '../drawing/line-diagram.js'
 import { grid, gridWidth, lineColor } from '../drawing/line-diagram-text.js'
+import { BAR_CELLS, BAR_LEGEND, openingLines, scoreBar } from '../drawing/score-text.js'
 import { signersText } from '../drawing/signer-numbers.js'
-import { bar, count, type Line, paragraph, printLines, shortId } from '../drawing/terminal-formatting.js'
-import { orderVerdict, scoreText, sentencesAbout } from './order-explanations.js'
+import { count, type Line, paragraph, printLines, type Tone } from '../drawing/terminal-formatting.js'
+import { orderOpening, scoreNotes, sentencesAbout } from './order-explanations.js'
 import {
   type ArrivalColumn,
   arrivalOrders,
-  fastQuorumOf,
+  batchScore,
+  columnText,
   groupsText,
   layOutOrder,
   type OrderLayout,
-  type OrderLine,
   orderNotes,
   orderTitle,
   positionDiagram,
-  scoreVotes,
 } from './order-layout.js'
 
-/** The maximum width of a batch name that fits into a cell, in columns. */
-const SHORT_NAME = 4
 /** The widths of a signer's column, of which the first that fits is used. */
 const CELLS = [5, 3, 2]
-const BAR = 14
-/** The heading of the column with the batches that a batch directly follows. */
-const AFTER = 'after'
+/** The cells of the bars in the table of scores, of which the first that fits is used. */
+const BARS = [BAR_CELLS, 20, 12]
 /** The width of the signers in front of a listed arrival order. */
 const WHO = 24
 
@@ -45,70 +42,57 @@ const WHO = 24
 export function drawOrderText(data: OrderData, options: TextOptions): Painted {
   const { width } = options
   const shape = layOutOrder(data)
-  const label = (line: DiagramLine) => markOf(shape, line)
+  const { verdict, score, quotes } = orderOpening(data, shape)
+  const table = scores(data, shape, width)
   const reasons = data.asked ? sentencesAbout(data, data.asked.batchId, label) : []
+  const drawn = shape.columns
+    ? diagram(shape, shape.columns, width)
+    : [['The arrival orders are not known; only the votes on pairs are available.']]
+  const hasGroups = drawn.flat().some((piece) => piece[1]?.includes('{')) || shape.decided.length < data.order.length
   const notes = [
-    ...orderNotes(data, shape, { group: '{ }', proof: '✗' }),
+    ...orderNotes(data, shape, { group: hasGroups ? '{ }' : '', proof: '✗', gap: '·' }),
     ...(shape.hidden > 0 ? [`${shape.hidden} more batches are not drawn.`] : []),
   ]
   return printLines(
     [
-      ...sentenceLines(withLetters(orderVerdict(data, shape), shape, true), width),
+      ...openingLines(verdict, score, width, table.cells),
       [['strong', orderTitle(data)]],
-      ...(shape.columns
-        ? diagram(shape, shape.columns, width)
-        : [['The arrival orders are not known; only the votes on pairs are available.']]),
-      [],
-      ...sentenceLines(withLetters(quotesOf(data), shape, false), width),
-      ...paragraph(`Decided order: ${groupsText(shape.decided, label) || 'none yet'}`, 'strong', width),
-      ...scores(data, shape, width),
-      ...(reasons.length + notes.length > 0 ? [[]] : []),
-      ...reasons.flatMap((reason) => paragraph(reason, 'ink', width)),
+      ...drawn,
       ...notes.flatMap((note) => paragraph(note, 'faint', width)),
+      [],
+      ...sentenceLines(quotes, width),
+      ...paragraph(`Decided order: ${groupsText(shape.decided, label) || 'none yet'}`, 'strong', width),
+      ...table.lines,
+      ...reasons.flatMap((reason) => paragraph(reason, 'ink', width)),
     ],
     options,
   )
 }
 
-/**
- * Returns the label of a batch in a narrow cell: its name if all names are short, otherwise its
- * letter.
- */
-export function markOf({ lines }: OrderLayout, line: DiagramLine): string {
-  return lines.every(({ name }) => columns(name) <= SHORT_NAME) ? line.name : line.letter
-}
-
-/** Names the batches of a proof as the diagram does, and optionally keeps their short ids. */
-function withLetters(sentences: readonly Sentence[], shape: OrderLayout, keepsIds: boolean): Sentence[] {
-  const rename = (prefix: string) => {
-    const [line, other] = shape.lines.filter(({ batch }) => batch.id.startsWith(prefix))
-    return line && !other ? `${markOf(shape, line)}${keepsIds ? ` ${shortId(prefix)}` : ''}` : prefix
-  }
-  return sentences.map(({ tone, text }) => ({
-    tone,
-    text: tone === 'bad' ? text.replace(/\b[0-9a-f]{8,12}\b/g, rename) : text,
-  }))
+function label({ letter }: DiagramLine): string {
+  return letter
 }
 
 function diagram(shape: OrderLayout, signers: readonly ArrivalColumn[], width: number): Line[] {
-  const marks = shape.lines.map((line) => markOf(shape, line))
-  const label = ({ line }: DiagramLine) => marks[line] ?? ''
-  const positions = positionDiagram(shape, signers)
-  const cell = CELLS.find(
-    (one) => marks.every((mark) => columns(mark) < one) && gridWidth(positions, one, label) < width,
-  )
-  return cell === undefined ? listOrders(signers, label, width) : grid(positions, cell, label)
+  for (const isNarrow of [false, true]) {
+    const positions = positionDiagram(shape, signers, isNarrow)
+    const cell = CELLS.find(
+      (one) => shape.lines.every(({ letter }) => columns(letter) < one) && gridWidth(positions, one, label) < width,
+    )
+    if (cell !== undefined) return grid(positions, cell, label)
+  }
+  return listOrders(signers, width)
 }
 
-function listOrders(all: readonly ArrivalColumn[], label: (line: OrderLine) => string, width: number): Line[] {
+function listOrders(all: readonly ArrivalColumn[], width: number): Line[] {
   const orders = arrivalOrders(all)
   const rest = orders.slice(DIAGRAM_LIMITS.arrivalOrders)
   const listed = orders.slice(0, DIAGRAM_LIMITS.arrivalOrders).flatMap(({ column, signers }) => {
     const { mark = ' ', tone = 'ink' as const } = column.finding ? FINDING_STYLES[column.finding] : {}
     const named = `${mark} ${signersText(signers)}`
     const who = named.length < WHO ? named : `${mark} ${count(signers.length, 'signer')}`
-    const order = groupsText(column.groups, (line) => `${column.contradicted.includes(line) ? mark : ''}${label(line)}`)
-    return paragraph(order || 'no votes', tone, width - WHO).map(
+    const order = columnText(column, (line) => `${column.contradicted.includes(line) ? mark : ''}${label(line)}`)
+    return paragraph(order || 'no counted votes', tone, width - WHO).map(
       (line, i): Line => [[tone, pad(i === 0 ? who : '', WHO)], ...line],
     )
   })
@@ -120,33 +104,41 @@ function listOrders(all: readonly ArrivalColumn[], label: (line: OrderLine) => s
   ]
 }
 
-/** Lists each batch with its score, and the batches that it directly follows. */
-function scores(data: OrderData, shape: OrderLayout, width: number): Line[] {
-  const nameOf = (line: OrderLine) =>
-    markOf(shape, line) === line.name ? line.name : `${line.letter} ${line.isRequested ? '' : ' '}${line.name}`
-  const wide = Math.max(5, ...shape.lines.map((line) => columns(nameOf(line)))) + 2
-  const words = Math.max(0, ...shape.lines.map(({ batch }) => scoreText(data, batch).length)) + 2
-  const needed = fastQuorumOf(data)
-  // The words say everything that a bar shows, so a narrow terminal does without the bars.
-  const hasBars = wide + BAR + 1 + words + AFTER.length <= width
-  const rows = shape.lines.map((line): Line => {
-    const score = scoreVotes(data, line.batch)
-    const { filled, rest } = bar(score, needed, Math.max(needed, line.batch.votes), BAR)
+/**
+ * Lists each batch with its score and its path. If the decided order is only partial, it also lists
+ * the batches that each one directly follows. `cells` is the width of the bars, if they fit.
+ */
+function scores(data: OrderData, shape: OrderLayout, width: number): { lines: Line[]; cells: number | undefined } {
+  const isPartial = shape.decided.some(({ length }) => length > 1)
+  const rows = shape.lines.map((line) => {
+    const score = batchScore(data, line.batch)
     const earlier = [...(shape.ancestors.get(line) ?? [])].sort((a, b) => a.line - b.line)
     const direct = earlier.filter((one) => !earlier.some((other) => shape.ancestors.get(other)?.has(one)))
-    const tone = score >= needed ? 'good' : 'warn'
-    const drawn: Line = hasBars ? [[tone, filled], ['faint', rest], ' '] : []
-    return [
-      [lineColor(line), pad(nameOf(line), wide)],
-      ...drawn,
-      `${pad(scoreText(data, line.batch), words)}${direct.map((one) => markOf(shape, one)).join(' ')}`,
-    ]
+    return {
+      line,
+      score,
+      name: line.letter === line.name ? line.name : `${line.letter} ${line.isRequested ? '' : ' '}${line.name}`,
+      percent: score ? describeScore(score).percent : '?',
+      path: line.batch.ballot ? `ballot ${line.batch.ballot}` : line.batch.path,
+      after: isPartial ? direct.map(label).join(' ') : '',
+    }
   })
-  const threshold = `${needed}${hasBars ? ' (the tick in each bar)' : ''}`
-  const note = `Score: the signers whose counted votes agree on the batch’s most disputed pair. With ${threshold}, a batch is decided at once; with fewer, it needs ${slowRoundsText(data)}.`
-  return [
-    [['faint', `${pad('batch', wide)}${pad('score', words + (hasBars ? BAR + 1 : 0))}${AFTER}`]],
-    ...rows,
-    ...paragraph(note, 'faint', width),
+  const head = { name: 'batch', percent: 'score', path: 'path', after: isPartial ? 'after' : '' }
+  const widest = (column: keyof typeof head) => Math.max(...[head, ...rows].map((row) => columns(row[column])))
+  const words = widest('name') + 1 + widest('percent') + 2 + widest('path') + (isPartial ? 2 + widest('after') : 0)
+  // The percentage says the most important part of a bar, so a narrow terminal does without bars.
+  const cells = BARS.find((one) => words + one + 3 < width)
+  const blank = cells === undefined ? '' : ' '.repeat(cells + 1)
+  const format = (row: typeof head, tones: readonly [number | 'faint', Tone], bar: Line): Line => [
+    [tones[0], pad(row.name, widest('name') + 1)],
+    [tones[1], pad(row.percent, widest('percent'), 'right')],
+    ...(cells === undefined ? [] : ['  ', ...bar]),
+    [tones[1], `  ${pad(row.path, widest('path'))}  ${row.after}`.trimEnd()],
   ]
+  const lines = [
+    format(head, ['faint', 'faint'], [blank]),
+    ...rows.map((row) => format(row, [lineColor(row.line), 'ink'], row.score ? scoreBar(row.score, cells) : [blank])),
+    ...scoreNotes(data, cells === undefined ? '' : BAR_LEGEND).flatMap((note) => paragraph(note, 'faint', width)),
+  ]
+  return { lines, cells }
 }

@@ -1,15 +1,16 @@
 /**
  * Draws the tables below a line diagram: ordering scores, distinct votes, ranked pairs, and the
- * support for both orders of every pair. Used by `order-svg.ts`.
+ * votes for both orders of every pair. Used by `order-svg.ts`.
  */
 
 import { DIAGRAM_LIMITS, type OrderData } from '../batch/diagram-data.js'
+import { describeScore, pathText } from '../batch/score.js'
 import { lineColorOf, nameOf, type Part, sample, shapeOf } from '../drawing/line-styles.js'
 import { signersText, toNumber } from '../drawing/signer-numbers.js'
-import { box, mark, polyline, quorumBar, text, textWidth } from '../drawing/svg-primitives.js'
+import { box, mark, polyline, SCORE_BAR, scoreBar, text, textWidth } from '../drawing/svg-primitives.js'
 import { count } from '../drawing/terminal-formatting.js'
-import { scoreText } from './order-explanations.js'
 import {
+  batchScore,
   decisiveText,
   drawnViews,
   fastQuorumOf,
@@ -17,13 +18,11 @@ import {
   type OrderLine,
   orderedPairs,
   rankText,
-  scoreVotes,
-  supportText,
+  splitTexts,
 } from './order-layout.js'
 
 const LEFT = 20
 const SAMPLE = 42
-const BAR = 160
 const NARROW = 120
 const ROW = 24
 const LOW = 18
@@ -53,23 +52,26 @@ function textRow(words: string, x: number, y: number): Row {
   return { body: text(x, y + 4, words), right: x + textWidth(words) }
 }
 
-/**
- * Draws one row per batch: its ordering score relative to the fast quorum, and how it was decided.
- */
+/** Draws one row per batch: its ordering score, its path, and the votes behind the score. */
 export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Part {
-  const bars = LEFT + SAMPLE + widest(shape) + 16
+  const percents = LEFT + SAMPLE + widest(shape) + 16 + textWidth('99.9 %')
+  const paths = percents + 12 + SCORE_BAR.width + 14
+  const votes = paths + Math.max(0, ...shape.lines.map(({ batch }) => textWidth(pathText(batch)))) + 16
   const rows = shape.lines.map((line, i): Row => {
-    const { batch } = line
     const y = top + 24 + i * ROW
-    const reached = scoreVotes(data, batch)
-    const words = textRow(scoreText(data, batch), bars + BAR + 14, y)
-    const bar = quorumBar(bars, y - 6, BAR, 12, reached, fastQuorumOf(data), Math.max(fastQuorumOf(data), batch.votes))
-    return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
+    const score = batchScore(data, line.batch)
+    const words = score ? describeScore(score) : { percent: '?', votes: 'its votes are not known' }
+    const body = [
+      sample(line, LEFT, y),
+      nameOf(line, LEFT + SAMPLE, y),
+      text(percents, y + 4, words.percent, { anchor: 'end', strong: true }),
+      score ? scoreBar(score, percents + 12, y) : '',
+      text(paths, y + 4, pathText(line.batch)),
+      text(votes, y + 4, words.votes, { size: 11, tone: 'faint' }),
+    ]
+    return { body: body.join(''), right: votes + textWidth(words.votes, 11) }
   })
-  // A line of its own keeps the drawing narrow, so that a page need not shrink its text.
-  const tick = `The tick marks the ${fastQuorumOf(data)} that decide at once.`
-  const head = 'Scores: the signers whose counted votes agree on the most disputed pair'
-  return section(head, [...rows, textRow(tick, bars, top + 24 + rows.length * ROW)], top, ROW)
+  return section('Scores and paths', rows, top, ROW)
 }
 
 /**
@@ -137,25 +139,18 @@ export function rankRows({ ranked = [], components, batches }: OrderData, shape:
   return section(head, withOmittedCount(rows, ranked.length - rows.length, top + 24 + rows.length * LOW), top, LOW)
 }
 
-/** Draws every pair of conflicting batches, with the support for both orders. */
+/** Draws every pair of conflicting batches, with the votes for both orders. */
 export function pairRows(data: OrderData, shape: OrderLayout, top: number): Part {
   const { pairs, hidden } = orderedPairs(data, shape)
   if (pairs.length === 0) return emptyPart(top)
   const byId = new Map(shape.lines.map((line) => [line.batch.id, line]))
   const rows = pairs.map((pair, i): Row => {
-    const {
-      a,
-      b,
-      support: [first, second],
-    } = pair
     const y = top + 24 + i * LOW
-    const names = twoNames(byId.get(a), byId.get(b), shape, y, 'before')
-    const total = Math.max(1, first + second)
-    const bar = quorumBar(names.right + 20, y - 5, NARROW, 10, first, total / 2, total)
-    const words = textRow(`${supportText(pair)} · ${decisiveText(pair)}`, names.right + NARROW + 34, y)
-    return { body: names.body + bar + words.body, right: words.right }
+    const names = twoNames(byId.get(pair.a), byId.get(pair.b), shape, y, 'before')
+    const words = textRow(`${splitTexts(data, pair).join(' and ')} · ${decisiveText(pair)}`, names.right + 20, y)
+    return { body: names.body + words.body, right: words.right }
   })
-  const head = `Pairs: support for this order : for the opposite order; decisive if ${fastQuorumOf(data)} agree`
+  const head = `Pairs: the votes on each batch, for : against; decisive if ${fastQuorumOf(data)} agree on each`
   return section(head, withOmittedCount(rows, hidden, top + 24 + rows.length * LOW), top, LOW)
 }
 

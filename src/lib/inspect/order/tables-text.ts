@@ -13,6 +13,7 @@ import { count, type Line, type Piece, printLines } from '../drawing/terminal-fo
 import { orderSentences } from './order-explanations.js'
 import {
   type ArrivalColumn,
+  arrivalPosition,
   decidedText,
   decisiveText,
   drawnViews,
@@ -20,11 +21,9 @@ import {
   layOutOrder,
   type OrderLayout,
   orderedPairs,
-  positionIn,
   rankText,
-  supportText,
+  splitTexts,
 } from './order-layout.js'
-import { markOf } from './order-text.js'
 
 const BAR = 24
 
@@ -50,6 +49,11 @@ export function explainOrderText(data: OrderData, options: TextOptions): Painted
   )
 }
 
+/** Names a batch by its letter or, if it is not drawn, by its id. */
+function letterOf({ lines, nameOf }: OrderLayout, id: string): string {
+  return lines.find(({ batch }) => batch.id === id)?.letter ?? nameOf(id)
+}
+
 /** Formats a section title, followed by a dimmed note that explains the section's columns. */
 function heading(title: string, note: string, width: number): Line[] {
   const [first = '', ...rest] = wrap(note, Math.max(20, width - title.length - 3))
@@ -68,18 +72,19 @@ function heading(title: string, note: string, width: number): Line[] {
  */
 function votes(shape: OrderLayout, signers: readonly ArrivalColumn[], width: number): Line[] {
   const room = Math.max(10, width - 8)
-  const cell = Math.max(2, ...shape.lines.map(({ name }) => columns(name))) + 2
+  const cell = Math.max(2, ...shape.lines.map(({ letter }) => columns(letter))) + 2
   const perBlock = Math.max(1, Math.floor(room / cell))
   const blocks: Line[] = []
   for (let i = 0; i < shape.lines.length; i += perBlock) {
     const across = shape.lines.slice(i, i + perBlock)
     blocks.push([
       ['faint', 'signer  '],
-      ...across.map((line): Piece => [lineColor(line), pad(line.name, cell, 'right')]),
+      ...across.map((line): Piece => [lineColor(line), pad(line.letter, cell, 'right')]),
     ])
     const rows: { signers: number[]; places: string[] }[] = []
-    for (const { signer, groups } of signers) {
-      const positions = across.map((line) => String(positionIn(groups, line) ?? '·'))
+    for (const column of signers) {
+      const { signer } = column
+      const positions = across.map((line) => String(arrivalPosition(column, line) ?? '·'))
       const above = rows.at(-1)
       if (above?.places.join() === positions.join()) above.signers.push(signer)
       else rows.push({ signers: [signer], places: positions })
@@ -91,7 +96,10 @@ function votes(shape: OrderLayout, signers: readonly ArrivalColumn[], width: num
         ...row.places.map((position): Piece => [position === '·' ? 'faint' : 'ink', pad(position, cell, 'right')]),
       ])
   }
-  return [...heading('Votes', 'arrival position at each signer, equal if unordered; · means no vote', width), ...blocks]
+  return [
+    ...heading('Votes', 'arrival position at each signer, equal if unordered; · means not known', width),
+    ...blocks,
+  ]
 }
 
 /**
@@ -102,7 +110,7 @@ function distinctVotes(data: OrderData, shape: OrderLayout, width: number): Line
   const voted = shape.lines.filter(({ batch }) => (batch.views ?? []).length > 0)
   if (voted.length === 0) return []
   const wide = Math.max(6, ...shape.lines.map(({ name }) => columns(name)))
-  const cell = Math.max(...shape.lines.map((line) => columns(markOf(shape, line)))) + 1
+  const cell = Math.max(...shape.lines.map((line) => columns(line.letter))) + 1
   const room = Math.max(6, Math.min(BAR, width - wide - shape.lines.length * cell - 11))
   const rows = voted.flatMap((line): Line[] => {
     const { views, hidden, hiddenSigners } = drawnViews(line.batch)
@@ -110,7 +118,7 @@ function distinctVotes(data: OrderData, shape: OrderLayout, width: number): Line
       const cells = shape.lines.map((other): Piece => {
         if (other === line) return ['faint', pad('—', cell, 'right')]
         return before.includes(other.batch.id)
-          ? [lineColor(other), pad(markOf(shape, other), cell, 'right')]
+          ? [lineColor(other), pad(other.letter, cell, 'right')]
           : ['faint', pad('·', cell, 'right')]
       })
       const name: Piece = i === 0 ? [lineColor(line), pad(line.name, wide)] : pad('', wide)
@@ -125,20 +133,17 @@ function distinctVotes(data: OrderData, shape: OrderLayout, width: number): Line
 
 function pairs(data: OrderData, shape: OrderLayout, width: number): Line[] {
   const { pairs: drawn, hidden } = orderedPairs(data, shape)
-  const wide = Math.max(6, ...shape.lines.map(({ name }) => columns(name)))
-  const votesOf = new Map(data.batches.map(({ id, votes: m }) => [id, m]))
+  const wide = Math.max(6, ...drawn.flatMap(({ a, b }) => [a, b].map((id) => columns(letterOf(shape, id)))))
   const rows = drawn.map((pair): Line => {
-    const onA = `${pair.before[0]}/${votesOf.get(pair.a) ?? '?'}`
-    const onB = `${pair.before[1]}/${votesOf.get(pair.b) ?? '?'}`
-    const support = supportText(pair)
+    const splits = splitTexts(data, pair).map((split) => pad(split, 10, 'right'))
     return [
-      ` ${pad(shape.nameOf(pair.a), wide)}  ${pad(shape.nameOf(pair.b), wide)}  ${pad(onA, 9, 'right')}  ${pad(onB, 9, 'right')}  ${pad(support, 11, 'right')}  `,
+      ` ${pad(letterOf(shape, pair.a), wide)}  ${pad(letterOf(shape, pair.b), wide)}  ${splits.join('  ')}  `,
       [pair.decisive ? 'good' : 'warn', decisiveText(pair)],
     ]
   })
   if (rows.length === 0) return heading('Pairs', 'no two of these batches share a key', width)
-  const head = ` ${pad('a', wide)}  ${pad('b', wide)}  ${pad('a lists b', 9, 'right')}  ${pad('b lists a', 9, 'right')}  ${pad('support', 11, 'right')}`
-  const note = `votes that list the other as earlier; support for a first : for b first; decisive if ${fastQuorumOf(data)} agree`
+  const head = ` ${pad('a', wide)}  ${pad('b', wide)}  votes on a  votes on b`
+  const note = `votes for a first : for b first; decisive if ${fastQuorumOf(data)} agree on each batch`
   return [
     ...heading('Pairs', note, width),
     [['faint', head]],
@@ -152,11 +157,14 @@ function pairs(data: OrderData, shape: OrderLayout, width: number): Line[] {
  * earlier.
  */
 function predecessors(data: OrderData, shape: OrderLayout, width: number): Line[] {
-  const rows = shape.lines.flatMap(({ batch, name }) => {
-    const named = batch.predecessors.slice(0, DIAGRAM_LIMITS.batches).map((id) => shape.nameOf(id))
+  const rows = shape.lines.flatMap(({ batch, letter }) => {
+    const named = batch.predecessors
+      .slice(0, DIAGRAM_LIMITS.batches)
+      .map((id) => letterOf(shape, id))
+      .sort()
     const more = batch.predecessors.length - named.length
     return indented(
-      `${name} after ${(more > 0 ? [...named, `${more} more`] : named).join(', ') || 'none of these'}`,
+      `${letter} after ${(more > 0 ? [...named, `${more} more`] : named).join(', ') || 'none of these'}`,
       width,
     )
   })
@@ -169,7 +177,7 @@ function predecessors(data: OrderData, shape: OrderLayout, width: number): Line[
 function components(data: OrderData, shape: OrderLayout, width: number): Line[] {
   const groups = data.components
     .slice(0, DIAGRAM_LIMITS.batches)
-    .map((ids) => `{${ids.map((id) => shape.nameOf(id)).join(' ')}}`)
+    .map((ids) => `{${ids.map((id) => letterOf(shape, id)).join(' ')}}`)
   if (groups.length === 0) return []
   const more = data.components.length - groups.length
   const listed = more > 0 ? [...groups, `and ${more} more`] : groups
@@ -183,7 +191,7 @@ function ranked({ ranked: all = [], batches }: OrderData, shape: OrderLayout, wi
   if (all.length === 0) return []
   const rows = all.slice(0, DIAGRAM_LIMITS.pairs).map((pair): Line => {
     const tone = pair.locked ? 'good' : 'warn'
-    return [` ${shape.nameOf(pair.winner)} → ${shape.nameOf(pair.loser)}  `, [tone, rankText(pair, { batches })]]
+    return [` ${letterOf(shape, pair.winner)} → ${letterOf(shape, pair.loser)}  `, [tone, rankText(pair, { batches })]]
   })
   const more = all.length - rows.length
   const rest: Line[] = more > 0 ? [[['faint', ` ${count(more, 'more pair')}`]]] : []

@@ -17,7 +17,7 @@ import {
   signerFindings,
 } from '../batch/fetch-diagrams.js'
 import type { VerificationContext } from '../verification/verify-batch-signatures.js'
-import type { TransactionData } from './format-transaction.js'
+import { type TransactionData, withThresholds } from './format-transaction.js'
 import {
   contentOf,
   type ReportBatch,
@@ -84,7 +84,7 @@ export async function fetchReport(
     const why =
       typeof times === 'string' ? times : typeof known === 'string' ? known : explainTransaction(known, data, times)
     transactions.push({
-      data,
+      data: withThresholds(data, source.manifestOf()),
       why: typeof why === 'string' ? { sentence: why, details: [] } : why,
       content: contents.get(data.txId),
       ...(times &&

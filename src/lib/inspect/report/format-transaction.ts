@@ -1,14 +1,21 @@
 /**
- * Describes a transaction as text: its position in the order, how it was decided, the duration of
- * each phase, and its result. The formats are a detailed view, a table row and a single line.
+ * Describes a transaction as text: its position in the order, how it was decided, its
+ * score, and its result. The formats are a detailed view, a table row and a single line.
  */
 
 import { type Painted, plain, reasonLines, reasonOnOneLine, type TextOptions } from '../../base/sanitize-output.js'
 import { wrapWhole } from '../../base/terminal-width.js'
+import { FENCE_KEYS } from '../../core/model/dependency-keys.js'
+import { boundsOf, type Manifest } from '../../core/model/manifest.js'
 import { PHASES } from '../../diagnostics/phase-durations.js'
-import { type Agreement, agreementText, slowRoundsText } from '../batch/agreement.js'
+import type { BatchScore } from '../batch/diagram-data.js'
+import { decisionText, pathText, percentText, reportedScore } from '../batch/score.js'
+import { scoreLines } from '../drawing/score-text.js'
 import { count, type Line, milliseconds, printLines, shortId } from '../drawing/terminal-formatting.js'
 import { stepSummaryOf } from '../manifest/step-summary.js'
+
+/** A symbol, so that JSON neither prints the field nor can supply it. */
+const THRESHOLDS = Symbol('thresholds')
 
 /** A transaction as a signer reports it. */
 export interface TransactionData {
@@ -25,6 +32,8 @@ export interface TransactionData {
   readonly votes: number | null
   /** The number of signers in the batch's epoch. Nodes of 0.3.0 and earlier omit it. */
   readonly n?: number
+  /** The thresholds of that epoch, which `withThresholds` adds. */
+  readonly [THRESHOLDS]?: Pick<BatchScore, 'n' | 'fastQuorum' | 'hasLockRound'>
   readonly receipt:
     | { readonly ok: true; readonly result: unknown }
     | { readonly ok: false; readonly reason: string }
@@ -47,6 +56,14 @@ export interface TransactionData {
   readonly time?: number
   /** The execution time under a time bound, in Unix milliseconds. */
   readonly timeMs?: number
+}
+
+/** Adds what a transaction's score is compared with. A cluster's tolerance never changes. */
+export function withThresholds<T extends Pick<TransactionData, 'n'>>(
+  data: T,
+  { tolerance }: Pick<Manifest, 'tolerance'>,
+): T {
+  return typeof data.n === 'number' ? { ...data, [THRESHOLDS]: boundsOf(data.n, tolerance) } : data
 }
 
 /** What follows a list that `isCutByPruning`. */
@@ -96,8 +113,7 @@ export function transactionFacts(data: TransactionData): [name: string, fact: st
     ['payload', payloadText(data)],
     ['batch', batchId ?? ''],
     ['position', `${positionText(data)}${withinBatch(data)}`],
-    ['decided', decisionText(data)],
-    ['phases', phasesText(data)],
+    ['decided', decidedText(data)],
     ['latency', data.latencyMs === null ? '' : milliseconds(data.latencyMs)],
     ['via', data.via === undefined ? '' : `signer ${data.via}`],
     ['verified', data.verified === undefined ? '' : data.verified ? 'yes' : 'no, this is the report of one node'],
@@ -111,11 +127,13 @@ export function transactionText(data: TransactionData, options: TextOptions): Pa
   const displayStatus = displayStatusOf(data)
   const tone =
     displayStatus === 'executed' ? 'good' : displayStatus === 'failed' || displayStatus === 'rejected' ? 'bad' : 'warn'
-  const lines = transactionFacts(data).flatMap(([label, text]) =>
-    (label === 'reason' ? reasonLines(text) : [text])
+  const score = transactionScore(data)
+  const lines = transactionFacts(data).flatMap(([label, text]) => [
+    ...(label === 'reason' ? reasonLines(text) : [text])
       .flatMap((line) => wrapIndented(line, Math.max(20, options.width - LABEL)))
       .map((part, i): Line => [['faint', (i === 0 ? label : '').padEnd(LABEL)], part]),
-  )
+    ...(label === 'decided' && score ? scoreLines(score, options.width, { indent: LABEL }) : []),
+  ])
   return printLines(
     [[[tone, `${displayStatus[0]?.toUpperCase()}${displayStatus.slice(1)}`], ' ', ['strong', data.txId]], ...lines],
     options,
@@ -132,15 +150,13 @@ function wrapIndented(line: string, width: number): string[] {
  * the same position on a key.
  */
 export function transactionRow(data: TransactionData): (string | number | undefined)[] {
-  const { txId, status, path, ballot, phases, latencyMs } = data
-  const agreement = agreementOf(data)
-  const way = path === null ? status : `${path}${ballot !== null && ballot > 0 ? `, ballot ${ballot}` : ''}`
-  const names = phasesOf(phases).map(([phase]) => phase)
+  const { txId, status, path, phases, latencyMs } = data
+  const names = PHASES.filter((phase) => phase in phases)
   return [
     shortId(txId),
     clipped(positionText(data)),
-    way,
-    agreement && `${agreement.agreeing} of ${agreement.counted}`,
+    path === null ? status : pathText(decisionOf(data)),
+    transactionPercent(data),
     names.length === 0 ? undefined : names.join(' '),
     latencyMs === null ? undefined : Math.round(latencyMs),
     clipped(`${displayStatusOf(data) === 'failed' ? 'failed: ' : ''}${reasonOnOneLine(outcomeText(data))}`),
@@ -189,37 +205,39 @@ function payloadText({ keys, payload, json = stepSummaryOf(keys, payload) }: Tra
   return `${text.slice(0, PAYLOAD_CHARACTERS)}… (${count(payload.length / 2, 'byte')}; --json prints all)`
 }
 
-function agreementOf({ score, votes, n }: TransactionData): Agreement | undefined {
-  if (score === null || votes === null) return undefined
-  // A score of 1 is the only one that says how many signers there are.
-  const signers = n ?? (score === 1 ? votes : undefined)
-  return signers === undefined ? undefined : { agreeing: Math.round(score * signers), counted: votes, n: signers }
+/** Whether this is the position of a reconfiguration that no score decides. */
+export function isFenceAt(position: TransactionData['position']): boolean {
+  return FENCE_KEYS.every((key) => key in position)
 }
 
-function decisionText(data: TransactionData): string {
-  const { path, ballot, votes } = data
-  if (path === null) return ''
-  const way =
-    path === 'fast'
-      ? 'fast path, by the votes alone'
-      : ballot === 0
-        ? `slow path, with ${slowRoundsText({ hasLockRound: 'lock' in data.phases })}`
-        : `slow path, in ballot ${ballot}`
-  const agreement = agreementOf(data)
-  if (agreement) return `${way} · ${agreementText(agreement, path)}`
-  return votes === null ? way : `${way} · ${count(votes, 'vote')}`
+function decisionOf({ path, ballot, position, phases, [THRESHOLDS]: thresholds }: TransactionData) {
+  const hasLockRound = thresholds?.hasLockRound ?? 'lock' in phases
+  return {
+    path: path ?? 'undecided',
+    ballot: ballot ?? 0,
+    hasLockRound,
+    isFence: isFenceAt(position),
+  } as const
 }
 
-function phasesText({ phases }: TransactionData): string {
-  return phasesOf(phases)
-    .map(([phase, ms]) => `${phase}: ${milliseconds(ms ?? 0)}`)
-    .join(' · ')
+/** Returns the score of a transaction's batch, if it is known and has been given its thresholds. */
+export function transactionScore(data: TransactionData): BatchScore | undefined {
+  const thresholds = data[THRESHOLDS]
+  return thresholds && reportedScore(data, { ...thresholds, ...decisionOf(data) })
 }
 
-/** Sorts the phases, because JavaScript objects list integer-like keys first. */
-function phasesOf(phases: TransactionData['phases']): [string, number | undefined][] {
-  const order: readonly string[] = PHASES
-  return Object.entries(phases).sort(([a], [b]) => order.indexOf(a) - order.indexOf(b))
+/** Returns the percentage of the score, which needs no thresholds. */
+function transactionPercent(data: TransactionData): string | undefined {
+  const { score, votes, n } = data
+  if (typeof score !== 'number' || votes === null) return undefined
+  return n === undefined ? percentText(100 * score, 100) : percentText(Math.round(score * n), n)
+}
+
+function decidedText(data: TransactionData): string {
+  if (data.path === null) return ''
+  const [score, percent] = [transactionScore(data), transactionPercent(data)]
+  const decision = decisionText(decisionOf(data), score)
+  return score || percent === undefined ? decision : `${decision} · score ${percent}`
 }
 
 function outcomeText({ receipt, reason, status }: TransactionData): string {
@@ -241,12 +259,12 @@ function clipped(text: string): string {
 
 /** Formats a transaction as a single line. */
 export function transactionLine(data: TransactionData): string {
-  const [id, position, way, agreeing, , ms, outcome] = transactionRow(data)
+  const [id, position, way, score, , ms, outcome] = transactionRow(data)
   const parts = [
     id,
     position,
     way,
-    agreeing === undefined ? '' : `${agreeing} votes agree`,
+    score === undefined ? '' : `score ${score}`,
     ms === undefined ? '' : `${ms} ms`,
     outcome,
   ]

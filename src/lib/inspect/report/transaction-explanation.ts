@@ -3,11 +3,11 @@
  * reports about its batch. The caller queries the signers.
  */
 
-import { FENCE_KEYS } from '../../core/model/dependency-keys.js'
 import { fairThresholdsOf } from '../../core/model/fair-order.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { coordinatorOf } from '../../core/model/signer-priority.js'
-import { slowRoundsText, thresholdsText } from '../batch/agreement.js'
+import { reportedScore, scoreSentence, slowRoundsText, thresholdsText } from '../batch/score.js'
+import { isFenceAt } from './format-transaction.js'
 
 /** One signer's reported progress on a batch. */
 export interface SignerProgress {
@@ -102,7 +102,19 @@ export function explainPosition(facts: ExplanationFacts): Explanation {
   }
   const halt = explainHalt(facts)
   const details = [...halt.details, ...detailsOf(facts, why)]
-  return { sentence: halt.sentence ?? sentenceOf(facts, why), details, ...why }
+  return { sentence: halt.sentence ?? [sentenceOf(facts, why), ...scoreSentences(facts)].join(' '), details, ...why }
+}
+
+function scoreSentences(facts: ExplanationFacts): string[] {
+  const { manifest, status, path, ballot, position } = facts
+  if (status !== 'executed' || path === null) return []
+  const score = reportedScore(facts, {
+    ...manifest,
+    path,
+    ballot: ballot ?? 0,
+    isFence: isFenceAt(position),
+  })
+  return score ? [scoreSentence(score)] : []
 }
 
 /** A halt is the explanation if most responding signers report it, and otherwise a detail. */
@@ -149,15 +161,16 @@ function sentenceOf(
       position === ''
         ? 'The transaction was executed; it has no keys and therefore no position in the order'
         : `The transaction was executed at position ${position}`
-    if (path === 'fast') return `${where}. Its batch was decided on the fast path: ${countedText(votes, manifest)}.`
+    if (path === 'fast') return `${where}. Its batch was decided on the fast path, by the votes alone.`
     if ((ballot ?? 0) > 0)
       return `${where}. Its batch was decided in ballot ${ballot}, coordinated by signer ${coordinator}, because root signer ${root} did not finish in time.`
     const rounds = `${manifest.hasLockRound ? 'two more rounds' : 'one more round'} (${slowRoundsText(manifest)})`
-    if (FENCE_KEYS.every((key) => key in facts.position))
-      return `${where}. It is a reconfiguration, whose batch always needs ${rounds}.`
+    if (isFenceAt(facts.position)) return `${where}. It is a reconfiguration, whose batch always needs ${rounds}.`
     if (votes !== null && votes < manifest.fastQuorum && Math.round((facts.score ?? 0) * manifest.n) === votes)
-      return `${where}. Its batch needed ${rounds}, because only ${votes} of ${manifest.n} signers voted in time, and the fast path needs ${manifest.fastQuorum}. All of these votes agree.`
-    const orTime = manifest.timeBoundMs === undefined || manifest.order === 'fair' ? '' : ', or about its timestamp'
+      return `${where}. Its batch needed ${rounds}, because only ${votes} of ${manifest.n} signers voted in time.`
+    const isScoreLow = typeof facts.score === 'number' && Math.round(facts.score * manifest.n) < manifest.fastQuorum
+    const orTime =
+      isScoreLow || manifest.timeBoundMs === undefined || manifest.order === 'fair' ? '' : ', or about its timestamp'
     return `${where}. Its batch needed ${rounds}, because the votes disagree about which batches arrived earlier${orTime}.`
   }
   if (waitingFor && 'batchId' in waitingFor) {
@@ -177,14 +190,6 @@ function sentenceOf(
   if (manifest.n - unresponsive.length - notVoted.length < manifest.quorum)
     return `The batch waits for votes: ${notVoted.length} responding signers have not voted yet (${notVoted.join(', ')}).`
   return 'Enough signers have voted; they are agreeing on the batch’s predecessors.'
-}
-
-function countedText(votes: number | null, { n, fastQuorum }: Manifest): string {
-  const rest = n - (votes ?? n)
-  if (rest <= 0) return `at least ${fastQuorum} of ${n} votes agree on every pair`
-  const agreement =
-    votes === fastQuorum ? `all ${votes} counted votes` : `at least ${fastQuorum} of ${votes} counted votes`
-  return `${agreement} agree on every pair, and ${rest} ${rest === 1 ? 'was' : 'were'} not needed`
 }
 
 function sentenceWithoutBatch({ manifest, status }: ExplanationFacts, unresponsive: readonly number[]): string {

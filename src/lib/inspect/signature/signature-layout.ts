@@ -16,6 +16,8 @@ const PHASE_WORDS = {
   accept: { noun: 'accepts', verb: 'accepted' },
 } as const
 
+const INVALID_SHARE: StateStyle = { ...STATES.invalid, word: 'reported invalid' }
+
 /**
  * One row of a signature diagram: a description of the message, a prefix of its digest, and its
  * signers.
@@ -46,17 +48,20 @@ export function signatureRows(data: SignatureData): { rows: SignatureRow[]; hidd
 }
 
 /** Returns one row for each reason why signers are not in a numbered signature. */
-export function absenceRows({ missing, unresponsive = [], isEnough }: SignatureData): SignatureRow[] {
+export function absenceRows(data: SignatureData): SignatureRow[] {
+  const { missing, reportedInvalid = [], unresponsive = [], isEnough } = data
+  const unexplained = missing.filter((signer) => !reportedInvalid.includes(signer))
   const groups = [
-    [isEnough ? STATES.spare : STATES.silent, missing.filter((signer) => !unresponsive.includes(signer))],
-    [STATES.unresponsive, missing.filter((signer) => unresponsive.includes(signer))],
+    [INVALID_SHARE, missing.filter((signer) => reportedInvalid.includes(signer))],
+    [isEnough ? STATES.uncounted : STATES.silent, unexplained.filter((signer) => !unresponsive.includes(signer))],
+    [STATES.unresponsive, unexplained.filter((signer) => unresponsive.includes(signer))],
   ] as const
   return groups
     .filter(([, signers]) => signers.length > 0)
     .map(([absence, signers]) => ({ label: absence.word, message: '', signers: new Set(signers), absence }))
 }
 
-/** Lists the signers that are not in a numbered signature: “not needed: signers 3, 5–7”. */
+/** Lists the signers that are not in a numbered signature: “not counted: signers 3, 5–7”. */
 export function absenceTexts(data: SignatureData): string[] {
   return absenceRows(data).map(({ label, signers }) => `${label}: ${signersText([...signers])}`)
 }
@@ -117,6 +122,7 @@ export function numberedSignature(data: SignatureData): NumberedSignature {
     entries: data.entries.map((entry) => ({ ...entry, signers: entry.signers.map(numberOf) })),
     missing: data.missing.map(numberOf),
     faulty: data.faulty?.map(numberOf),
+    reportedInvalid: data.reportedInvalid?.map(numberOf),
   }
 }
 

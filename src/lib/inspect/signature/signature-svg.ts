@@ -11,7 +11,6 @@ import {
   findingFrame,
   mark,
   polyline,
-  quorumBar,
   svgDocument,
   text,
   textWidth,
@@ -30,14 +29,12 @@ import {
   signatureRows,
   signatureTitle,
   signatureVerdict,
-  signedCount,
 } from './signature-layout.js'
 
 const MARGIN = 20
 const ROW = 20
 const SIZE = 11
 const PER_BLOCK = 40
-const BAR = 320
 /** The vertical gap between two signatures, in pixels. */
 const GAP = 24
 
@@ -55,6 +52,7 @@ export function signatureDrawing(indexed: readonly SignatureData[]): DrawingPart
   for (const data of signatures) parts.push(signaturePart(data, (parts.at(-1)?.bottom ?? -GAP) + GAP))
   return {
     verdict: signatureVerdict(signatures),
+    score: signatures[0]?.agreement,
     quotes: quotesOf(signatures[0] ?? {}),
     notes: [SIGNATURE_NOTE],
     title: signatures.map(signatureTitle).join('; '),
@@ -154,20 +152,15 @@ function block(
 }
 
 function facts(data: SignatureData, top: number, width: number): { body: string[]; bottom: number; right: number } {
-  const quorumCaption = quorumText(data)
   const lists = [
+    quorumText(data),
     pairingsText(data),
     ...absenceTexts(data),
     ...(faultText(data) === '' ? [] : [`Bad share: ${faultText(data)}`]),
   ].flatMap((list) => wrap(list, Math.floor((width - 40) / textWidth('x'))))
-  const lines = lists.map((list, i) => text(MARGIN, top + 28 + i * ROW, list))
   return {
-    body: [
-      quorumBar(MARGIN, top - 6, BAR, 12, signedCount(data), data.quorum, data.n),
-      text(MARGIN + BAR + 14, top + 4, quorumCaption),
-      ...lines,
-    ],
-    bottom: top + 28 + (lists.length - 1) * ROW,
-    right: Math.max(MARGIN + BAR + 14 + textWidth(quorumCaption), ...lists.map((list) => MARGIN + textWidth(list))),
+    body: lists.map((list, i) => text(MARGIN, top + i * ROW, list)),
+    bottom: top + (lists.length - 1) * ROW,
+    right: Math.max(...lists.map((list) => MARGIN + textWidth(list))),
   }
 }

@@ -9,7 +9,8 @@ import { columns, pad, wrap } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type SignatureData } from '../batch/diagram-data.js'
 import { FINDING_STYLES, findingOn, quotesOf, sentenceLines } from '../batch/verdict.js'
 import { signerAxis } from '../drawing/line-diagram-text.js'
-import { bar, count, type Line, type Piece, paragraph, printLines, type Tone } from '../drawing/terminal-formatting.js'
+import { openingLines } from '../drawing/score-text.js'
+import { count, type Line, type Piece, paragraph, printLines, type Tone } from '../drawing/terminal-formatting.js'
 import {
   absenceRows,
   absenceTexts,
@@ -22,7 +23,6 @@ import {
   signatureRows,
   signatureTitle,
   signatureVerdict,
-  signedCount,
 } from './signature-layout.js'
 
 /** Draws the verdict on the aggregate signatures of a batch, and then each signature, as text. */
@@ -33,7 +33,7 @@ export function drawSignatureText(indexed: readonly SignatureData[], options: Te
   const labels = Math.max(7, ...rows.map(({ label }) => columns(label))) + 1
   return printLines(
     [
-      ...sentenceLines(signatureVerdict(signatures), width),
+      ...openingLines(signatureVerdict(signatures), signatures[0]?.agreement, width),
       ...sentenceLines(quotesOf(signatures[0] ?? {}), width),
       ...signatures.flatMap((data) => [
         ...paragraph(signatureTitle(data), data.valid ? 'strong' : 'bad', width),
@@ -81,15 +81,13 @@ function matrix(data: NumberedSignature, labels: number, width: number): Line[] 
 }
 
 function facts(data: SignatureData, width: number): Line[] {
-  const signed = signedCount(data)
-  const { filled, rest } = bar(signed, data.quorum, data.n, 24)
   const lists = [
     // The rows show who is absent, unless some signers are not drawn.
     ...(data.n > DIAGRAM_LIMITS.signatureSigners ? absenceTexts(data) : []),
     ...(faultText(data) === '' ? [] : [`bad share ${faultText(data)}`]),
   ]
   return [
-    ['quorum    ', [signed >= data.quorum ? 'good' : 'warn', filled], ['faint', rest], `  ${quorumText(data)}`],
+    [`quorum    ${quorumText(data)}`],
     [`pairings  ${pairingsText(data)}`],
     ...lists.flatMap((list) => wrap(list, Math.max(20, width)).map((line): Line => [line])),
   ]

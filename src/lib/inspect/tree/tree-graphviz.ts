@@ -6,6 +6,7 @@
 import { plain } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
 import type { TreeData } from '../batch/diagram-data.js'
+import { scoreSentence } from '../batch/score.js'
 import { findingOn } from '../batch/verdict.js'
 import { numberedTree, tagOf, tooltipOf, treeVerdict } from './tree-layout.js'
 
@@ -19,7 +20,8 @@ const NOTE = 80
 export function drawTreeDot(indexed: TreeData, notes: readonly string[] = []): string {
   const data = numberedTree(indexed)
   const { batchId, nodes } = data
-  const label = [...treeVerdict(data).map(({ text }) => text), ...notes].flatMap((note) => wrap(note, NOTE))
+  const score = data.agreement ? [scoreSentence(data.agreement)] : []
+  const label = [...treeVerdict(data).map(({ text }) => text), ...score, ...notes].flatMap((note) => wrap(note, NOTE))
   const lines = nodes.flatMap((node) => {
     const { signer, name, region, children, adoptedBy } = node
     return [

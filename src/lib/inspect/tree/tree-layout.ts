@@ -13,8 +13,11 @@ import type { Ink, Shape } from '../drawing/svg-primitives.js'
 import { batchText, count, milliseconds, type Tone } from '../drawing/terminal-formatting.js'
 import { fewSigners } from '../faults/fault-summary.js'
 
-/** A vote that was not counted is `spare` if enough others were, unless its signer is down. */
-export type ShownState = NodeState | 'spare' | 'unresponsive'
+/**
+ * A vote that was not counted is `uncounted` if a fast quorum of others was, unless its signer is
+ * down. That is no fault, because the root signer does not wait for every vote.
+ */
+export type ShownState = NodeState | 'uncounted' | 'unresponsive'
 
 /** A signer as it is drawn: by its number, and with the state that people should read. */
 export type ShownNode = Omit<TreeNode, 'state'> & { readonly state: ShownState }
@@ -41,7 +44,7 @@ export interface StateStyle {
 /** The style of each vote state. */
 export const STATES: Record<ShownState, StateStyle> = {
   voted: { mark: '●', shape: 'disc', tone: 'good', word: 'voted' },
-  spare: { mark: '◇', shape: 'open-diamond', tone: 'faint', word: 'not needed' },
+  uncounted: { mark: '◇', shape: 'open-diamond', tone: 'faint', word: 'not counted' },
   late: { mark: '◆', shape: 'diamond', tone: 'warn', word: 'late' },
   adopted: { mark: '■', shape: 'square', tone: 'info', word: 'adopted' },
   invalid: { mark: '▲', shape: 'up', tone: 'warn', word: 'invalid' },
@@ -66,7 +69,7 @@ export function numberedTree(data: TreeData): ShownTree {
 
 function shownState({ hasEnoughVotes, unresponsive }: TreeData, state: NodeState, signer: number): ShownState {
   if (state === 'silent' && unresponsive?.includes(signer)) return 'unresponsive'
-  return hasEnoughVotes && (state === 'silent' || state === 'late') ? 'spare' : state
+  return hasEnoughVotes && (state === 'silent' || state === 'late') ? 'uncounted' : state
 }
 
 /** Returns the verdict on a numbered tree: the findings, and whose votes were not counted. */
@@ -82,9 +85,7 @@ export function treeVerdict(data: ShownTree): Sentence[] {
   if (inState('unknown', 'invalid').length === nodes.length && data.counted === undefined)
     return verdictOf(data, `Signer ${root} is the root; what became of the votes is not known${exceptions.join('')}.`)
   const { counted = inState('voted', 'adopted').length } = data
-  const spare = inState('spare').length
-  const enough = spare === 0 ? '' : `, and ${spare} ${spare === 1 ? 'was' : 'were'} not needed`
-  return verdictOf(data, `Votes counted: ${counted} of ${nodes.length}${enough}${exceptions.join('')}.`)
+  return verdictOf(data, `Votes counted: ${counted} of ${nodes.length}${exceptions.join('')}.`)
 }
 
 /** Returns the tag of a signer with a finding, such as “✗ provably faulty”, or an empty string. */

@@ -91,6 +91,7 @@ export function treeDrawing(indexed: TreeData): DrawingParts {
     ) + MARGIN
   return {
     verdict: treeVerdict(data),
+    score: data.agreement,
     title,
     description: `Signer ${data.root} is the root; edges go from parent to child. ${statesOf(data.nodes)
       .map(([state, number]) => `${number} ${STATES[state].word}`)
@@ -122,12 +123,14 @@ function levels(placed: readonly Placed[], hasRegions: boolean): number[] {
 function labelOf(placed: Placed): string {
   const { node, below, finding } = placed.data
   const isBrief = placed.ancestors().some(({ height }) => height > WORDY_DEPTH)
+  // The arrow and the tooltip tell of a bypass too, and inner labels add up to a tree's width.
+  const isCrowded = placed.children !== undefined && placed.depth + placed.height >= WORDY_DEPTH
   const state = isBrief ? '' : stateText(node)
   return [
     `${isBrief ? '' : 'signer '}${node.signer} ${tagOf(finding)}`.trim(),
     ...detailsOf(node),
     state,
-    adoptionOf(node),
+    isCrowded ? '' : adoptionOf(node),
     belowText(below),
   ]
     .filter((part) => part !== '')
@@ -188,7 +191,7 @@ function edge([x0, y0]: [number, number], [x1, y1]: [number, number], child: Tre
     [bend, y1],
     [x1 - RADIUS, y1],
   ]
-  if (state === 'voted' || state === 'late' || state === 'spare')
+  if (state === 'voted' || state === 'late' || state === 'uncounted')
     return polyline(points, 'faint', { 'stroke-width': 1.2 })
   return polyline(points, state === 'invalid' ? 'warn' : 'faint', { 'stroke-width': 1.2, 'stroke-dasharray': '2 3' })
 }

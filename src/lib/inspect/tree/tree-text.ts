@@ -6,7 +6,8 @@
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { cut } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type TreeData } from '../batch/diagram-data.js'
-import { FINDING_STYLES, sentenceLines } from '../batch/verdict.js'
+import { FINDING_STYLES } from '../batch/verdict.js'
+import { openingLines } from '../drawing/score-text.js'
 import { type Line, type Piece, paragraph, printLines } from '../drawing/terminal-formatting.js'
 import {
   adoptionOf,
@@ -35,7 +36,7 @@ export function drawTreeText(indexed: TreeData, options: TextOptions): Painted {
   const times = data.nodes.some(({ timeMs }) => timeMs !== undefined) ? ' Times: voted → executed.' : ''
   return printLines(
     [
-      ...sentenceLines(treeVerdict(data), options.width),
+      ...openingLines(treeVerdict(data), data.agreement, options.width),
       ...paragraph(treeTitle(data), 'strong', options.width),
       ...branch(layOutTree(data), '', '', regionsOf(data.nodes)),
       [],

@@ -2,8 +2,11 @@
 
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
-import { agreementText } from '../batch/agreement.js'
-import { signerRanges } from '../drawing/signer-numbers.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import type { BatchScore, Numbered } from '../batch/diagram-data.js'
+import { reportedScore, slowRoundsText } from '../batch/score.js'
+import { scoreLines } from '../drawing/score-text.js'
+import { listSigners } from '../drawing/signer-numbers.js'
 import { type Line, printLines, shortId } from '../drawing/terminal-formatting.js'
 import type { CertificateVerdict } from './verify-certificate.js'
 
@@ -12,16 +15,19 @@ const LABEL = 12
 const MAX_LISTED_TRANSACTIONS = 24
 
 /**
- * Describes what a certificate proves, or why it is invalid. `n` is the number of signers. `names`
- * lists the signers of the certificate.
+ * Describes what a certificate proves, or why it is invalid. Without `numbers`, signers are listed
+ * by their names.
  */
 export function certificateText(
   verdict: CertificateVerdict,
-  n: number,
+  manifest: Manifest,
   options: TextOptions,
-  names = signerRanges(verdict.signers),
+  numbers: Numbered['numbers'],
 ): Painted {
   const { valid, signers, quorum, distinctMessages, path, ballot, reason, note, transactions, predecessors } = verdict
+  const { n } = manifest
+  const absent = [...manifest.signers.keys()].filter((signer) => !signers.includes(signer))
+  const score = scoreIn(verdict, manifest)
   const title: Line = valid
     ? [
         ['good', 'Valid'],
@@ -32,12 +38,13 @@ export function certificateText(
   const threshold = needed > quorum ? `the fast path needs ${needed}` : `${quorum} make a quorum`
   const facts: [string, string][] = [
     ['signed by', `${signers.length} of ${n} signers, ${threshold}${signers.length < needed ? ': too few' : ''}`],
-    ['signers', names],
+    ['signers', listSigners(signers, manifest, numbers)],
+    ['absent', absent.length === 0 ? '' : `${listSigners(absent, manifest, numbers)} (a certificate does not say why)`],
     [
       'signature',
       `one aggregate, over ${distinctMessages} distinct ${distinctMessages === 1 ? 'message' : 'messages'}: ${distinctMessages + 1} pairings`,
     ],
-    ['order', decisiveText(verdict, n)],
+    ['order', path === 'slow' ? `agreed in ${slowRoundsText(manifest)}${ballot > 0 ? ' of a recovery' : ''}` : ''],
     [
       'predecessors',
       predecessors === null
@@ -57,7 +64,10 @@ export function certificateText(
     .flatMap(([label, text]) =>
       wrap(text, width).map((part, i): Line => [['faint', (i === 0 ? label : '').padEnd(LABEL + 2)], part]),
     )
-  return printLines([title, ...lines], options)
+  return printLines(
+    [title, ...(score ? scoreLines(score, options.width, { indent: LABEL + 2 }) : []), ...lines],
+    options,
+  )
 }
 
 function idsText(ids: readonly string[]): string {
@@ -68,12 +78,11 @@ function idsText(ids: readonly string[]): string {
     .join(' ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
-function decisiveText({ path, decisive, score, signers }: CertificateVerdict, n: number): string {
-  const agreeing = score === null ? undefined : Math.round(score * n)
+function scoreIn(verdict: CertificateVerdict, manifest: Manifest): BatchScore | undefined {
+  const { valid, path, ballot, decisive, score, signers, votes } = verdict
   // The signers of a slow certificate are those that accepted, not those that voted.
-  if (path === 'slow')
-    return `agreed in phase 3 or later${agreeing === undefined ? '' : `; at least ${agreeing} votes agree on each pair`}`
-  if (decisive === null || agreeing === undefined) return ''
-  const agreement = agreementText({ agreeing, counted: signers.length, n }, decisive ? path : null)
-  return decisive ? agreement : `${agreement}, which is too few`
+  if (path === 'slow') return reportedScore({ score, votes }, { ...manifest, path, ballot })
+  // Without the history, the votes may seem to disagree although they do not.
+  if (decisive === null) return undefined
+  return reportedScore({ score, votes: signers.length }, { ...manifest, path: valid ? path : 'undecided' })
 }

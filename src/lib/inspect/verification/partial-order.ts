@@ -35,3 +35,17 @@ export function ancestorsOf<T>(items: readonly T[], precedes: (first: T, second:
   }
   return ancestors
 }
+
+/**
+ * Sorts items so that each follows those that precede it. The votes of a Byzantine signer may form
+ * a cycle; the first remaining item is then taken next.
+ */
+export function sortTopologically<T>(items: readonly T[], precedes: (first: T, second: T) => boolean): T[] {
+  const left = [...items]
+  const sorted: T[] = []
+  while (left.length > 0) {
+    const next = left.findIndex((item) => !left.some((other) => other !== item && precedes(other, item)))
+    sorted.push(...left.splice(Math.max(0, next), 1))
+  }
+  return sorted
+}

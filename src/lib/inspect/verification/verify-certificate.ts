@@ -58,6 +58,8 @@ export interface CertificateVerdict {
   decisive: boolean | null
   /** The ordering score as a fraction of all signers, or null if unknown. */
   score: number | null
+  /** On the slow path, the number of votes that were counted, if the decided value gives it. */
+  votes?: number
   /** The batch's predecessors, or null if unknown. */
   predecessors: Id[] | null
   /** The ids of the batch's transactions, or null if the file does not contain the batch. */
@@ -212,7 +214,13 @@ function slowVerdict(
   if (file.value && !isSameValue(clusterId, file.value, value))
     return { ...verdict, reason: 'the value in the document is not the one that was certified' }
   const score = value.tallies ? scoreOf({ votes: value.tallies.m, base: value.base, inc: value.tallies.inc }) / n : null
-  return { ...verdict, valid: true, score, ...(value.untimely && { untimely: true }) }
+  return {
+    ...verdict,
+    valid: true,
+    score,
+    ...(value.tallies && { votes: value.tallies.m }),
+    ...(value.untimely && { untimely: true }),
+  }
 }
 
 function fastVerdict(

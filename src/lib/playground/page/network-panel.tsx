@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks'
 import { Badge, Card } from '../../design/components.js'
-import { thresholdsText } from '../../inspect/batch/agreement.js'
+import { thresholdsText } from '../../inspect/batch/score.js'
 import { OUTLINES } from '../../inspect/drawing/svg-primitives.js'
 import { FAST_PATH_STYLES, MESSAGE_STYLES } from '../message-styles.js'
 import type { ViewModel } from '../view-model.js'
