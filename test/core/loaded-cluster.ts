@@ -5,8 +5,9 @@ import { SeededRandom } from '../../src/lib/base/prng.js'
 import { deploymentTiming } from '../../src/lib/cluster/default-timeouts.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import type { OrderedBatch } from '../../src/lib/core/ordered-batch.js'
+import { MAX_DEBT_MS } from '../../src/lib/core/shares/hold-up-debts.js'
 import { RootShares, type RootUsage } from '../../src/lib/core/shares/root-shares.js'
-import { SmallCluster } from './small-cluster.js'
+import { SmallCluster, type SmallClusterOptions } from './small-cluster.js'
 
 export const BUSY_KEYS = Array.from({ length: 8 }, (_, i) => `k${i}`)
 const SLICE_MS = 5
@@ -19,6 +20,7 @@ export interface LoadedClusterOptions {
   hasShares?: boolean
   /** The value of `manifest create --distance`, which sets the timeouts and delays nothing. */
   distanceMs?: number
+  cache?: SmallClusterOptions['cache']
 }
 
 /** A state machine that applies one transaction at a time, in the order of the log. */
@@ -69,7 +71,7 @@ export class LoadedCluster {
   readonly #random = new SeededRandom('clients')
   #finished = 0
 
-  constructor({ n = 4, hopMs = 20, attackers = 0, hasShares = true, distanceMs }: LoadedClusterOptions = {}) {
+  constructor({ n = 4, hopMs = 20, attackers = 0, hasShares = true, distanceMs, cache }: LoadedClusterOptions = {}) {
     const all = [...Array(n).keys()]
     this.hopMs = hopMs
     this.finishedAt = all.map(() => 0)
@@ -79,7 +81,7 @@ export class LoadedCluster {
     this.machines = this.honest.map((signer) => new SerialMachine(this.#shares[signer], (id) => this.#onReceipt(id)))
     const settings = { n, tolerance: '1/3', timeBoundMs: 10_000, fanout: n, priority: 'epoch' } as const
     const timing = distanceMs === undefined ? {} : deploymentTiming(distanceMs)
-    this.cluster = new SmallCluster({ ...settings, timing, rootShares: this.#shares, delay: () => hopMs })
+    this.cluster = new SmallCluster({ ...settings, timing, cache, rootShares: this.#shares, delay: () => hopMs })
   }
 
   transaction(keys: readonly string[], costMs = 0): Transaction {
@@ -130,10 +132,11 @@ export class LoadedCluster {
     return present(this.#shares[at], 'the shares').usageOf(journal, root, this.cluster.now)
   }
 
-  /** Returns the root signers that any honest signer holds back. */
+  /** Returns the root signers that any honest signer holds back, however briefly. */
   heldBack(): number[] {
     const observers = this.honest.filter((signer) => this.cluster.signers[signer])
-    return [...this.#shares.keys()].filter((root) => observers.some((at) => this.usageOf(root, at).heldBackFor))
+    const isHeld = ({ heldBackFor, debtMs = 0 }: RootUsage) => Boolean(heldBackFor) || debtMs > MAX_DEBT_MS
+    return [...this.#shares.keys()].filter((root) => observers.some((at) => isHeld(this.usageOf(root, at))))
   }
 
   #busyKey(): string {

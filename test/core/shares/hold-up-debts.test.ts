@@ -12,6 +12,7 @@ function debtsAmong(byzantineBound: number) {
   let now = 0
   return {
     debtOf: (root: number) => debts.usageOf(root, now).debtMs,
+    isLasting: (root: number) => debts.isLasting(root, now),
     run(ms: number, culprits: readonly number[] = [], waiting = [0]): void {
       for (const end = now + ms; now < end; ) {
         now += STEP_MS
@@ -34,6 +35,22 @@ test('one slow job is forgiven, a second one is not, and ten quiet minutes resto
   assert.is(debtAfterJob(), 100)
   run(700_000)
   assert.is(debtAfterJob(), 5)
+})
+
+test('SHARE-9: a debt counts as lasting after three seconds, even if it dips below the limit meanwhile', () => {
+  const { run, debtOf, isLasting } = debtsAmong(1)
+  for (let burst = 0; burst < 5; burst++) {
+    run(1500, [1])
+    assert.ok(debtOf(1) > MAX_DEBT_MS && !isLasting(1))
+    run(2000)
+  }
+  run(1200, [1])
+  for (let batch = 0; batch < 5; batch++) {
+    run(500)
+    assert.ok(debtOf(1) < MAX_DEBT_MS && !isLasting(1))
+    run(500, [1])
+  }
+  assert.ok(isLasting(1))
 })
 
 test('a lone debtor is held back no longer in a large cluster than in a small one', () => {

@@ -9,6 +9,11 @@ import { invariant } from '../../base/errors.js'
 /** The debt beyond which the other signers turn a root signer's batches away. */
 export const MAX_DEBT_MS = 1000
 /**
+ * How long a debt must last before the status names it (SHARE-9). Honest signers that contend for a
+ * key exceed `MAX_DEBT_MS` for a moment now and then, which needs no operator's attention.
+ */
+export const LASTING_DEBT_MS = 3000
+/**
  * The debt for each millisecond of a wait. All debtors together repay one millisecond in each
  * millisecond, so however many they are, they can hold the others up for a quarter of the time in
  * ordering, or for half of it in execution. Execution costs less because honest clients cause it.
@@ -17,7 +22,7 @@ const CHARGE_FACTORS = { ordering: 4, execution: 2 }
 /**
  * A root signer is in good standing if its debt has not reached `FIRST_DEBT_MS` for
  * `GOOD_STANDING_MS`. It then owes no more than that until it may propose again, so one slow job of
- * a client is forgiven. An attacker has to wait that long for each forgiven burst.
+ * a client is forgiven. So is an attacker's burst of any length, once in that time.
  */
 const FIRST_DEBT_MS = 5000
 const GOOD_STANDING_MS = 600_000
@@ -32,6 +37,8 @@ class Entry {
   /** When the debt last reached `FIRST_DEBT_MS`. */
   peakedAt = Number.NEGATIVE_INFINITY
   isInGoodStanding = true
+  /** When the debt exceeded `MAX_DEBT_MS`, if it has not fallen below half of that since. */
+  exceededAt: number | undefined
 }
 
 export class HoldUpDebts<Root> {
@@ -46,6 +53,16 @@ export class HoldUpDebts<Root> {
     this.#settle(now)
     const { debtMs, totalMs } = this.#entryOf(root)
     return { debtMs: Math.ceil(debtMs), holdUpMs: Math.round(totalMs) }
+  }
+
+  /**
+   * Whether a root signer is held back for a debt that has lasted. A brief dip below the limit does not
+   * restart that time, because an attacker gets each of its batches in during such a dip.
+   */
+  isLasting(root: Root, now: number): boolean {
+    this.#settle(now)
+    const { debtMs, exceededAt = now } = this.#entryOf(root)
+    return debtMs > MAX_DEBT_MS && now - exceededAt >= LASTING_DEBT_MS
   }
 
   /** Notes that a root signer has a batch in progress. */
@@ -68,6 +85,7 @@ export class HoldUpDebts<Root> {
       this.#debtors.add(entry)
     }
     this.#forgiveCommonDebt(now, charged, chargeMs)
+    for (const entry of charged) if (entry.debtMs > MAX_DEBT_MS) entry.exceededAt ??= now
   }
 
   #settle(now: number): void {
@@ -112,6 +130,7 @@ export class HoldUpDebts<Root> {
     for (const entry of debtors) {
       entry.debtMs = Math.max(0, entry.debtMs - eachMs)
       invariant(entry.debtMs >= 0, 'a debt is a time that is never negative')
+      if (entry.debtMs < MAX_DEBT_MS / 2) entry.exceededAt = undefined
       if (entry.debtMs === 0) this.#debtors.delete(entry)
     }
   }
