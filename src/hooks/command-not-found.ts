@@ -9,21 +9,47 @@ import { JSON_SCHEMA, printWarning } from '../lib/cli/base-command.js'
 import { carriageReturnIn, dashIn } from '../lib/cli/detect-typographic-dashes.js'
 import { printNote, printResult } from '../lib/cli/terminal-output.js'
 
+/** The verbs of other tools, each with the verbs that mean the same here, best first. */
+const SYNONYMS: readonly [typed: string, meant: string][] = [
+  ['create start run launch init new', 'up gen new create add start run'],
+  ['generate make', 'gen new create'],
+  ['stop halt shutdown', 'down'],
+  ['delete remove destroy rm del revoke', 'rm remove delete'],
+  ['ls ps', 'list'],
+  ['info describe get view health', 'status show'],
+  ['send', 'submit'],
+  ['signature', 'sig'],
+  ['certificate', 'cert'],
+  ['log', 'logs'],
+]
+
+/** The command of the typed topic that means what the typed verb means elsewhere. */
+function synonymOf([topic, verb = '']: readonly string[], names: readonly string[]): string | undefined {
+  const [, meant] = SYNONYMS.find(([typed]) => typed.split(' ').includes(verb)) ?? []
+  const found = meant?.split(' ').find((each) => names.includes(`${topic}:${each}`))
+  return found && `${topic} ${found}`
+}
+
 /**
  * The commands or topics most similar to the typed words, at most three, best first; empty if none
  * is similar.
  */
 export function nearest(typed: readonly string[], names: readonly string[]): string[] {
+  // The most similar spelling may mean the opposite: `stop` is only three letters away from `up`.
+  const synonym = synonymOf(typed, names)
+  if (synonym !== undefined) return [synonym]
   const [first = ''] = typed
   const scored = names.map((name) => {
     const words = name.split(':')
     // The topic may be missing: `up` is `cluster up`, and that is more likely than any misspelling.
     if (words.length > 1 && words.at(-1) === first) return { name: words.join(' '), off: 0.5, length: first.length }
-    const start = typed.slice(0, words.length).join(' ')
-    return { name: words.join(' '), off: distance(start, words.join(' ')), length: start.length }
+    // A correct topic does not make the word after it any more similar.
+    const from = words.length > 1 && words[0] === first ? 1 : 0
+    const start = typed.slice(from, words.length).join(' ')
+    return { name: words.join(' '), off: distance(start, words.slice(from).join(' ')), length: start.length }
   })
   // If the typed topic exists, the word after it is wrong.
-  const near = scored.filter(({ off, length }) => off > 0 && off <= Math.max(1, Math.floor(length / 3)))
+  const near = scored.filter(({ off, length }) => off > 0 && off <= Math.max(1, Math.ceil(length / 3)))
   const best = Math.min(...near.map(({ off }) => off))
   const nearNames = near.filter(({ off }) => off === best).map(({ name }) => name)
   return [...new Set(nearNames)].sort().slice(0, 3)

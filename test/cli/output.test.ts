@@ -79,6 +79,17 @@ test('steps run in order, disabled steps are skipped, and an error ends the run 
   assert.equal(done, ['a', 'c'])
 })
 
+test('a verb of another tool leads to the command with the same meaning', () => {
+  const names = ['cluster:up', 'cluster:down', 'cluster:rm', 'cluster:list', 'keys:gen', 'access:remove', 'cluster']
+  const typed = ['cluster stop', 'cluster delete', 'cluster start', 'cluster create', 'keys create', 'access rm']
+  assert.equal(
+    typed.flatMap((words) => nearest(words.split(' '), names)),
+    ['cluster down', 'cluster rm', 'cluster up', 'cluster up', 'keys gen', 'access remove'],
+  )
+  assert.equal(nearest(['cluster', 'drop'], names), [])
+  assert.equal(nearest(['cluster', 'lsit'], names), ['cluster list'])
+})
+
 test('the closest commands are suggested, but not topics that were typed correctly', () => {
   const names = ['tx:submit', 'tx:show', 'tx', 'cluster:up', 'cluster', 'verify:sig', 'keys:show']
   assert.equal(nearest(['tx', 'sbmit'], names), ['tx submit'])
