@@ -4,7 +4,7 @@ import { MusigError, unreachable } from '../../lib/base/errors.js'
 import { excerpt } from '../../lib/base/normalize-user-input.js'
 import { durationText, readDurationSeconds, timeText } from '../../lib/base/time.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { signerOrNameArg, signerOrNameFlag } from '../../lib/cli/parse-node-names.js'
+import { signerOrNameArg, signersOrNameFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { type IgnoreResult, ignoreSigner, type OrderOutcome } from '../../lib/cluster/ignore-signer.js'
 import { MAX_IGNORE_SECONDS } from '../../lib/contract/backstop.js'
@@ -34,8 +34,9 @@ export default class ClusterIgnore extends MusigCommand {
       exclusive: ['lift'],
     }),
     lift: Flags.boolean({ description: 'End the order now.' }),
-    at: signerOrNameFlag({
-      description: 'The number or name of your own signer. Repeat it for several. The default is all other signers.',
+    at: signersOrNameFlag({
+      description:
+        'The number or name of your own signer. For several, repeat the flag or give a range, as in 0-2. The default is all other signers.',
       helpValue: 'SIGNER',
       multiple: true,
       multipleNonGreedy: true,
@@ -55,7 +56,7 @@ export default class ClusterIgnore extends MusigCommand {
       cluster: flags.cluster,
       signer: args.signer,
       seconds: flags.lift ? 0 : readSeconds(flags.for ?? DEFAULT_DURATION),
-      at: flags.at,
+      at: flags.at?.flat(),
       tokenFile: flags['token-file'],
     })
     for (const outcome of result.outcomes)

@@ -8,13 +8,13 @@ export default class ClusterKill extends MusigCommand {
   static override summary = 'Kill the processes of signers or peers (SIGKILL), as a crash would.'
   static override description =
     'A signer that shares a process is first moved to its own process, so that no other signer is killed.'
-  static override examples = ['<%= config.bin %> cluster kill 3', '<%= config.bin %> cluster kill 2 3 peer:0']
+  static override examples = ['<%= config.bin %> cluster kill 3', '<%= config.bin %> cluster kill 2-4 peer:0']
   static override strict = false
   static override args = {
     members: Args.string({
       ignoreStdin: true,
       description:
-        'The nodes to act on. Name a signer by its number, such as 3, and a peer (a non-voting node) as in peer:0.',
+        'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
       required: true,
     }),
   }

@@ -9,13 +9,13 @@ export default class ClusterPause extends MusigCommand {
     'Pause the processes of signers or peers (SIGSTOP): they stop responding, but their connections stay open.'
   static override description =
     'Continue them with “cluster resume”. The commands down, rm and restart also work on paused nodes. A signer that shares a process is first moved to its own process.'
-  static override examples = ['<%= config.bin %> cluster pause 3', '<%= config.bin %> cluster pause 2 3 peer:0']
+  static override examples = ['<%= config.bin %> cluster pause 3', '<%= config.bin %> cluster pause 2-4 peer:0']
   static override strict = false
   static override args = {
     members: Args.string({
       ignoreStdin: true,
       description:
-        'The nodes to act on. Name a signer by its number, such as 3, and a peer (a non-voting node) as in peer:0.',
+        'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
       required: true,
     }),
   }

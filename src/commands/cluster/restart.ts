@@ -17,7 +17,7 @@ export default class ClusterRestart extends MusigCommand {
     'A signer is ready when it is connected to a quorum of voting signers and has caught up with them. A peer is ready when it has caught up with the signers.'
   static override examples = [
     '<%= config.bin %> cluster restart 3',
-    '<%= config.bin %> cluster restart 2 3 peer:0',
+    '<%= config.bin %> cluster restart 2-4 peer:0',
     '<%= config.bin %> cluster restart 3 --byzantine equivocate',
   ]
   static override strict = false
@@ -25,7 +25,7 @@ export default class ClusterRestart extends MusigCommand {
     members: Args.string({
       ignoreStdin: true,
       description:
-        'The nodes to act on. Name a signer by its number, such as 3, and a peer (a non-voting node) as in peer:0.',
+        'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
       required: true,
     }),
   }

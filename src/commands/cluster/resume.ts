@@ -6,13 +6,13 @@ import { type PauseResult, resumeNodes } from '../../lib/cluster/local/kill-paus
 
 export default class ClusterResume extends MusigCommand {
   static override summary = 'Resume paused signers or peers (SIGCONT).'
-  static override examples = ['<%= config.bin %> cluster resume 3', '<%= config.bin %> cluster resume 2 3']
+  static override examples = ['<%= config.bin %> cluster resume 3', '<%= config.bin %> cluster resume 2-4']
   static override strict = false
   static override args = {
     members: Args.string({
       ignoreStdin: true,
       description:
-        'The nodes to act on. Name a signer by its number, such as 3, and a peer (a non-voting node) as in peer:0.',
+        'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
       required: true,
     }),
   }

@@ -5,18 +5,15 @@ import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../base/errors.js'
 import { excerpt, trimPasted } from '../base/normalize-user-input.js'
 
+/** No cluster has more nodes, and a mistyped range must not fill the memory. */
+const MAX_RANGE = 10_000
+const RANGE = /^(peer:)?(\d{1,9})[-–](\d{1,9})$/
+
 /** A signer or peer, by its index. */
 export type NodeRef = number | { peer: number }
 
-/** Signers in one flag: `0,3,5`. */
-export const signersFlag = Flags.custom<number[]>({
-  parse: async (typed) => {
-    const nodes = parseNodes([typed])
-    return nodes.map((node) =>
-      typeof node === 'number' ? node : throwInvalid(`peer:${node.peer}`, 'signer index', '0,3,5'),
-    )
-  },
-})
+/** Signers in one flag: `0,3-5`. */
+export const signersFlag = Flags.custom<number[]>({ parse: async (typed) => parseSigners(typed) })
 
 /** A signer or peer in a flag or argument: `3`, `peer:0`. */
 export const nodeFlag = Flags.custom<NodeRef>({ parse: async (typed) => parseNode(typed) })
@@ -27,11 +24,21 @@ export const signerArg = Args.custom<number>({ parse: async (typed) => parseSign
 
 /** Like `signerArg`, but text that looks like neither a number nor a peer is a signer's name. */
 export const signerOrNameArg = Args.custom<number | string>({ parse: async (typed) => parseSignerOrName(typed) })
-export const signerOrNameFlag = Flags.custom<number | string>({ parse: async (typed) => parseSignerOrName(typed) })
+
+/** Like `signerOrNameArg`, but also takes several numbers, as in `0,3-5`. */
+export const signersOrNameFlag = Flags.custom<(number | string)[]>({
+  parse: async (typed) => (/^\d+[-–,][-–,\d]+$/.test(typed) ? parseSigners(typed) : [parseSignerOrName(typed)]),
+})
 
 function parseSignerOrName(typed: string): number | string {
   const text = trimPasted(typed, '-')
   return /^(peer:|signer )?[-+.,\d]*$/i.test(text) ? parseSigner(typed) : text
+}
+
+function parseSigners(typed: string): number[] {
+  return parseNodes([typed]).map((node) =>
+    typeof node === 'number' ? node : throwInvalid(`peer:${node.peer}`, 'signer index', '0,3-5'),
+  )
 }
 
 function parseSigner(typed: string): number {
@@ -40,12 +47,24 @@ function parseSigner(typed: string): number {
 }
 
 /**
- * Parses nodes given as separate arguments or with commas, and removes duplicates. Throws
- * `BAD_INPUT` for an invalid name.
+ * Parses nodes and ranges of nodes, given as separate arguments or with commas, and removes
+ * duplicates. Throws `BAD_INPUT` for an invalid name or range.
  */
 export function parseNodes(typed: readonly unknown[]): NodeRef[] {
   const words = typed.flatMap((word) => String(word).split(/,(?=.)/))
-  return [...new Map(words.map(parseNode).map((node) => [nameOf(node), node])).values()]
+  return [...new Map(words.flatMap(parseRange).map((node) => [nameOf(node), node])).values()]
+}
+
+/** Parses `3`, `0-4` or `peer:0-1`. Views print a range with a dash, so that is accepted too. */
+function parseRange(typed: string): NodeRef[] {
+  const [, peer = '', low, high] = RANGE.exec(trimPasted(typed, '-')) ?? []
+  if (low === undefined) return [parseNode(typed)]
+  const [first, last] = [Number(low), Number(high)]
+  if (first > last)
+    throw new MusigError('BAD_INPUT', `“${excerpt(typed)}” runs backwards; write ${peer}${last}-${first}`)
+  if (last - first >= MAX_RANGE)
+    throw new MusigError('BAD_INPUT', `“${excerpt(typed)}” is too long a range; it may name up to ${MAX_RANGE} nodes`)
+  return Array.from({ length: last - first + 1 }, (_, i) => (peer ? { peer: first + i } : first + i))
 }
 
 /** Returns a node's name, such as `signer 3` or `peer 0`. */
