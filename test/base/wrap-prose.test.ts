@@ -25,7 +25,7 @@ test('an id and a path with spaces stay whole', () => {
 })
 
 test('a suggested command has a line of its own, however long it is, and no punctuation', () => {
-  const up = `musig cluster down && musig cluster up --home '/a, b; it'\\''s the. c' --cluster a`
+  const up = `musig cluster down --cluster a && musig cluster up --home '/a, b; it'\\''s the. c' --cluster a`
   assert.equal(wrapProse(`Error: it is down; start it with: ${up}`, 40), [
     'Error: it is down; start it with:',
     `  ${up}`,

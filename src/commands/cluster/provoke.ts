@@ -12,7 +12,8 @@ import {
 } from '../../lib/bench/provoke-byzantine-signers.js'
 import { PROVABLE_STRATEGIES } from '../../lib/byzantine/when-attacks-leave-evidence.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
+import { checkPayloadAfterKeys } from '../../lib/cli/key-taken-as-payload.js'
+import { ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { count } from '../../lib/inspect/drawing/terminal-formatting.js'
 import { plainDraft } from '../../lib/machines/transaction-file-parser.js'
 
@@ -55,6 +56,8 @@ export default class ClusterProvoke extends MusigCommand {
       throw new MusigError('BAD_INPUT', 'give both a payload and --deps, or neither for the built-in transactions')
     const draft = deps && plainDraft(deps, utf8(args.payload ?? ''))
     const home = this.home(flags)
+    const folder = new ClusterFolder(home, cluster)
+    checkPayloadAfterKeys(this.argv, args.payload, () => folder.manifest(folder.read()).machine)
     const result = await this.interruptible(async (signal) => {
       let provoked: Provocation | undefined
       const run = async (report: (detail: string) => void): Promise<void> => {

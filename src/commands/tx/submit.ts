@@ -4,6 +4,7 @@ import { Args, Flags } from '@oclif/core'
 import { utf8 } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
+import { checkPayloadAfterKeys } from '../../lib/cli/key-taken-as-payload.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { readInput } from '../../lib/cli/read-input.js'
 import { staleStateWarning } from '../../lib/cli/stale-state-warning.js'
@@ -47,9 +48,9 @@ While nothing else writes, the result is that of applying the rows one by one in
 
 --rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved unsigned. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains. The first 100,000 transactions are checked before any is sent; a later one that is malformed stops the import.`
   static override examples = [
-    `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":100}' --deps acct:alice`,
-    `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps auto`,
     '<%= config.bin %> tx submit --deps acct:alice   # an empty transaction',
+    `<%= config.bin %> tx submit '{"op":"open","account":"bob","amount":9}' --deps auto`,
+    `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps acct:alice,acct:bob`,
     '<%= config.bin %> tx submit hello --deps greetings --cluster log   # after cluster up --machine append --cluster log',
     '<%= config.bin %> tx submit --payload order.json --deps stock:17 --as shop --json',
     'echo hello | <%= config.bin %> tx submit --payload - --wait none',
@@ -61,7 +62,7 @@ While nothing else writes, the result is that of applying the rows one by one in
   static override flags = {
     deps: Flags.string({
       description:
-        'Dependency keys, or “auto” to let a signer find them. Write auto,auto for a single key that is named auto.',
+        'Dependency keys, separated by commas, or “auto” to let a signer find them. Write auto,auto for a single key that is named auto.',
       multiple: true,
       multipleNonGreedy: true,
       delimiter: ',',
@@ -92,7 +93,9 @@ While nothing else writes, the result is that of applying the rows one by one in
     if (sources.length > 1) throw new MusigError('BAD_INPUT', 'give one of: a payload, --payload FILE, --batch FILE')
     const folder = new ClusterFolder(sending.home, sending.cluster)
     const first = () => exampleSubmitCommand(folder)
-    const acceptsEmpty = () => hasEmptyTransactions(parseMachineName(folder.manifest(folder.read()).machine))
+    const machine = () => folder.manifest(folder.read()).machine
+    const acceptsEmpty = () => hasEmptyTransactions(parseMachineName(machine()))
+    checkPayloadAfterKeys(this.argv, args.payload, machine)
     if (sources.length === 0 && !(flags.deps && acceptsEmpty()))
       throw new MusigError(
         'BAD_INPUT',

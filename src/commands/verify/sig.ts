@@ -3,11 +3,11 @@
  * Lists the signers, and identifies the faulty signers where possible.
  */
 
-import { fstatSync } from 'node:fs'
+import { existsSync, fstatSync } from 'node:fs'
 import { Flags } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
-import { idPrefix } from '../../lib/base/normalize-user-input.js'
+import { bareHex, idPrefix } from '../../lib/base/normalize-user-input.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput, readTextInput } from '../../lib/cli/read-input.js'
@@ -43,13 +43,15 @@ export default class VerifySig extends MusigCommand {
     'Without arguments, verifies the aggregate signature of the latest transaction of the running cluster. Otherwise, give the public keys, messages and signature as flags, or give a file (- for stdin) with a JSON document {publicKeys, messages, signature, signatures?}, a list of such documents, or JSON lines. A message is text, or hex bytes if it begins with 0x; give one message for all keys or one for each key. If verification fails and each signer’s own signature is given (--share, signatures), the faulty signers are listed. The file may also be a certificate (tx show --certificate), and --tx fetches a certificate; both are verified against --manifest, or else against the cluster’s manifest. A multi-signature is secure only if every key has a proof of possession, which --manifest verifies.'
   static override examples = [
     '<%= config.bin %> verify sig',
+    '<%= config.bin %> verify sig 3f2a91',
     '<%= config.bin %> verify sig --pubkey 0xb301803f8b… --message hello --signature 0x8f1c…',
     '<%= config.bin %> verify sig --pubkey PK1 --pubkey PK2 --message 0xdead --message 0xbeef --signature SUM',
     '<%= config.bin %> verify sig signature.json --manifest manifest.json --json',
     'cat signatures.jsonl | <%= config.bin %> verify sig -',
-    '<%= config.bin %> verify sig --tx 3f2a91',
   ]
-  static override args = { file: fileArg({ description: 'A file with JSON or JSON lines, - for stdin.' }) }
+  static override args = {
+    file: fileArg({ description: 'The id of a transaction, or a file with JSON or JSON lines, - for stdin.' }),
+  }
   static override flags = {
     pubkey: Flags.string({
       description: 'A signer’s public key in hex. Repeat the flag for each signer.',
@@ -87,15 +89,16 @@ export default class VerifySig extends MusigCommand {
 
   async run(): Promise<object> {
     const { args, flags } = await this.parse(VerifySig)
-    const { pubkey, message, signature, share, tx } = flags
-    const hasSignature = [args.file, pubkey, message, signature, share].some((other) => other !== undefined)
+    const { pubkey, message, signature, share } = flags
+    const isId = flags.tx === undefined && args.file !== undefined && isTransactionId(args.file)
+    const [tx, file] = isId ? [args.file, undefined] : [flags.tx, args.file]
+    const hasSignature = [file, pubkey, message, signature, share].some((other) => other !== undefined)
     if (tx !== undefined && hasSignature)
       throw new MusigError('BAD_INPUT', 'give either --tx, a file, or --pubkey, --message and --signature')
     const location = { home: this.home(flags), cluster: flags.cluster }
     if (tx !== undefined) return this.certificate(await fetchCertificate(tx, location), flags.manifest, location)
     if (!hasSignature) return this.latest(flags.manifest, location)
-    const documents =
-      args.file === undefined ? undefined : await documentsOf(args.file, [pubkey, message, signature, share])
+    const documents = file === undefined ? undefined : await documentsOf(file, [pubkey, message, signature, share])
     const [document] = documents?.documents ?? []
     if (documents?.single && isCertificateFile(document))
       return this.certificate(readCertificateFile(document, documents.what), flags.manifest, location)
@@ -208,6 +211,11 @@ async function findLatest(location: ClusterLocation): Promise<string> {
   throw nothingToVerify(
     `the cluster “${location.cluster}” lists no executed transaction; submit one with: ${exampleSubmitCommand(folder)}`,
   )
+}
+
+/** Whether an argument is an id or its prefix. A file with such a name comes first. */
+function isTransactionId(typed: string): boolean {
+  return /^[0-9a-f]{6,}$/.test(bareHex(typed)) && !typed.includes('/') && !existsSync(typed)
 }
 
 /** Whether a file or a shell pipe is connected to standard input. */

@@ -57,8 +57,8 @@ function endOfCommand(words: readonly string[], start: number): number {
   for (let end = start + 1; end < words.length; end++) {
     const [last = '', next = ''] = words.slice(end - 1, end + 1)
     if (CLAUSE_END.test(last) || /[”)]$/.test(last)) return end
-    // A cluster or a key may have any name, so the last word after a flag is its value.
-    const isValue = last.startsWith('--') && end === words.length - 1
+    // A cluster or a key may have any name, so a word after a flag is its value unless prose follows.
+    const isValue = last.startsWith('--') && next !== '·' && /^(?:--|&&|·|$)/.test(words[end + 1] ?? '')
     if (PROSE_WORD.test(next) && !isValue) return end
   }
   return words.length

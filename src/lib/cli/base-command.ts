@@ -164,8 +164,13 @@ export abstract class MusigCommand extends Command {
    * unusable.
    */
   protected home(flags: { home?: string | undefined }): string {
+    return privateFolder(this.homePath(flags))
+  }
+
+  /** Returns the path of the state folder, for a command that also works without that folder. */
+  protected homePath(flags: { home?: string | undefined }): string {
     rememberHome(flags.home === pathOf(process.env['MUSIG_HOME'] ?? '') ? undefined : flags.home)
-    return privateFolder(homePath(flags.home, this.config.dataDir))
+    return homePath(flags.home, this.config.dataDir)
   }
 
   /** Prints a table, except with `--json`. */
@@ -266,7 +271,7 @@ export abstract class MusigCommand extends Command {
 
   protected override async catch(thrown: Error): Promise<void> {
     if (thrown instanceof Errors.ExitError) throw thrown
-    const error = this.wrongDash(thrown) ?? this.unknownFlag(thrown) ?? thrown
+    const error = this.wrongDash(thrown) ?? this.keysWithSpaces(thrown) ?? this.unknownFlag(thrown) ?? thrown
     const failure = failureOf(error)
     if (this.jsonEnabled()) this.logJson(this.toErrorJson(error))
     else printNote(`Error: ${failure.message}`)
@@ -283,6 +288,17 @@ export abstract class MusigCommand extends Command {
     if (!(error instanceof Errors.CLIError) || !error.message.startsWith('Unexpected argument')) return undefined
     const problem = dashIn(this.argv)
     return problem === undefined ? undefined : new MusigError('BAD_INPUT', problem, { cause: error })
+  }
+
+  /** Returns a clearer error if a rejected argument is one of several words after `--deps`. */
+  private keysWithSpaces(error: Error): MusigError | undefined {
+    if (!(error instanceof Errors.CLIError) || !error.message.startsWith('Unexpected argument')) return undefined
+    const words = this.flagWords()
+    const at = words.indexOf('--deps')
+    const following = words.slice(at + 1, at + 3)
+    if (at < 0 || following.length < 2 || following.some((word) => /^[-{]/.test(word))) return undefined
+    const message = `${error.message.split('\n')[0]}; separate the keys of --deps with commas and no spaces`
+    return new MusigError('BAD_INPUT', message, { cause: error })
   }
 
   /**

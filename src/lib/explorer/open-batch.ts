@@ -31,6 +31,16 @@ export interface OpenBatch {
   signers: SignerFindings
 }
 
+/** The id that a view shows if none is given. Throws `BAD_INPUT` if there is no transaction. */
+export async function defaultId(connection: ClusterConnection): Promise<string> {
+  const id = await latestTransaction(connection)
+  if (id !== undefined) return id
+  throw new MusigError(
+    'BAD_INPUT',
+    `no id was given, and the cluster “${connection.folder.name}” lists no executed transaction; submit one with: ${exampleSubmitCommand(connection.folder)}`,
+  )
+}
+
 /** Runs `work` on a batch. Throws `NOT_FOUND` if the batch is unknown or pruned. */
 export function withBatch<T>(
   { id: typed, from, draw, ...location }: BatchRequest,
@@ -38,12 +48,7 @@ export function withBatch<T>(
 ): Promise<T> {
   const given = typed === undefined ? undefined : idPrefix(typed, 'batch or transaction')
   return withCluster(location, async (connection) => {
-    const id = given ?? (await latestTransaction(connection))
-    if (id === undefined)
-      throw new MusigError(
-        'BAD_INPUT',
-        `no id was given, and the cluster “${location.cluster}” lists no executed transaction; submit one with: ${exampleSubmitCommand(connection.folder)}`,
-      )
+    const id = given ?? (await defaultId(connection))
     const source = await new ClusterInspector(location, connection, loadCrypto()).source(from)
     try {
       const batch = await source.describe(id)
