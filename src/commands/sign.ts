@@ -61,7 +61,9 @@ export default class Sign extends MusigCommand {
         'the message has 32 bytes: if it is the digest of a protocol statement, this signature counts as the signer’s signature on that statement',
       )
     const crypto = loadCrypto()
-    const key = await ring.open(stored, crypto, (locked) => readPassphrase(flags['passphrase-file'], locked))
+    const key = await ring.open(stored, crypto, (locked) =>
+      readPassphrase(flags['passphrase-file'], locked, this.homePath(flags)),
+    )
     const signature = toHex(crypto.bls.sign(key.secretKey, message))
     if (!this.jsonEnabled()) this.log(signature)
     return { key: stored.name, publicKeys: [toHex(key.publicKey)], messages: [`0x${toHex(message)}`], signature }

@@ -74,7 +74,7 @@ else {
 
   test('a passphrase file that others can access is rejected', async () => {
     await rejects(
-      readPassphrase(file('loose', 'secret', 0o644), KEY),
+      readPassphrase(file('loose', 'secret', 0o644), KEY, folder),
       'BAD_INPUT',
       /open to others \(mode 644\): run chmod 600 /,
     )
@@ -83,14 +83,22 @@ else {
 
 test('the passphrase is the first line of its file', async () => {
   assert.is(await readNewPassphrase(file('pass', 'two words \r\nmore\n'), 'a key'), 'two words ')
-  assert.is(((await readPassphrase(file('pass', 'two words \r\nmore\n'), KEY)) as FilePassphrase).text, 'two words ')
+  assert.is(
+    ((await readPassphrase(file('pass', 'two words \r\nmore\n'), KEY, folder)) as FilePassphrase).text,
+    'two words ',
+  )
   await rejects(readNewPassphrase(file('empty', '\n'), 'a key'), 'BAD_INPUT', /is empty/)
-  await rejects(readPassphrase(join(folder, 'none'), KEY), 'NOT_FOUND', /no such passphrase file/)
+  await rejects(readPassphrase(join(folder, 'none'), KEY, folder), 'NOT_FOUND', /no such passphrase file/)
 })
 
 test('without a passphrase file and without a terminal the error says what to give', async () => {
   if (process.stdin.isTTY) skipped(1, 'stdin is a terminal')
-  else await rejects(readPassphrase(undefined, KEY), 'BAD_INPUT', /give --passphrase-file or set MUSIG_PASSPHRASE_FILE/)
+  else
+    await rejects(
+      readPassphrase(undefined, KEY, folder),
+      'BAD_INPUT',
+      /give --passphrase-file or set MUSIG_PASSPHRASE_FILE/,
+    )
 })
 
 test('input files are read as bytes or JSON, and an unreadable file causes a one-line error', async () => {

@@ -222,7 +222,7 @@ test('gen: invalid options leave no files behind', async () => {
     [['keys', 'gen', '--name', '../up', '--insecure'], 2, 'BAD_INPUT', /not a valid key name/],
     [['keys', 'gen', '-n', '0', '--insecure'], 2, 'BAD_INPUT', /0/],
     [['keys', 'gen', '--kind', 'peer'], 2, 'BAD_INPUT', /peer/],
-    [['keys', 'gen'], 2, 'BAD_INPUT', /passphrase is needed and there is no terminal/],
+    [['keys', 'gen', '--out', bench.home], 2, 'BAD_INPUT', /would be stored with the keys/],
     [['keys', 'gen', '--passphrase-file', bench.file('short', 'short\n')], 2, 'BAD_INPUT', /too short/],
     [['keys', 'gen', '--passphrase-file', bench.file('open', PASSPHRASE, 0o644)], 2, 'BAD_INPUT', /chmod 600/],
   )

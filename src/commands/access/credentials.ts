@@ -33,7 +33,9 @@ export default class AccessCredentials extends MusigCommand {
     const user =
       flags.as === undefined
         ? undefined
-        : await namedClientKey(this.home(flags), flags.as, (key) => readPassphrase(flags['passphrase-file'], key))
+        : await namedClientKey(this.home(flags), flags.as, (key) =>
+            readPassphrase(flags['passphrase-file'], key, this.home(flags)),
+          )
     const signers = await writeCredentials(folder, flags['token-file'], flags.out, user?.secretKey)
     this.table(
       ['signer', 'name', 'address', 'credential'],

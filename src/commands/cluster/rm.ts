@@ -1,6 +1,8 @@
 /** `musig cluster rm`: stops a cluster and removes all its data. */
+import { existsSync } from 'node:fs'
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { describeProcess } from '../../lib/cluster/local/process-control.js'
 import { previewRemoval, stopCluster } from '../../lib/cluster/local/stop-cluster.js'
 
@@ -29,6 +31,8 @@ export default class ClusterRm extends MusigCommand {
     const { folder, running, entries } = await previewRemoval(home, flags.cluster)
     for (const { pid, name } of running) this.log(`would stop process ${pid} (${describeProcess(name)})`)
     for (const entry of entries) this.log(`would remove ${folder}/${entry}`)
+    const { passphraseFile } = new ClusterFolder(home, flags.cluster)
+    if (existsSync(passphraseFile)) this.log(`would remove ${passphraseFile}`)
     return {
       cluster: flags.cluster,
       folder,

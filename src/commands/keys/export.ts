@@ -46,8 +46,8 @@ export default class KeysExport extends MusigCommand {
     const file = flags['passphrase-file']
     const text =
       insecure || flags.keystore
-        ? keyFileText(await this.keyFile(ring, key, insecure, file))
-        : await this.publicText(ring, key, file)
+        ? keyFileText(await this.keyFile(ring, key, insecure, file, this.homePath(flags)))
+        : await this.publicText(ring, key, file, this.homePath(flags))
     if (flags.out !== undefined) {
       await writePrivateFile(flags.out, text)
       if (insecure) this.warn('the file is not encrypted: anyone who can read it can sign with the key')
@@ -61,20 +61,26 @@ export default class KeysExport extends MusigCommand {
     return document
   }
 
-  private async keyFile(ring: Keyring, key: StoredKey, insecure: boolean, file: string | undefined): Promise<KeyFile> {
+  private async keyFile(
+    ring: Keyring,
+    key: StoredKey,
+    insecure: boolean,
+    file: string | undefined,
+    home: string,
+  ): Promise<KeyFile> {
     if (insecure === key.insecure) return key.file
-    const open = await ring.open(key, loadCrypto(), (locked) => readPassphrase(file, locked))
+    const open = await ring.open(key, loadCrypto(), (locked) => readPassphrase(file, locked, home))
     if (insecure) return insecureKey(open)
     return encryptKey(open, await readNewPassphrase(file, `New passphrase for the keystore of ${key.name}`), {
       description: `musig ${key.kind} ${key.name}`,
     })
   }
 
-  private async publicText(ring: Keyring, key: StoredKey, file: string | undefined): Promise<string> {
+  private async publicText(ring: Keyring, key: StoredKey, file: string | undefined, home: string): Promise<string> {
     const crypto = loadCrypto()
     const publicFile =
       (await ring.readPublicFile(key)) ??
-      publicKeyFile(crypto, await ring.open(key, crypto, (locked) => readPassphrase(file, locked)), key.name)
+      publicKeyFile(crypto, await ring.open(key, crypto, (locked) => readPassphrase(file, locked, home)), key.name)
     return JSON.stringify(publicKeyJson(publicFile), null, 2)
   }
 }

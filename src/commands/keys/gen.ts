@@ -2,22 +2,29 @@
  * `musig keys gen`: generates keys, encrypted by default, with proofs of possession for signers.
  */
 import { randomBytes } from 'node:crypto'
+import { existsSync, statSync } from 'node:fs'
 import { unlink } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { Flags } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
-import { MusigError } from '../../lib/base/errors.js'
-import { homeFlagSuffix } from '../../lib/base/home-flag-for-suggested-commands.js'
+import { MusigError, shellWord } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { passphraseFlag, regionFlag } from '../../lib/cli/keyring-flag.js'
-import { promptForSecret, readNewPassphrase } from '../../lib/cli/passphrase-prompt.js'
+import { canPrompt, promptForSecret, readNewPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
 import { readTextInput } from '../../lib/cli/read-input.js'
+import { privateFolder } from '../../lib/cli/user-data-folder.js'
 import { ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { encryptKeys, type KeyToEncrypt } from '../../lib/node/keys/encrypt-keys.js'
+import {
+  describedWith,
+  generatedPassphraseOf,
+  generatePassphrase,
+  passphrasePath,
+} from '../../lib/node/keys/generated-passphrases.js'
 import {
   derivePath,
   mnemonicSeed,
@@ -27,17 +34,19 @@ import {
 } from '../../lib/node/keys/key-derivation.js'
 import { Keyring, type PublicKeyFile, publicKeyFields, publicKeyFile } from '../../lib/node/keys/keyring.js'
 import { insecureKey, type KeyFile, type KeyKind, openSecret } from '../../lib/node/keys/keystore.js'
+import { isInside } from '../../lib/system/is-inside.js'
 import { readPrivateFile, writePrivateFile } from '../../lib/system/private-files.js'
 
 export default class KeysGen extends MusigCommand {
   static override summary = 'Generate keys: BLS keys for signers, ed25519 keys for clients.'
   static override description =
-    'A signer’s key is stored as an EIP-2335 keystore, encrypted with a passphrase. The key that authenticates the signer’s links is derived from it. NAME.pub.json, in the same folder, holds the public data: the public key, the proof of possession and the signed link key. Secrets are never printed.'
+    'A signer’s key is stored as an EIP-2335 keystore, encrypted with a passphrase. Without a terminal or --passphrase-file, the passphrase is a random one, which is stored in the folder “passphrases” under --home, where later commands find it. The key that authenticates the signer’s links is derived from it. NAME.pub.json, in the same folder, holds the public data: the public key, the proof of possession and the signed link key. Secrets are never printed.'
   static override examples = [
+    '<%= config.bin %> keys gen',
     '<%= config.bin %> keys gen --name alice',
+    '<%= config.bin %> keys gen --name bank --kind client',
     '<%= config.bin %> keys gen -n 4 --passphrase-file pass.txt --json',
     '<%= config.bin %> keys gen -n 4 --new-mnemonic words.txt',
-    '<%= config.bin %> keys gen --name bank --kind client',
     '<%= config.bin %> keys gen -n 31 --insecure --out ./throw-away',
   ]
   static override flags = {
@@ -96,20 +105,23 @@ export default class KeysGen extends MusigCommand {
       )
     const ring = new Keyring(flags.out ?? join(this.home(flags), 'keys'))
     const names = await ring.newNames(flags.count, flags.name, kind)
-    const prompt = `Passphrase for ${names.length === 1 ? `the new key ${names[0]}` : `all ${names.length} new keys`}`
-    const passphrase = flags.insecure
-      ? undefined
-      : await readNewPassphrase(flags['passphrase-file'], prompt, ', or --insecure for an unencrypted test key')
-    const seed = fromMnemonic ? await this.seed(flags) : undefined
+    const home = this.homePath(flags)
+    const protection = flags.insecure ? undefined : await protectionOf(ring, names, flags['passphrase-file'], home)
+    // These secrets are removed again if their keys are not stored.
+    const newFiles = protection?.generated?.isNew ? [protection.generated.path] : []
     try {
-      const made = await this.make(ring, names, kind, seed, passphrase, flags)
-      if (flags.out === undefined && !this.jsonEnabled())
-        this.log(`Next: ${nextStep(kind, names[0] ?? '', this.home(flags))}`)
-      return made
-    } catch (error) {
-      // Remove the new mnemonic, because its keys were not stored.
-      if (flags['new-mnemonic'] !== undefined) await unlink(flags['new-mnemonic']).catch(() => undefined)
-      throw error
+      const seed = fromMnemonic ? await this.seed(flags) : undefined
+      if (flags['new-mnemonic'] !== undefined) newFiles.push(flags['new-mnemonic'])
+      const publicFiles = await this.make(ring, names, kind, seed, protection, flags)
+      newFiles.length = 0
+      const result = this.show(ring, publicFiles, protection)
+      const [name = ''] = names
+      if (kind === 'signer') for (const line of signerAdvice(ring, name, flags['passphrase-file'], home)) this.log(line)
+      else if (flags.out === undefined && !this.jsonEnabled())
+        for (const line of clientAdvice(ring, name, home)) this.log(line)
+      return result
+    } finally {
+      for (const path of newFiles) await unlink(path).catch(() => undefined)
     }
   }
 
@@ -118,9 +130,10 @@ export default class KeysGen extends MusigCommand {
     names: readonly string[],
     kind: KeyKind,
     seed: Uint8Array | undefined,
-    passphrase: string | undefined,
+    protection: Protection | undefined,
     { index, region }: { index: number; region: string },
-  ): Promise<object> {
+  ): Promise<PublicKeyFile[]> {
+    const passphraseName = protection?.generated && basename(protection.generated.path)
     const crypto = loadCrypto()
     const made = names.map((name, i) => {
       const path = seed ? signerPath(index + i) : ''
@@ -130,21 +143,16 @@ export default class KeysGen extends MusigCommand {
           ? randomSecretKey()
           : Uint8Array.from(randomBytes(32))
       const key = openSecret(kind, secret, crypto)
-      return { key, path, description: `musig ${kind} ${name}`, half: publicKeyFile(crypto, key, name, region) }
+      const description = describedWith(`musig ${kind} ${name}`, passphraseName)
+      return { key, path, description, half: publicKeyFile(crypto, key, name, region) }
     })
-    const files =
-      passphrase === undefined ? made.map(({ key }) => insecureKey(key)) : await this.encrypt(made, passphrase)
+    const files = protection ? await this.encrypt(made, protection.passphrase) : made.map(({ key }) => insecureKey(key))
     await ring.add(made.map(({ half: publicFile }, i) => ({ half: publicFile, file: files[i] as KeyFile })))
-    const insecure = passphrase === undefined
-    if (insecure)
+    if (!protection)
       this.warn(
         `${names.length === 1 ? 'this key is' : 'these keys are'} not encrypted: anyone who can read the file can act as the ${kind}`,
       )
-    return this.show(
-      ring,
-      made.map(({ half: publicFile }) => publicFile),
-      insecure,
-    )
+    return made.map(({ half: publicFile }) => publicFile)
   }
 
   private async seed(flags: {
@@ -184,33 +192,77 @@ export default class KeysGen extends MusigCommand {
     return files
   }
 
-  private show(ring: Keyring, publicFiles: readonly PublicKeyFile[], insecure: boolean): object {
+  private show(ring: Keyring, publicFiles: readonly PublicKeyFile[], protection: Protection | undefined): object {
     this.table(
       ['name', 'kind', 'public key'],
       publicFiles.map((publicFile) => [publicFile.name, publicFile.kind, toHex(publicFile.publicKey)]),
+      { cut: ['public key'] },
     )
-    if (!this.jsonEnabled()) this.log(`in ${ring.folder}`)
+    this.log(`in ${ring.folder}`)
+    const passphraseFile = protection?.generated?.path
+    if (passphraseFile !== undefined)
+      this.note(
+        `There is no terminal to ask for a passphrase, so a random one encrypts the ${publicFiles.length === 1 ? 'key' : 'keys'}. Commands find it by themselves. Back it up apart from the keys: ${passphraseFile}`,
+      )
     return {
       keys: publicFiles.map((publicFile) => ({
         ...publicKeyFields(publicFile),
         file: ring.secretPath(publicFile.name),
-        insecure,
+        insecure: protection === undefined,
       })),
+      ...(passphraseFile !== undefined && { passphraseFile }),
     }
   }
 }
 
-/**
- * Suggests what to do with a new key: sharing its public file, or trying it. A signer key is tried by signing a
- * message, and a client key by submitting a first transaction or starting a cluster.
- */
-function nextStep(kind: KeyKind, name: string, home: string): string {
-  const publicPath = new Keyring(join(home, 'keys')).publicPath(name)
-  if (kind === 'signer')
-    return `to run a signer, send ${publicPath} to the operator who runs musig manifest create; to try the key: musig sign hello --key ${name}${homeFlagSuffix()}`
+/** The passphrase of new keys, and its file if musig chose it. */
+interface Protection {
+  passphrase: string
+  generated?: { path: string; isNew: boolean }
+}
+
+/** Reads the passphrase from the file or the terminal. Without either, it is a generated one. */
+async function protectionOf(
+  ring: Keyring,
+  names: readonly string[],
+  file: string | undefined,
+  home: string,
+): Promise<Protection> {
+  const prompt = `Passphrase for ${names.length === 1 ? `the new key ${names[0]}` : `all ${names.length} new keys`}`
+  if (file || canPrompt()) return { passphrase: await readNewPassphrase(file, prompt) }
+  // A deployment stores one passphrase, so the keys of a folder share theirs.
+  const { keys } = await ring.list()
+  const [existing] = keys.flatMap((key) => generatedPassphraseOf(home, key.file) ?? [])
+  const path = existing ?? passphrasePath(home)
+  if (isInside(path, ring.folder))
+    throw new MusigError(
+      'BAD_INPUT',
+      `there is no terminal to ask for a passphrase, and a generated one would be stored with the keys, in ${ring.folder}; give --passphrase-file or another --out`,
+    )
+  privateFolder(home)
+  const passphrase = existing ? await readNewPassphrase(existing, prompt) : await generatePassphrase(path)
+  return { passphrase, generated: { path, isNew: existing === undefined } }
+}
+
+/** Suggests sharing the public file of a signer's key, or starting a new local cluster with the key. */
+function signerAdvice(ring: Keyring, name: string, passphraseFile: string | undefined, home: string): string[] {
+  const usual = process.env['MUSIG_CLUSTER'] || 'default'
+  let cluster = usual
+  for (let i = 2; existsSync(join(home, 'clusters', cluster)); i++) cluster = `cluster-${i}`
+  // A pipe cannot be read again.
+  const isReadable = passphraseFile && statSync(passphraseFile, { throwIfNoEntry: false })?.isFile()
+  const passphrase = isReadable ? ` --passphrase-file ${shellWord(passphraseFile)}` : ''
+  return [
+    `To run a signer with other operators, send them ${ring.publicPath(name)}`,
+    `Next: musig cluster up --keys ${shellWord(ring.folder)}${passphrase}${clusterFlagSuffix(cluster)}`,
+  ]
+}
+
+/** Suggests sharing the public file of a client's key, or trying the key in a cluster. */
+function clientAdvice(ring: Keyring, name: string, home: string): string[] {
   const folder = new ClusterFolder(home, process.env['MUSIG_CLUSTER'] ?? 'default')
   const trial = folder.hasRecord()
     ? exampleSubmitCommand(folder, name)
     : `musig cluster up${clusterFlagSuffix(folder.name)}`
-  return `to name the key in a cluster’s initial values, use ${publicPath}; to try the key: ${trial}`
+  return [`To name the key in a cluster’s initial values, use ${ring.publicPath(name)}`, `Next: ${trial}`]
 }

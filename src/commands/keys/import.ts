@@ -7,6 +7,7 @@ import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileArg } from '../../lib/cli/path-flags.js'
 import { nameOf, readTextInput } from '../../lib/cli/read-input.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { generatedPassphraseOf } from '../../lib/node/keys/generated-passphrases.js'
 import { Keyring, publicKeyFile, publicKeyJson } from '../../lib/node/keys/keyring.js'
 import { parseKeyFile, unlockKey } from '../../lib/node/keys/keystore.js'
 import { checkPrivateFile, readPrivateFile } from '../../lib/system/private-files.js'
@@ -42,7 +43,9 @@ export default class KeysImport extends MusigCommand {
     const [name = ''] = await ring.newNames(1, flags.name, file.kind)
     // Use the new path, because the warning about outdated encryption must name the copy.
     const locked = { name: source, path: ring.secretPath(name) }
-    const passphrase = file.type === 'encrypted' ? await readPassphrase(flags['passphrase-file'], locked) : undefined
+    const home = this.homePath(flags)
+    const passphraseFile = flags['passphrase-file'] ?? generatedPassphraseOf(home, file)
+    const passphrase = file.type === 'encrypted' ? await readPassphrase(passphraseFile, locked, home) : undefined
     const key = await unlockKey(file, crypto, passphrase, source)
     const publicFile = publicKeyFile(crypto, key, name, flags.region)
     await ring.add([{ half: publicFile, file: { ...file, publicKey: key.publicKey } }])

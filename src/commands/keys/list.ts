@@ -32,6 +32,7 @@ export default class KeysList extends MusigCommand {
       this.table(
         ['name', 'kind', 'form', 'public key'],
         keys.map((key) => [key.name, key.kind, key.insecure ? 'insecure' : 'encrypted', key.publicKey]),
+        { cut: ['public key'] },
       )
     for (const { reason } of skipped) this.warn(reason)
     return { keys, skipped: skipped.map(({ file, reason }) => ({ file, reason })) }

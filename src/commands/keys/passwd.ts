@@ -9,6 +9,7 @@ import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readNewPassphrase, readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { describedWith } from '../../lib/node/keys/generated-passphrases.js'
 import { Keyring } from '../../lib/node/keys/keyring.js'
 import {
   encryptKey,
@@ -51,7 +52,9 @@ export default class KeysPasswd extends MusigCommand {
     const file = await readKeyFile(path)
     const name = basename(path, '.json')
     const currentPassphrase =
-      file.type === 'encrypted' ? await readPassphrase(flags['passphrase-file'], { name, path }) : undefined
+      file.type === 'encrypted'
+        ? await readPassphrase(flags['passphrase-file'], { name, path }, this.homePath(flags))
+        : undefined
     // Prompt before decrypting the key: decryption takes a second, and text typed meanwhile would
     // be visible on the terminal.
     const passphrase = await readNewPassphrase(flags['new-passphrase-file'], `New passphrase for the key ${name}`)
@@ -64,7 +67,9 @@ export default class KeysPasswd extends MusigCommand {
     const encrypted = await encryptKey(
       key,
       passphrase,
-      file.type === 'encrypted' ? file.keystore : { description: `musig ${key.kind} ${name}` },
+      file.type === 'encrypted'
+        ? { ...file.keystore, description: describedWith(file.keystore.description ?? '', undefined) }
+        : { description: `musig ${key.kind} ${name}` },
     )
     await unlockKey(parseKeyFile(keyFileText(encrypted), path), crypto, passphrase, path)
     // The lock is taken only now, because a prompt may stay open for any time.

@@ -42,7 +42,8 @@ export default class KeysProve extends MusigCommand {
     if (key.kind !== 'signer')
       throw new MusigError('BAD_INPUT', `${key.name} is a client’s key; only signers prove possession`)
     const storedProof = flags.fresh ? undefined : await this.storedProof(ring, key)
-    const publicFile = storedProof ?? (await this.createProof(ring, key, flags['passphrase-file']))
+    const publicFile =
+      storedProof ?? (await this.createProof(ring, key, flags['passphrase-file'], this.homePath(flags)))
     const json = publicKeyJson(publicFile)
     this.table(
       ['field', 'value'],
@@ -60,9 +61,14 @@ export default class KeysProve extends MusigCommand {
       : undefined
   }
 
-  private async createProof(ring: Keyring, key: StoredKey, file: string | undefined): Promise<PublicSigner> {
+  private async createProof(
+    ring: Keyring,
+    key: StoredKey,
+    file: string | undefined,
+    home: string,
+  ): Promise<PublicSigner> {
     const crypto = loadCrypto()
-    const open = await ring.open(key, crypto, (locked) => readPassphrase(file, locked))
+    const open = await ring.open(key, crypto, (locked) => readPassphrase(file, locked, home))
     const earlier = await ring.readPublicFile(key)
     const publicFile = publicKeyFile(crypto, open, key.name, earlier?.kind === 'signer' ? earlier.region : '')
     if (publicFile.kind !== 'signer')

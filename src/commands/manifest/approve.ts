@@ -94,7 +94,9 @@ export default class ManifestApprove extends MusigCommand {
     const stem = basename(nameOf(args.file), '.json')
     const files: string[] = []
     for (const stored of keys) {
-      const key = await ring.open(stored, crypto, (locked) => readPassphrase(flags['passphrase-file'], locked))
+      const key = await ring.open(stored, crypto, (locked) =>
+        readPassphrase(flags['passphrase-file'], locked, this.homePath(flags)),
+      )
       const out = flags.out ?? `${stem}.${stored.name}.json`
       await writeDocument(out, approvalJson(signApproval(crypto.bls, matter, key)))
       files.push(out)

@@ -58,7 +58,7 @@ export interface PlanRules {
 }
 
 /** The flags of `cluster up` that a scenario file cannot set. */
-const COMMAND_LINE_ONLY_FLAGS = ['cluster', 'file', 'foreground', 'explorer']
+const COMMAND_LINE_ONLY_FLAGS = ['cluster', 'file', 'foreground', 'explorer', 'keys', 'passphrase-file']
 /** The flags of `bench` that describe the load. */
 const LOAD_FLAGS = [
   'seconds',

@@ -14,10 +14,11 @@ export const regionFlag = Flags.custom<string>({
   helpValue: 'NAME',
 })
 
-/** The flag `--passphrase-file`. Without it, the command prompts on the terminal. */
+/** The flag `--passphrase-file`. `readPassphrase` says what happens without it. */
 export const passphraseFlag = {
   'passphrase-file': fileFlag({
-    description: 'A file (mode 0600) whose first line is the passphrase (default: prompt on the terminal).',
+    description:
+      'A file (mode 0600) whose first line is the passphrase (default: the passphrase that was generated for the key, or a prompt).',
     env: 'MUSIG_PASSPHRASE_FILE',
   }),
 }

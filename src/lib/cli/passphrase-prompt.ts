@@ -13,34 +13,41 @@ import {
   readFilePassphrase,
 } from '../base/passphrase.js'
 import { plain } from '../base/sanitize-output.js'
+import { findGeneratedPassphrase } from '../node/keys/generated-passphrases.js'
 import { printWarning } from './base-command.js'
 import { readInput } from './read-input.js'
 import { requirePrivateMode } from './user-data-folder.js'
 
 /**
- * Reads a key's passphrase from `file`, or from the terminal if no file is given. Throws
- * `NOT_FOUND`, or `BAD_INPUT` if other users can read the file or there is no terminal.
+ * Reads a key's passphrase from the `given` file, or else from the one that was generated for the key
+ * in `home`, or else from the terminal. Throws `NOT_FOUND`, or `BAD_INPUT` if other users can read
+ * the file or there is no terminal.
  */
-export async function readPassphrase(file: string | undefined, key: LockedKey): Promise<Passphrase> {
+export async function readPassphrase(given: string | undefined, key: LockedKey, home: string): Promise<Passphrase> {
+  const file = given || (await findGeneratedPassphrase(home, key.path))
   return file
     ? readFilePassphrase(await readSecret(file), file, key, printWarning)
     : promptForPassphrase(`Passphrase for the key ${key.name}`)
 }
 
 /**
- * Reads the passphrase for new keys; on the terminal it is asked for twice. `otherwise` is extra
- * advice for the error if there is no terminal. Throws the errors of `readPassphrase`, and
- * `BAD_INPUT` if the passphrase is too weak.
+ * Reads the passphrase for new keys; on the terminal it is asked for twice. Throws the
+ * errors of `readPassphrase`, and `BAD_INPUT` if the passphrase is too weak.
  */
-export async function readNewPassphrase(file: string | undefined, prompt: string, otherwise = ''): Promise<string> {
+export async function readNewPassphrase(file: string | undefined, prompt: string): Promise<string> {
   const passphrase = file
     ? passphraseIn(await readSecret(file), file)
-    : await promptForPassphrase(`${prompt} (${MIN_PASSPHRASE_CHARACTERS} characters or more)`, otherwise)
+    : await promptForPassphrase(`${prompt} (${MIN_PASSPHRASE_CHARACTERS} characters or more)`)
   checkNewPassphrase(passphrase)
   if (passphrase !== passphrase.trim()) printWarning('the passphrase begins or ends with a space, which belongs to it')
   if (!file && (await promptForPassphrase('The same again')) !== passphrase)
     throw new MusigError('BAD_INPUT', 'the two passphrases differ: nothing was written')
   return passphrase
+}
+
+/** Whether there is a terminal on which a user can type a secret. */
+export function canPrompt(): boolean {
+  return process.stdin.isTTY === true && process.stderr.isTTY === true
 }
 
 /** Reads a file, a pipe or file descriptor (`/dev/fd/3`), or stdin for `-`. */
@@ -76,7 +83,7 @@ export async function promptForSecret(
   prompt: string,
   otherwise: string,
 ): Promise<string> {
-  if (process.stdin.isTTY !== true || process.stderr.isTTY !== true)
+  if (!canPrompt())
     throw new MusigError('BAD_INPUT', `a ${kind} is needed and there is no terminal to ask on: ${otherwise}`)
   const { default: password } = await import('@inquirer/password')
   try {

@@ -97,6 +97,6 @@ interface SendFlags {
 
 /** The options of a submission, from the flags and the state folder. */
 export function submitSettingsOf({ to, as, wait, timeout, cluster, ...flags }: SendFlags, home: string) {
-  const getPassphrase = (key: LockedKey) => readPassphrase(flags['passphrase-file'], key)
+  const getPassphrase = (key: LockedKey) => readPassphrase(flags['passphrase-file'], key, home)
   return { home, cluster, to, as, wait, timeoutMs: timeout, getPassphrase, ...verifySettingsOf(flags) }
 }

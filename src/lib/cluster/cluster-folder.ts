@@ -32,6 +32,7 @@ import { type Manifest, readManifest } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { listMachineFiles } from '../execution/machine-files.js'
 import { deriveManifest } from '../inspect/verification/derive-manifest.js'
+import { passphrasePath } from '../node/keys/generated-passphrases.js'
 import { attackFields } from '../node/process/common-signer-and-cluster-settings.js'
 import { SHARED_SETTINGS } from '../replica/signer-settings.js'
 import { sinksCodec } from '../replica/sinks/sink-flag-parser.js'
@@ -200,6 +201,14 @@ export class ClusterFolder {
    */
   get processesFolder(): string {
     return join(this.path, 'processes')
+  }
+
+  /**
+   * The passphrase of the signers' keys, if some are encrypted. It is outside the folder, so that a
+   * copy of the folder does not reveal them.
+   */
+  get passphraseFile(): string {
+    return passphrasePath(dirname(dirname(this.path)), `cluster-${this.name}`)
   }
 
   /** The file that lists the injected network faults, if there are any. */

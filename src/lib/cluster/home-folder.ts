@@ -3,6 +3,7 @@ import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { MusigError } from '../base/errors.js'
 import { type LockedKey, type Passphrase, readFilePassphrase } from '../base/passphrase.js'
+import { findGeneratedPassphrase } from '../node/keys/generated-passphrases.js'
 import { readPrivateBytes } from '../system/private-files.js'
 import { ClusterFolder } from './cluster-folder.js'
 import { clientKeyInFile, namedClientKey } from './submission/client-key.js'
@@ -15,7 +16,10 @@ export interface ClientKey {
 
 /** Options of `openClientKey`. */
 export interface ClientKeyOptions {
-  /** The passphrase of an encrypted key. By default it is read from `MUSIG_PASSPHRASE_FILE`. */
+  /**
+   * The passphrase of an encrypted key. By default it is read from `MUSIG_PASSPHRASE_FILE`, or is the
+   * one that `musig keys gen` generated.
+   */
   passphrase?: string | undefined
   /** The home folder. By default it is that of the commands, which `MUSIG_HOME` changes. */
   home?: string | undefined
@@ -30,7 +34,7 @@ export interface ClientKeyOptions {
  * const { secretKey } = await openClientKey('admin', { passphrase })
  */
 export async function openClientKey(nameOrPath: string, options: ClientKeyOptions = {}): Promise<ClientKey> {
-  const getPassphrase = async (key: LockedKey) => options.passphrase ?? passphraseFromEnvironment(key)
+  const getPassphrase = async (key: LockedKey) => options.passphrase ?? storedPassphrase(key, homeOf(options))
   const { publicKey, secretKey } = /[/\\]|\.json$/.test(nameOrPath)
     ? await clientKeyInFile(nameOrPath, getPassphrase)
     : await namedClientKey(homeOf(options), nameOrPath, getPassphrase)
@@ -56,8 +60,8 @@ function homeOf({ home }: Pick<ClientKeyOptions, 'home'>): string {
   return resolve(path.replace(/^~(?=\/|$)/, homedir))
 }
 
-async function passphraseFromEnvironment(key: LockedKey): Promise<Passphrase> {
-  const file = process.env['MUSIG_PASSPHRASE_FILE']
+async function storedPassphrase(key: LockedKey, home: string): Promise<Passphrase> {
+  const file = process.env['MUSIG_PASSPHRASE_FILE'] || (await findGeneratedPassphrase(home, key.path))
   if (!file)
     throw new MusigError(
       'BAD_INPUT',

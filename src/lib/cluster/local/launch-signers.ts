@@ -28,6 +28,7 @@ import {
 import { readSignerStatus } from '../status/validate-status-responses.js'
 import { attackOf, processName } from './configure-byzantine-signers.js'
 import { isFree } from './find-free-ports.js'
+import { passphraseSetting } from './own-keys.js'
 import { type StartedProcess, startProcess, stopProcesses } from './process-control.js'
 import { type ClusterFaults, faultsOf, readFaults } from './saved-network-faults.js'
 
@@ -249,6 +250,7 @@ function configOf(
   return {
     manifest: at(record.manifest),
     key: at(key),
+    ...passphraseSetting(folder),
     store: at(store),
     addresses: at(record.addresses),
     tokenFile: at(record.tokenFile),

@@ -112,4 +112,5 @@ async function remove(folder: ClusterFolder): Promise<void> {
   const doomed = join(dirname(folder.path), `.${folder.name}.${process.pid.toString(16).padStart(12, '0')}.new`)
   if (folder.exists()) await rename(folder.path, doomed)
   for (const path of folder.leftoverFolders()) await rm(path, { recursive: true, force: true })
+  await rm(folder.passphraseFile, { force: true })
 }
