@@ -53,8 +53,11 @@ class FalseLogs {
     this.alsoListed = []
   }
 
-  /** Returns batches on a rare key that all signers but the victim have executed. */
-  hide(count: number): string[] {
+  /**
+   * Returns batches on a rare key that all signers but the victim have executed. Once they are older
+   * than `reachBackMs`, later votes do not name them, so that only a log can.
+   */
+  hide(count: number, ageMs = 1.5 * this.cluster.manifest.timing.reachBackMs): string[] {
     const { cluster } = this
     this.#isHiding = true
     const ids = Array.from({ length: count }, () => {
@@ -63,7 +66,7 @@ class FalseLogs {
       this.#hidden.add(id)
       return id
     })
-    cluster.run(5 * HOP_MS)
+    cluster.run(ageMs)
     this.#isHiding = false
     return ids
   }
@@ -121,7 +124,7 @@ test('it does so while the liar prolongs the wait for attestations of the hidden
   const { cluster } = attack
   const { delay } = cluster
   const filler = Array.from({ length: 100 }, (_, i) => invented(10_000 + i))
-  attack.alsoListed = [...attack.hide(1), ...filler]
+  attack.alsoListed = [...attack.hide(1, 5 * HOP_MS), ...filler]
   // The honest signers have different certificates, so the response of the liar matters.
   cluster.delay = (sent) => {
     const { from, message } = sent
@@ -144,8 +147,6 @@ test('an endless log does not hold up a signer that has lost its store', () => {
   cluster.executed[VICTIM] = []
   cluster.restart(VICTIM)
   attack.begin()
-  const { delay } = cluster
-  cluster.delay = (sent) => (sent.message.type === 'recalled' && sent.from === 6 ? HOP_MS : delay(sent))
   const hasCaughtUp = () => cluster.orderAt(VICTIM).length === 3
   assert.ok(attack.runUntil(hasCaughtUp, PROMPT_MS))
 })
@@ -196,9 +197,9 @@ test('a signer loses its turn on time, although it keeps supplying batches of a 
   alone.tell(0, page([...haves.map(({ batch }) => batch.id), ...fillers]))
   alone.tell(1, page([batchOn('other').id]))
   const turnMs = 4 * manifest.timing.recoveryTimeoutMs
-  for (const have of haves.slice(0, turnMs / 1000 + 1)) {
+  for (const [second, have] of haves.entries()) {
     alone.pass(1000)
-    alone.forgetSent()
+    if (1000 * second <= turnMs) alone.forgetSent()
     alone.tell(0, have)
   }
   assert.equal(alone.sent('fetch', 0), [])
