@@ -8,6 +8,7 @@ import { provokeHint } from '../../lib/cluster/local/byzantine-demo-instructions
 import { SOLO_STRATEGIES } from '../../lib/cluster/local/configure-byzantine-signers.js'
 import { type Killed, restartNodes } from '../../lib/cluster/local/kill-pause-restart.js'
 import { clusterStatus } from '../../lib/cluster/status/collect-status.js'
+import { provedBesideLoss } from '../../lib/cluster/status/poll-cluster.js'
 import { haltWarnings } from '../../lib/cluster/status/state-machine-warnings.js'
 import { nonVotingWarnings } from '../../lib/cluster/status/warn-about-non-participating-nodes.js'
 
@@ -64,7 +65,9 @@ export default class ClusterRestart extends MusigCommand {
     const folder = new ClusterFolder(home, flags.cluster)
     if (flags.byzantine !== undefined) for (const line of provokeHint(folder)) this.log(line)
     const status = await clusterStatus(folder, { digests: 'none' })
-    for (const line of [...nonVotingWarnings(status, restarted.signers), ...haltWarnings(status)]) this.warn(line)
+    const proved = await provedBesideLoss({ home, cluster: flags.cluster }, status)
+    for (const line of [...nonVotingWarnings(status, restarted.signers, proved), ...haltWarnings(status)])
+      this.warn(line)
     return restarted
   }
 }

@@ -216,7 +216,7 @@ function warningsOf(
       : []),
     ...hidden.map((signer) => `The others have a link to signer ${signer}, so its key runs in another process.`),
     ...faulty.map((signer) => evictionAdvice(status, signer, voters)),
-    ...nonVotingWarnings(status),
+    ...nonVotingWarnings(status, undefined, faulty),
     ...clockWarnings(status),
     ...limitLines(status.limitWarnings),
   ]

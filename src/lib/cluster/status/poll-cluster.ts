@@ -2,7 +2,7 @@
 
 import { Client } from '../../client/client.js'
 import { loadCrypto } from '../../crypto/load-crypto.js'
-import { type Disruption, mergeDisruption } from '../../inspect/faults/disruption.js'
+import { type Disruption, mergeDisruption, voterMarginOf } from '../../inspect/faults/disruption.js'
 import { FaultCollector } from '../../inspect/faults/fault-collector.js'
 import { ClusterFolder } from '../cluster-folder.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
@@ -34,14 +34,23 @@ export async function pollCluster(location: ClusterLocation, options: Pick<Statu
   }
 }
 
+/** Returns the provably faulty signers, but fetches proofs only if the advice on a lost store needs them. */
+export async function provedBesideLoss(location: ClusterLocation, { signers }: ClusterStatus): Promise<number[]> {
+  if (!signers.some(({ state }) => state === 'returns')) return []
+  const { faults } = await pollCluster(location, { digests: 'none' })
+  return faults.evidence.flatMap((proof) => proof.signers)
+}
+
 /** The indexes in a report from another epoch may belong to other signers, so it is left out. */
-function disruptionOf({ signers, epoch, syncByzantineBound }: ClusterStatus, reports: NodeFaultReport[]): Disruption {
+export function disruptionOf(status: ClusterStatus, reports: readonly NodeFaultReport[]): Disruption {
+  const { signers, epoch, n, quorum, syncByzantineBound } = status
   const numbers: number[] = []
   for (const { index, seat } of signers) if (seat !== null) numbers[seat] = index
   const current = signers
     .filter((signer) => signer.seat !== null && signer.epoch === epoch)
     .map(({ index }) => ({ ...reports.find(({ node }) => node === index)?.status, by: index, numbers }))
-  return mergeDisruption(current, syncByzantineBound)
+  const states = signers.filter(({ seat }) => seat !== null).map(({ index, state }) => [index, state] as const)
+  return mergeDisruption(current, syncByzantineBound, voterMarginOf(states, n, quorum))
 }
 
 async function verifyClaims(

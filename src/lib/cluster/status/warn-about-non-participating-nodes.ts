@@ -3,18 +3,22 @@
  * each.
  */
 import type { StateRecoveryProgress } from '../../core/state-loss/state-recovery.js'
+import { signersText } from '../../inspect/drawing/signer-numbers.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import type { ClusterStatus, SignerStatus } from './collect-status.js'
 
 /**
  * Returns warnings about nodes that are paused, recovering or unable to vote. With `among`, only
- * these signers are described.
+ * these signers are described. `proved` lists the signers against which there is verified evidence.
  */
 export function nonVotingWarnings(
-  { cluster, signers, peers, ready, syncByzantineBound }: ClusterStatus,
+  status: ClusterStatus,
   among?: readonly number[],
+  proved: readonly number[] = [],
 ): string[] {
+  const { cluster, signers, peers, ready, syncByzantineBound } = status
+  const danger = forkDangerOf(status, proved)
   const accept = (index: number, what: string, flags: string) =>
     isRemoteCluster({ signers })
       ? `have its operator accept ${what}, with: musig signer start ${flags}`
@@ -22,8 +26,14 @@ export function nonVotingWarnings(
   const acceptLoss = (index: number) => accept(index, 'the loss', '--accept-lost-history')
   const acceptRisk = (index: number) => accept(index, 'the risk of a fork', '--accept-lost-history --accept-fork-risk')
   const lift = ready ? undefined : liftAdvice({ cluster, signers })
+  const riskyWayOut = (index: number) => {
+    if (!danger) return `bring them back, or else ${acceptRisk(index)}`
+    // A signer that has contradicted itself finds signatures that its records lack.
+    if (proved.includes(index)) return `it counts as Byzantine already, so it adds no fault if you ${acceptRisk(index)}`
+    return `${safeWayOut(status, danger.attackers)}. Do not accept the risk of a fork for signer ${index}: ${danger.text}`
+  }
   const wayOut = (index: number) => {
-    const lastResort = `bring them back, or else ${acceptRisk(index)}`
+    const lastResort = riskyWayOut(index)
     if (!lift) return lastResort
     // A Byzantine signer could otherwise hide the last resort, by claiming an order that nobody gave.
     return signers.some((signer) => isMuted(signers, signer.index, syncByzantineBound))
@@ -52,7 +62,11 @@ export function nonVotingWarnings(
       const gone = recovery.awaits.filter((awaited) => isGone(signers[awaited]))
       const orEvict = ready ? ', or evict the signers that will not return' : ''
       const hint = gone.length > 0 ? `; start ${gone.join(', ')}${orEvict}` : ''
-      return [`signer ${index} has lost records and signs nothing yet; ${describeRecoveryWait(recovery)}${hint}`]
+      const warning =
+        danger && !proved.includes(index) ? `. Stop it, because it has accepted the risk of a fork: ${danger.text}` : ''
+      return [
+        `signer ${index} has lost records and signs nothing yet; ${describeRecoveryWait(recovery)}${hint}${warning}`,
+      ]
     }
     if (state === 'behind') return [`signer ${index} is still catching up; stop no other signer until it is ready`]
     if (state === 'begins') {
@@ -72,6 +86,39 @@ export function nonVotingWarnings(
       : []
   })
   return among || paused.length === 0 ? others : [pausedLine, ...others]
+}
+
+/**
+ * Says why accepting the risk of a fork would hand the order to proven attackers, if it would. Each
+ * signer that resumes within the epoch counts as Byzantine, and the attackers need not help to end it.
+ */
+function forkDangerOf(
+  { signers, quorum, syncByzantineBound }: ClusterStatus,
+  proved: readonly number[],
+): { attackers: number[]; text: string } | undefined {
+  const current = signers.filter(({ evictedIn, seat }) => evictedIn === null && seat !== null)
+  const attackers = current.map(({ index }) => index).filter((index) => proved.includes(index))
+  const others = current.filter(({ index }) => !attackers.includes(index))
+  const lost = others.filter(({ state }) => state === 'returns' || state === 'follows')
+  const accepting = lost.filter(({ returning }) => returning && (returning.stage ?? 'statements') === 'statements')
+  const needed = Math.min(lost.length, quorum - (others.length - lost.length))
+  const faults = attackers.length + Math.max(1, needed, accepting.length)
+  if (attackers.length === 0 || faults <= syncByzantineBound) return undefined
+  const who = signersText(attackers)
+  const text = `it then counts as Byzantine, which makes ${faults} with the provably faulty ${who}, where the cluster tolerates ${syncByzantineBound}. A proven attacker could then fork the order`
+  return { attackers, text }
+}
+
+/** The epoch can end with the votes of a faulty signer, as long as no further one counts as Byzantine. */
+function safeWayOut({ cluster, signers }: ClusterStatus, attackers: readonly number[]): string {
+  const gone = signers.filter((one) => one.evictedIn === null && isGone(one) && !attackers.includes(one.index))
+  const bringBack =
+    gone.length > 0 ? `bring back ${signersText(gone.map(({ index }) => index))}, and if that is not enough, to ` : ''
+  const commands = signers
+    .filter(({ index, lie }) => attackers.includes(index) && lie)
+    .map(({ index }) => `musig cluster restart ${index} --byzantine none${clusterFlagSuffix(cluster)}`)
+  const how = commands.length > 0 ? ` (${commands.join('; ')})` : ''
+  return `the safe way out is to ${bringBack}have ${signersText(attackers)} run correctly until the epoch has ended, with one process on the present store${how}, and to follow this status. If that is impossible, start a new cluster from an export (docs/operating/export.md)`
 }
 
 /**

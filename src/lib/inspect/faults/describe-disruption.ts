@@ -3,7 +3,7 @@ import { timeText } from '../../base/time.js'
 import type { HoldBackReason } from '../../core/shares/hold-back-reasons.js'
 import { signersText } from '../drawing/signer-numbers.js'
 import { shortId } from '../drawing/terminal-formatting.js'
-import type { Disruption, RootCost } from './disruption.js'
+import { type Disruption, hasQuorumWithout, type Margin, provedIn, type RootCost } from './disruption.js'
 
 /** `evidence` has been verified. */
 export interface DisruptionSource {
@@ -23,22 +23,21 @@ const HOLD_BACK_CAUSES: Readonly<Record<HoldBackReason, string>> = {
 export function disruptionLines({ disruption, evidence, evicted = [] }: DisruptionSource, at: string): string[] {
   if (!disruption) return []
   const { stall, suspects, ignored, orders, costs } = disruption
-  const proved = [...new Set(evidence.flatMap(({ signers }) => signers))].filter((one) => !evicted.includes(one))
-  const command = (signer: number) => `musig cluster ignore ${signer}${at}`
+  const proved = provedIn({ evidence, evicted })
+  const faulty = [...proved, ...suspects.map(({ signer }) => signer)]
+  const advice = (signer: number) => shutOutAdvice(signer, faulty, disruption.margin, at)
   const lines: string[] = []
   if (stall) {
     const batch = stall.batchId === null ? 'a batch' : `batch ${shortId(stall.batchId, 16)}`
     const cause = proved.length + suspects.length === 0 ? '; cause unknown' : ''
     lines.push(
       `${reporting(stall.by)} a stall: ${batch} has waited ${seconds(stall.waitedMs)} although a quorum is linked${cause}. The signers try to end it by ignoring one another in turn.`,
-      ...proved.map(
-        (one) => `Signer ${one} is provably faulty, and may cause the stall. To shut it out, run: ${command(one)}`,
-      ),
+      ...proved.map((one) => `Signer ${one} is provably faulty, and may cause the stall. ${advice(one)}`),
     )
   }
   for (const { signer, by, oldBatches } of suspects)
     lines.push(
-      `${reporting(by)} ${oldBatches} overdue batches of signer ${signer}, which is more than it may have in flight. To shut it out, run: ${command(signer)}`,
+      `${reporting(by)} ${oldBatches} overdue batches of signer ${signer}, which is more than it may have in flight. ${advice(signer)}`,
     )
   for (const { signer, by } of ignored)
     lines.push(`${reporting(by)} ignoring signer ${signer} for one turn. That alone says nothing against it.`)
@@ -63,6 +62,14 @@ export function disruptionLines({ disruption, evidence, evicted = [] }: Disrupti
       `Some batches are held back, because they ${costs.some(({ isShrunk }) => isShrunk) ? 'are slow to execute' : 'fill the disks'}. A faulty signer, a client or a small machine can cause that. Compare the signers’ costs (musig inspect faults${at}), and see “Shutting a signer out” in docs/operating/faults.md.`,
     )
   return lines
+}
+
+/** Offers the command only if a quorum remains without all signers that are absent or `faulty`. */
+function shutOutAdvice(signer: number, faulty: readonly number[], margin: Margin | undefined, at: string): string {
+  if (!margin || hasQuorumWithout(margin, faulty)) return `To shut it out, run: musig cluster ignore ${signer}${at}`
+  const others = [...new Set([...margin.absent, ...faulty])].filter((one) => one !== signer).sort((a, b) => a - b)
+  const also = others.length > 0 ? ` and ${signersText(others)}` : ''
+  return `Do not shut it out: without it${also}, fewer than a quorum would vote.`
 }
 
 export function isHeldBack({ isShrunk, isSlowed, heldBack }: RootCost): boolean {

@@ -35,6 +35,36 @@ export interface Disruption {
   readonly orders: readonly (Fact & { until: string; isSkipped: boolean })[]
   /** What each root signer's batches have cost. Clients can raise this for an honest signer. */
   readonly costs: readonly RootCost[]
+  /** The signers that are known not to vote, and how many the quorum can do without. */
+  readonly margin?: Margin
+}
+
+export interface Margin {
+  readonly absent: readonly number[]
+  readonly tolerated: number
+}
+
+/** Whether a quorum remains without the absent signers and these. */
+export function hasQuorumWithout({ absent, tolerated }: Margin, signers: readonly number[]): boolean {
+  return new Set([...absent, ...signers]).size <= tolerated
+}
+
+/** Returns the current signers against which there is evidence. */
+export function provedIn(faults: {
+  evidence: readonly { signers: readonly number[] }[]
+  evicted?: readonly number[]
+}): number[] {
+  const named = new Set(faults.evidence.flatMap(({ signers }) => signers))
+  return [...named].filter((signer) => !faults.evicted?.includes(signer))
+}
+
+/** The states in which a signer votes, or would if it reached a quorum. */
+const VOTING_STATES: readonly unknown[] = ['ready', 'behind', 'halted', 'diverged', 'no quorum']
+
+/** `states` has the state of each current signer that is known, by the signer's number. */
+export function voterMarginOf(states: Iterable<readonly [number, unknown]>, n: number, quorum: number): Margin {
+  const absent = [...states].flatMap(([signer, state]) => (VOTING_STATES.includes(state) ? [] : signer))
+  return { absent, tolerated: n - quorum }
 }
 
 export interface HoldBack {
@@ -61,7 +91,11 @@ interface Entry {
   fields: Readonly<Record<string, unknown>>
 }
 
-export function mergeDisruption(reports: readonly DisruptionReport[], maxByzantine: number): Disruption {
+export function mergeDisruption(
+  reports: readonly DisruptionReport[],
+  maxByzantine: number,
+  margin?: Margin,
+): Disruption {
   const isConfirmed = (entries: readonly Entry[]) => entries.length > maxByzantine
   /** At least one honest signer reports this much, or more. */
   const amount = (entries: readonly Entry[], name: string) =>
@@ -77,6 +111,9 @@ export function mergeDisruption(reports: readonly DisruptionReport[], maxByzanti
     waitedMs: amount(stalls, 'waitedMs'),
     by: reportersOf(stalls),
   }
+  const orders = inBackstop('orders')
+  // A signer that an honest one ignores is missing from that signer's quorum.
+  const shutOut = orders.flatMap(([signer, entries]) => (isConfirmed(entries) ? signer : []))
   return {
     stall: isConfirmed(stalls) ? stall : null,
     suspects: inBackstop('suspects').flatMap(([signer, all]) => {
@@ -88,7 +125,7 @@ export function mergeDisruption(reports: readonly DisruptionReport[], maxByzanti
       const entries = all.filter(({ fields }) => fields['reason'] !== 'order')
       return isConfirmed(entries) ? { signer, by: reportersOf(entries) } : []
     }),
-    orders: inBackstop('orders').flatMap(([signer, entries]) => mergeOrders(signer, entries)),
+    orders: orders.flatMap(([signer, entries]) => mergeOrders(signer, entries)),
     costs: bySigner(reports, ({ rootUsage }) => rootUsage)
       .map(([signer, entries]) => ({
         signer,
@@ -100,6 +137,7 @@ export function mergeDisruption(reports: readonly DisruptionReport[], maxByzanti
         heldBack: mergeHoldBack(signer, entries, maxByzantine),
       }))
       .filter(({ workMs, storedBytes, holdUpMs, heldBack }) => heldBack || workMs + storedBytes + holdUpMs > 0),
+    ...(margin && { margin: { ...margin, absent: [...new Set([...margin.absent, ...shutOut])] } }),
   }
 }
 

@@ -12,7 +12,7 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import { signerNamed } from '../drawing/signer-numbers.js'
 import { disputedBatchOf, signedStatements } from '../verification/signed-statements.js'
 import { dependsOnSignerSet, judgeUnder, manifestAtEnd, manifestsForEvidence } from '../verification/verify-evidence.js'
-import { type Disruption, mergeDisruption } from './disruption.js'
+import { type Disruption, hasQuorumWithout, mergeDisruption, provedIn, voterMarginOf } from './disruption.js'
 import {
   type CheckedEvidence,
   type Contention,
@@ -31,6 +31,7 @@ export interface Report {
   readonly status: {
     readonly suspicion: NodeSuspicions['suspicion']
     readonly epoch?: number
+    readonly health?: unknown
     readonly backstop?: unknown
     readonly rootUsage?: unknown
     readonly clock?: { readonly skewMs: readonly (number | null)[] }
@@ -152,7 +153,12 @@ export class FaultCollector<R extends Report> {
     const current = this.#reports.filter(({ name }) => !this.#isEvicted(name))
     const contention = contentionOf(current, manifest.test, at)
     const disruption = this.#disruptionIn(current)
-    return { ...faults, ...(contention && { contention }), ...(disruption && { disruption }) }
+    const lacksQuorum = disruption?.margin && !hasQuorumWithout(disruption.margin, provedIn(faults))
+    const advice =
+      faults.advice && lacksQuorum
+        ? `Too few other signers vote to order a replacement, so first follow the advice of musig cluster status${at}. ${faults.advice}`
+        : faults.advice
+    return { ...faults, advice, ...(contention && { contention }), ...(disruption && { disruption }) }
   }
 
   #disruptionIn(reports: readonly Report[]): Disruption | undefined {
@@ -162,7 +168,14 @@ export class FaultCollector<R extends Report> {
       const own = this.#manifestAt(status.epoch)
       return { ...status, by, numbers: own.signers.map((_, index) => this.#numberOf(own, index)) }
     })
-    return ofSigners.length > 0 ? mergeDisruption(ofSigners, this.#context.manifest.syncByzantineBound) : undefined
+    const { n, quorum, syncByzantineBound } = this.#context.manifest
+    const states = reports.flatMap(({ name, status }) => {
+      const signer = signerNamed(name)
+      return signer === undefined ? [] : [[signer, status?.health] as const]
+    })
+    return ofSigners.length > 0
+      ? mergeDisruption(ofSigners, syncByzantineBound, voterMarginOf(states, n, quorum))
+      : undefined
   }
 
   /** Returns a verified proof by file name, exactly as it was received. */

@@ -69,7 +69,7 @@ export class StateLossHandler {
       { lost: this.store.lost },
       config.acceptForkRisk
         ? 'loss of records accepted, with the risk of a fork: this signer resumes signing once all other signers have returned its earlier statements'
-        : 'loss of records accepted: this signer catches up, asks the others to end the epoch, and resumes signing in the next one. That needs a quorum of other voting signers. If the others are too few, as in a cluster that tolerates no crash, it waits until you start it with --accept-lost-history --accept-fork-risk',
+        : 'loss of records accepted: this signer catches up, asks the others to end the epoch, and resumes signing in the next one. That needs a quorum of other voting signers. If the others are too few, as in a cluster that tolerates no crash, it waits until you start it with --accept-lost-history --accept-fork-risk. Check musig cluster status first, because a faulty signer can then fork the order',
     )
     const records = lossRecordsOf(config.manifest.clusterId, config.acceptForkRisk)
     await this.store.append(records)
