@@ -45,6 +45,11 @@ test('costly batches at signers of an earlier release are listed, but the warnin
   assert.equal(mergeDisruption(reports, 1).costs.map(costText), ['40 s of execution, 0.0 MiB of records, held back'])
 })
 
+test('a debt that has not lasted causes no warning', () => {
+  const status = { rootUsage: [{ signer: 1, isShrunk: true, heldBackFor: null, workMs: 900 }] }
+  assert.is(describe(status, status), '')
+})
+
 test('a held-back signer is named with the reason, as a cost and not as a fault', () => {
   const status = { rootUsage: [{ signer: 3, heldBackFor: 'hold-up', holdUpMs: 9000 }] }
   assert.match(describe(status, status), /batches of signer 7, because the other .* wait for them.*\n.*no proof/)

@@ -131,7 +131,7 @@ export function mergeDisruption(
         signer,
         workMs: amount(entries, 'workMs'),
         storedBytes: amount(entries, 'storedBytes'),
-        isShrunk: isConfirmed(having(entries, 'isShrunk', true)),
+        isShrunk: isConfirmed(having(entries, 'isShrunk', true).filter(isLasting)),
         isSlowed: isConfirmed(having(entries, 'isSlowed', true)),
         holdUpMs: amount(entries, 'holdUpMs'),
         heldBack: mergeHoldBack(signer, entries, maxByzantine),
@@ -139,6 +139,11 @@ export function mergeDisruption(
       .filter(({ workMs, storedBytes, holdUpMs, heldBack }) => heldBack || workMs + storedBytes + holdUpMs > 0),
     ...(margin && { margin: { ...margin, absent: [...new Set([...margin.absent, ...shutOut])] } }),
   }
+}
+
+/** A signer gives no reason for a debt that has just begun. Earlier releases omit the field. */
+function isLasting({ fields }: Entry): boolean {
+  return fields['heldBackFor'] !== null
 }
 
 /** Of the reasons that an honest signer or the root signer itself gives, the gravest is named. */
