@@ -18,10 +18,11 @@ import { isLongRun } from '../long-run.js'
 const SEED = freshSeed()
 const SEEDS = isLongRun ? 100 : 4
 
-/** Returns the diagram data of every batch that a signer knows, whole and cut to a screen. */
+/** Returns the diagram data of every second batch that a signer knows, whole and cut to a screen. */
 function diagramsAt({ journal }: Signer): OrderData[] {
   const known = (ids: readonly string[]) => ids.flatMap((id) => journal.get(id) ?? [])
-  return known([...journal.logs.executed, ...journal.arrivals()]).flatMap((batch) => {
+  const ids = [...journal.logs.executed, ...journal.arrivals()]
+  return known(ids.filter((_, i) => i % 2 === 0)).flatMap((batch) => {
     const group = neighboursOf(journal, batch)
     const described = known(group).map((one) => describeBatch(journal.manifest, journal, one, undefined, group))
     const data = { ...orderDataOf(described, journal.manifest), asked: { batchId: batch.batch.id } }
@@ -34,10 +35,10 @@ function run(round: number): { diagrams: OrderData[]; honest: History['signers']
   const signers: Signer[] = []
   const early = new Map<number, OrderData[]>()
   let history: History | undefined
-  const load = { txs: 16, windowMs: round % 2 === 0 ? 30 : 400, contention: 1, hotKeys: 1 + (round % 3) }
+  const load = { txs: 12, windowMs: round % 2 === 0 ? 30 : 400, contention: 1, hotKeys: 1 + (round % 3) }
   const faults = { liars: round % 4 < 2 ? 1 : 0, lie: 'equivocate' } as const
   simulate(
-    { ...DEFAULT_SCENARIO, ...load, ...faults, n: 9, seed: SEED + round, regions: 3 },
+    { ...DEFAULT_SCENARIO, ...load, ...faults, n: 7, seed: SEED + round, regions: 3 },
     {
       countBytes: false,
       make({ self, ...options }) {

@@ -75,7 +75,7 @@ function thresholdText(score: BatchScore): string {
   if (isFence) return `a reconfiguration never skips ${rounds}`
   if (path === 'undecided') return `${needed} would skip ${rounds}`
   if (path === 'slow') return `${needed} ${agreeing < fastQuorum ? 'would have skipped' : 'normally skip'} ${rounds}`
-  return `${needed} are enough to skip ${rounds}${counted < n ? ', so counting stopped early' : ''}`
+  return `${needed} are enough to skip ${rounds}${counted < n ? ', and to stop counting' : ''}`
 }
 
 /** Names the threshold of the score: “24 (77 %)”. */
