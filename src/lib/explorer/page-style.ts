@@ -78,6 +78,7 @@ search button{flex:none}
 .score>.bar{width:min(100%,20rem);height:1.375rem}
 .bar{width:4rem;height:.875rem;overflow:visible;vertical-align:-.1em}
 .bar rect{fill:var(--tone)}
+.bar .warn{opacity:.4}
 .bar .uncounted{fill:var(--rule)}
 .bar line{stroke:var(--ink);stroke-width:2}
 .lines{white-space:pre-wrap}

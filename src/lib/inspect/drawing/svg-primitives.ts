@@ -182,12 +182,13 @@ export const SCORE_BAR = { width: 186, height: 12 }
 export function scoreBar(score: BatchScore, x: number, y: number): string {
   const { agreeing, counted, n, fastQuorum } = score
   const { width, height } = SCORE_BAR
-  const upTo = (signers: number, fill: Ink | 'rule') =>
-    element('rect', { x, y: y - height / 2, width: (width * signers) / n, height, class: `mp-f-${fill}` })
+  const upTo = (signers: number, fill: Ink | 'rule', opacity?: number) =>
+    element('rect', { x, y: y - height / 2, width: (width * signers) / n, height, class: `mp-f-${fill}`, opacity })
   const tick = [-1, 1].map((side) => [x + (width * fastQuorum) / n, y + side * (height / 2 + 3)] as const)
   return [
     upTo(n, 'rule'),
-    upTo(counted, 'warn'),
+    // At full strength, the votes that disagree would seem to carry the score to the tick.
+    upTo(counted, 'warn', 0.4),
     upTo(agreeing, describeScore(score).isEnough ? 'good' : 'info'),
     polyline(tick, 'ink', { 'stroke-width': 2 }),
   ].join('')

@@ -64,7 +64,7 @@ function drawParts(data: OrderData, makers: readonly MakePart[]): Required<Drawi
     ...orderOpening(data, shape),
     notes: [
       ...(data.asked ? sentencesAbout(data, data.asked.batchId, ({ letter }) => letter) : []),
-      ...scoreNotes(data, 'In a bar, from the left: agree, disagree, not counted (grey). At the tick,'),
+      ...scoreNotes(data, 'Bars: agree (blue or green), disagree (brown), not counted (grey); tick:'),
       ...orderNotes(data, shape, { group: 'boxed:', proof: 'ringed:', gap: 'gap:' }),
     ],
     title,
