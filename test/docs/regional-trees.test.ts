@@ -18,7 +18,8 @@ test('fewer edges cross regions than in a random tree, but more than if each reg
   assert.ok(crossings('regional') < crossings('random'))
   assert.ok(crossings('regional') > 20 * (REGIONS.length - 1))
   assert.match(pageText('reference/large-clusters.md'), 'a region can span several subtrees')
-  for (const page of ['performance.md', 'reference/large-clusters.md']) assert.not.match(pageText(page), 'its own subtree')
+  for (const page of ['performance.md', 'reference/large-clusters.md'])
+    assert.not.match(pageText(page), 'its own subtree')
 })
 
 test.run()
