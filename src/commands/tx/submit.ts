@@ -8,7 +8,7 @@ import { checkPayloadAfterKeys } from '../../lib/cli/key-taken-as-payload.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { readInput } from '../../lib/cli/read-input.js'
 import { staleStateWarning } from '../../lib/cli/stale-state-warning.js'
-import { tableFlags, tableOptionsOf } from '../../lib/cli/table-flags.js'
+import { encodingOf, tableFlags, tableOptionsOf } from '../../lib/cli/table-flags.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { ImportReport } from '../../lib/cluster/import/import-report.js'
@@ -42,7 +42,7 @@ With --deps auto, one signer first runs the transaction to find its keys. If the
 
 Exit code 1 means that the transaction was rejected (it is invalid) or that it failed (it was ordered, and the state machine declined it). Exit code 3 means that the cluster was unreachable or the wait timed out. After that, or a rejection that is not “definite”, the transaction may still be executed, so check with “musig tx show ID”.
 
-With --batch, the command imports a file of JSON or a table (CSV). In JSON, each object is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. The objects may stand one on each line, be indented as jq prints them, or form one list. With --deps auto, a signer finds the keys of each object without “deps”, and an operation may be one of your own. In a table, the first row names the columns, and each further row becomes a JSON payload with these names and those of --field. Every value is text unless --number names its column. Your own state machine also needs --deps auto, or the keys that all rows have.
+With --batch, the command imports a file of JSON or a table (CSV). In JSON, each object is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. The objects may stand one on each line, be indented as jq prints them, or form one list. With --deps auto, a signer finds the keys of each object without “deps”, and an operation may be one of your own. In a table, the first row names the columns, and each further row becomes a JSON payload with these names and those of --field. Every value is text unless --number or --boolean names its column. Your own state machine also needs --deps auto, or the keys that all rows have.
 
 While nothing else writes, the result is that of applying the rows one by one in the order of the file. A row that was executed after a later one with a common key is reported as out of order, and has “overtakenBy” in JSON. --to any gives up that order for rows with known keys, and lets them race through all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first, with their whole reasons. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
 
@@ -104,7 +104,8 @@ While nothing else writes, the result is that of applying the rows one by one in
     if (flags.batch !== undefined) {
       const { batch, rest } = flags
       const deps = flags.deps?.join() === 'auto' ? 'auto' : flags.deps
-      const submit = () => this.submitFile(sending, batch, rest, { deps, table: tableOptionsOf(flags) })
+      const options: SourceOptions = { deps, table: tableOptionsOf(flags), encoding: encodingOf(flags.encoding) }
+      const submit = () => this.submitFile(sending, batch, rest, options)
       // The lock also covers the reading of the input, which may be the same file.
       return rest === undefined ? submit() : withFileLock(rest, submit)
     }
@@ -147,9 +148,11 @@ While nothing else writes, the result is that of applying the rows one by one in
   ): Promise<undefined> {
     const input = await openInputFile(file)
     try {
-      const source = await ImportSource.open(input, options)
+      const source = await ImportSource.open(input, options, (message) => this.warn(message))
       if (source.unit !== 'row' && options.table.fields.length + options.table.numbers.length > 0)
         this.warn(`--field and --number have no effect, because ${source.name} is JSON and not a table`)
+      if (source.unit !== 'row' && options.table.booleans?.length)
+        this.warn(`--boolean has no effect, because ${source.name} is JSON and not a table`)
       const rest = restFile === undefined ? undefined : await RetryFile.open(restFile, file)
       await this.importFrom(sending, source, rest)
     } finally {

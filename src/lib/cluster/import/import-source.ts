@@ -1,9 +1,10 @@
 /** Recognises the format of an import's input, and reads its transactions. */
 import { MusigError } from '../../base/errors.js'
-import { type JsonDocument, readTextChunks } from '../../base/text-decoding.js'
+import type { JsonDocument } from '../../base/text-decoding.js'
 import { parseMachineName } from '../../machines/state-machine-versions.js'
 import { type TransactionLine, transactionLineReader } from '../../machines/transaction-file-parser.js'
 import type { InputFile } from './input-file.js'
+import { textOf } from './input-text.js'
 import { type Records, readJsonLines, readJsonList } from './json-records.js'
 import { applyNotes, type Text } from './progress-notes.js'
 import { readTable, type TableOptions } from './table-records.js'
@@ -11,12 +12,13 @@ import { findUnreadInput, formatUnreadInput, type UnreadInput } from './unread-i
 
 /** The format is recognised from this many characters, which must include the header of a table. */
 const START_LENGTH = 64 * 1024
-const SAVE_AGAIN = 'save it with the encoding UTF-8 (in a spreadsheet: Save as, CSV UTF-8)'
 
 export interface SourceOptions {
   /** The keys of each row of a table. In JSON, only `auto` is allowed. */
   deps: readonly string[] | 'auto' | undefined
   table: TableOptions
+  /** The encoding of an input that is not UTF-8, as `TextDecoder` names it. */
+  encoding?: string | undefined
 }
 
 /** A text in one of the formats. */
@@ -35,17 +37,31 @@ export class ImportSource {
     private readonly unread?: { part: Part; input: UnreadInput },
   ) {}
 
-  /** Throws `BAD_INPUT` if the input is not text, or if the options do not suit it. */
-  static async open(file: InputFile, options: SourceOptions): Promise<ImportSource> {
+  /**
+   * Throws `BAD_INPUT` if the input is not text, or if the options do not suit it. `onWarning` gets
+   * each warning once, although the input is read several times.
+   */
+  static async open(
+    file: InputFile,
+    options: SourceOptions,
+    onWarning?: (message: string) => void,
+  ): Promise<ImportSource> {
     const { name } = file
-    const text = await applyNotes(() => readTextChunks(file.chunks(), name, SAVE_AGAIN), name)
+    const warned = new Set<string>()
+    const warn = (message: string): void => {
+      if (!warned.has(message)) onWarning?.(message)
+      warned.add(message)
+    }
+    const text = await applyNotes(await textOf(file, options.encoding, warn), name)
     const found = await findUnreadInput(text, name)
-    if (!found) return new ImportSource(await recognize(text, name, options))
+    if (!found) return new ImportSource(await recognize(text, name, options, warn))
     const { before, input, copy } = found
-    const part = await recognize(copy, `${name}, in its copy of ${input.name}`, {
-      deps: input.deps,
-      table: input.table,
-    })
+    const part = await recognize(
+      copy,
+      `${name}, in its copy of ${input.name}`,
+      { deps: input.deps, table: input.table },
+      warn,
+    )
     const records = () => readJsonLines(before(), name)
     return new ImportSource({ ...options, name, text: before, unit: 'line', records }, { part, input })
   }
@@ -89,14 +105,19 @@ export class ImportSource {
   }
 }
 
-async function recognize(text: Text, name: string, options: SourceOptions): Promise<Part> {
+async function recognize(
+  text: Text,
+  name: string,
+  options: SourceOptions,
+  warn: (message: string) => void,
+): Promise<Part> {
   const start = await startOf(text)
   const first = start.trimStart().charAt(0)
   if (first === '') throw new MusigError('BAD_INPUT', `${name} holds no transactions`)
   // The name of a table's first column may be in brackets.
   const isList = first === '[' && (/^\s*\[\s*\{/.test(start) || !/\.[ct]sv$/i.test(name))
   if (!isList && first !== '{' && !/\.(jsonl?|ndjson)$/i.test(name))
-    return { ...options, name, text, unit: 'row', records: () => readTable(text(), start, name, options.table) }
+    return { ...options, name, text, unit: 'row', records: () => readTable(text(), start, name, options.table, warn) }
   if (options.deps !== undefined && options.deps !== 'auto')
     throw new MusigError(
       'BAD_INPUT',

@@ -1,21 +1,23 @@
 /**
  * Reads a table, as a spreadsheet saves it in CSV, from a stream of text. Each row becomes a JSON
- * object with the names in the header. A cell is text unless its column is declared as a number, so
- * that “007” keeps its zeros. Rows have the numbers that a spreadsheet shows.
+ * object with the names in the header. A cell is text unless its column is declared as a number or
+ * a Boolean, so that “007” keeps its zeros. Rows have the numbers that a spreadsheet shows.
  */
-import type { CsvError } from 'csv-parse'
 import type { Json } from '../../base/canonical-json.js'
 import { findChangedNumber } from '../../base/detect-ambiguous-json.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import type { JsonDocument } from '../../base/text-decoding.js'
-import { MAX_RECORD_LENGTH, type Records } from './json-records.js'
+import type { Records } from './json-records.js'
+import { type Row, splitRows } from './table-rows.js'
 
 export interface TableOptions {
   /** The names and values of the fields that every row gets. */
   fields: readonly (readonly [name: string, value: string])[]
   /** The names of the columns and fields that are numbers. */
   numbers: readonly string[]
+  /** The names of the columns and fields that are Booleans. */
+  booleans?: readonly string[] | undefined
   /** By default, the one that the header uses. */
   delimiter?: string | undefined
   decimalMark?: '.' | ',' | undefined
@@ -25,11 +27,10 @@ const DELIMITERS = [',', ';', '\t']
 /** A first line that names the delimiter. Spreadsheets do not show it as a row. */
 const DELIMITER_LINE = /^"?sep=(.)"?[,;\t]*\n/i
 const TOTAL_LABEL = /^((grand |sub)?totals?|sum|summe|gesamt):?$/i
-const SYNTAX_PROBLEMS: Partial<Record<CsvError['code'], string>> = {
-  CSV_QUOTE_NOT_CLOSED: 'a quotation mark is never closed',
-  CSV_MAX_RECORD_SIZE: `the row has more than ${MAX_RECORD_LENGTH} characters; look for a quotation mark that is never closed`,
-}
-const STRAY_QUOTE = 'a cell has a stray quotation mark; put the whole cell in quotation marks, and double those in it'
+const ROW_NUMBER = /^(0|[1-9]\d*)$/
+/** As spreadsheets, databases and people write them, in lower case. */
+const TRUE_WORDS = ['true', 't', 'yes', 'y', '1', 'wahr', 'vrai', 'verdadero']
+const FALSE_WORDS = ['false', 'f', 'no', 'n', '0', 'falsch', 'faux', 'falso']
 
 /** `start` is the start of the text, including its header. Throws `BAD_INPUT` with the row's number. */
 export async function* readTable(
@@ -37,62 +38,63 @@ export async function* readTable(
   start: string,
   what: string,
   options: TableOptions,
+  warn: (message: string) => void,
 ): Records {
-  const { parse } = await import('csv-parse')
   const [hiddenLine = '', named] = DELIMITER_LINE.exec(start) ?? []
-  const [headerLine = ''] = /^.*\S.*$/m.exec(start.slice(hiddenLine.length).replace(/"[^"]*"/g, 'x')) ?? []
+  // A quotation mark within a word, as in 12", does not begin a quoted cell.
+  const unquoted = start.slice(hiddenLine.length).replace(/(?<![\p{L}\p{N}(])"[^"]*(""[^"]*)*"/gu, 'x')
+  const [headerLine = ''] = /^.*\S.*$/m.exec(unquoted) ?? []
   const delimiter = options.delimiter ?? named ?? findDelimiter(headerLine, what)
   const [, ...laterNames] = delimiter === undefined ? [] : headerLine.split(delimiter)
-  const rows: string[][] = []
-  const parser = parse({
+  const dialect = {
     // With a single column, a cell with any of these must be quoted. A title could otherwise pass
     // for the header, and each row for one cell.
-    delimiter: delimiter ?? DELIMITERS,
-    // If the header has a space after each delimiter, that space is no part of the cells either.
-    ltrim: laterNames.length > 0 && laterNames.every((name) => name.startsWith(' ')),
-    record_delimiter: '\n',
-    relax_column_count: true,
-    max_record_size: MAX_RECORD_LENGTH,
-    on_record: (row: string[]) => void rows.push(row),
-  })
-  // The callbacks of `write` and `end` get the error too.
-  parser.on('error', () => {})
+    delimiters: delimiter === undefined ? DELIMITERS : [delimiter],
+    skipsSpaces: laterNames.length > 0 && laterNames.every((name) => name.startsWith(' ')),
+  }
   let number = 0
   let header: Header | undefined
   /** A row that looks like a total. It is data only if another row follows. */
   let total: JsonDocument | undefined
   const refuse = (why: string) => new MusigError('BAD_INPUT', `${what}, row ${number}: ${why}`)
-  function* parsedRows(error: unknown): Generator<JsonDocument> {
-    for (const cells of rows.splice(0)) {
+  function* recordsOf(rows: readonly Row[]): Generator<JsonDocument> {
+    for (const row of rows) {
       number++
-      if (cells.every((cell) => cell.trim() === '')) continue
+      if ('problem' in row) throw refuse(row.problem)
+      if (row.cells.every((cell) => cell.trim() === '')) continue
       if (!header) {
-        header = new Header(cells, { ...options, delimiter }, refuse)
+        header = new Header(row.cells, { ...options, delimiter }, refuse)
         continue
       }
       if (total) yield total
-      const row = { json: header.objectOf(cells), number }
-      total = isTotal(cells) ? row : undefined
-      if (!total) yield row
+      const isNumbered = header.isNumbered(row.cells)
+      if (isNumbered) warn(`the first column of ${what} has no name, so its numbers are left out; name it to keep them`)
+      const cells = isNumbered ? row.cells.with(0, '') : row.cells
+      const record = { json: header.objectOf(cells), number }
+      total = isTotal(cells) ? record : undefined
+      if (!total) yield record
     }
-    if (!error) return
-    number++
-    throw refuse(SYNTAX_PROBLEMS[(error as CsvError).code] ?? STRAY_QUOTE)
   }
-  let skipped = hiddenLine.length
-  for await (const chunk of text) {
-    yield parsedRows(await new Promise((resolve) => parser.write(chunk.slice(skipped), resolve)))
-    skipped = Math.max(0, skipped - chunk.length)
-  }
-  yield parsedRows(await new Promise((resolve) => parser.end(resolve)))
+  for await (const rows of splitRows(withoutStart(text, hiddenLine.length), dialect)) yield recordsOf(rows)
   if (!total) return
   number = total.number
   throw refuse('the last row looks like a total; remove it, or move it up if it is data')
 }
 
+async function* withoutStart(text: AsyncIterable<string>, length: number): AsyncGenerator<string> {
+  let skipped = length
+  for await (const chunk of text) {
+    yield chunk.slice(skipped)
+    skipped = Math.max(0, skipped - chunk.length)
+  }
+}
+
+/** A total may have words beside its figures, such as a currency. A row with words alone is data. */
 function isTotal(cells: readonly string[]): boolean {
   const start = cells.findIndex((cell) => cell.trim() !== '')
-  return TOTAL_LABEL.test(cells[start]?.trim() ?? '') && !cells.slice(start + 1).some((cell) => /\p{L}/u.test(cell))
+  if (!TOTAL_LABEL.test(cells[start]?.trim() ?? '')) return false
+  const others = cells.slice(start + 1).join(' ')
+  return /\d/.test(others) || !/\p{L}/u.test(others)
 }
 
 function findDelimiter(header: string, what: string): string | undefined {
@@ -123,12 +125,22 @@ class Header {
         throw refuse(`the header and --field have the name “${excerpt(name)}” twice; rename or remove one`)
       all.add(name)
     }
-    const unknown = options.numbers.find((name) => !all.has(name))
-    if (unknown !== undefined)
-      throw refuse(
-        `--number names “${excerpt(unknown)}”, but the header has only ${columns.map((name) => `“${excerpt(name)}”`).join(', ')}; the first row must name the columns`,
-      )
+    for (const [flag, declared = []] of Object.entries({
+      '--number': options.numbers,
+      '--boolean': options.booleans,
+    })) {
+      const unknown = declared.find((name) => !all.has(name))
+      if (unknown !== undefined)
+        throw refuse(
+          `${flag} names “${excerpt(unknown)}”, but the header has only ${columns.map((name) => `“${excerpt(name)}”`).join(', ')}; the first row must name the columns`,
+        )
+    }
     this.#fixed = options.fields.flatMap(([name, value]) => this.#fieldOf(name, value))
+  }
+
+  /** Whether a row begins with its number in a column without a name, as pandas and R write it. */
+  isNumbered([first = '']: readonly string[]): boolean {
+    return this.#names[0] === '' && ROW_NUMBER.test(first.trim())
   }
 
   objectOf(cells: readonly string[]): Json {
@@ -151,18 +163,32 @@ class Header {
     return Object.fromEntries(fields)
   }
 
-  /** An empty cell is no number, so its field is left out. */
+  /** An empty cell is neither a number nor a Boolean, so its field is left out. */
   #fieldOf(name: string, cell: string): [string, Json][] {
-    if (!this.options.numbers.includes(name)) return [[name, cell]]
-    return cell.trim() === '' ? [] : [[name, this.#numberOf(name, cell.trim())]]
+    const isNumber = this.options.numbers.includes(name)
+    if (!isNumber && !this.options.booleans?.includes(name)) return [[name, cell]]
+    const trimmed = cell.trim()
+    if (trimmed === '') return []
+    return [[name, isNumber ? this.#numberOf(name, trimmed) : this.#booleanOf(name, trimmed)]]
+  }
+
+  #booleanOf(name: string, cell: string): boolean {
+    const word = cell.toLowerCase()
+    if (TRUE_WORDS.includes(word)) return true
+    if (FALSE_WORDS.includes(word)) return false
+    throw this.refuse(
+      `“${excerpt(cell)}” in the column “${excerpt(name)}” is not a Boolean; write true or false, yes or no, or 1 or 0`,
+    )
   }
 
   #numberOf(name: string, cell: string): number {
     const { decimalMark, delimiter } = this.options
     const refuse = (why: string) => this.refuse(`“${excerpt(cell)}” in the column “${excerpt(name)}” ${why}`)
-    const [, sign, whole, mark, fraction, exponent = ''] =
-      /^([+−-]?)0*(\d+)(?:([.,])(\d+))?(e[+-]?\d+)?$/i.exec(cell) ?? []
-    if (whole === undefined) throw refuse('is not a number; save it without a unit and without separators of thousands')
+    const [, sign, digits, mark, fraction, exponent = ''] =
+      /^([+−-]?)(?=[.,]?\d)(\d*)(?:([.,])(\d+))?(e[+-]?\d+)?$/i.exec(cell) ?? []
+    if (digits === undefined)
+      throw refuse('is not a number; save it without a unit and without separators of thousands')
+    const whole = digits.replace(/^0+/, '') || '0'
     if (mark !== undefined && mark !== (decimalMark ?? '.'))
       throw refuse(
         `has a “${mark}”; give --decimal-mark ${mark} if that begins the decimals, or save the number without it`,

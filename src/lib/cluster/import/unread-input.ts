@@ -66,6 +66,7 @@ function isWellFormed({ name, after, deps, table, senderLabel = '' }: UnreadInpu
     Number.isSafeInteger(after) &&
     (deps === undefined || deps === 'auto' || isTexts(deps)) &&
     isTexts(table?.numbers) &&
+    isTexts(table.booleans ?? []) &&
     Array.isArray(table.fields) &&
     table.fields.every((field) => isTexts(field) && field.length === 2)
   )
