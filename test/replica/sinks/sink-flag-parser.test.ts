@@ -189,7 +189,7 @@ test('an error states what is wrong and lists the valid choices', async () => {
     ['h/d?password=s3cret', /has credentials in it/],
     ['h/d?sslpassword=s3cret', /has credentials in it/],
     ['app:s3cret@/d?host=/run', /has credentials in it/],
-    ['app:s3cret?@h/d', /is not of the form/],
+    ['app:s3cret?@h/d', /has credentials in it/],
     ['h/d?sslmode', /is not of the form/],
     ['h/d?sslmode=verify-ca', /verify-ca, which needs .* sslrootcert=FILE/],
     ['h/d?sslmode=require&sslrootcert=system', /sslrootcert=system, which is not safe with sslmode=require/],

@@ -8,7 +8,7 @@ import { excerpt } from '../../base/normalize-user-input.js'
 import { firstLine } from '../../base/text-decoding.js'
 import { readPrivateFile } from '../../system/private-files.js'
 import { tlsOf } from './postgres-tls.js'
-import { parsePostgresUrl } from './postgres-url.js'
+import { PARAMETERS, parsePostgresUrl } from './postgres-url.js'
 import { readUrl, type UrlSource } from './sink-url.js'
 
 export interface PostgresSettings {
@@ -29,21 +29,7 @@ export interface PostgresSettings {
   connectMs?: number
 }
 
-/** Each supported parameter, with its supported values if those are limited. */
-const PARAMETERS = new Map<string, readonly string[] | undefined>([
-  ...['host', 'port', 'dbname', 'user', 'password', 'application_name', 'options', 'connect_timeout'].map(anyValue),
-  ...['sslmode', 'sslrootcert', 'sslcert', 'sslkey', 'sslpassword'].map(anyValue),
-  ['channel_binding', ['disable', 'prefer', 'require']],
-  // These values ask for what the sink does anyway.
-  ['client_encoding', ['UTF8', 'utf8', 'UTF-8', 'utf-8']],
-  ['gssencmode', ['disable']],
-  ['target_session_attrs', ['any']],
-])
 const DEFAULT_PORT = 5432
-
-function anyValue(name: string): [string, undefined] {
-  return [name, undefined]
-}
 
 /** Reads the settings. Throws `BAD_INPUT` or `NOT_FOUND`, without quoting any secret. */
 export async function postgresSettings(source: {

@@ -4,7 +4,23 @@
  */
 import { decodeUrlPart } from './sink-url.js'
 
+/** Each supported parameter, with its supported values if those are limited. */
+export const PARAMETERS = new Map<string, readonly string[] | undefined>([
+  ...['host', 'port', 'dbname', 'user', 'password', 'application_name', 'options', 'connect_timeout'].map(anyValue),
+  ...['sslmode', 'sslrootcert', 'sslcert', 'sslkey', 'sslpassword'].map(anyValue),
+  ['channel_binding', ['disable', 'prefer', 'require']],
+  // These values ask for what the sink does anyway.
+  ['client_encoding', ['UTF8', 'utf8', 'UTF-8', 'utf-8']],
+  ['gssencmode', ['disable']],
+  ['target_session_attrs', ['any']],
+])
+/** The parameters whose values are paths. */
+export const FILE_PARAMETERS = ['sslrootcert', 'sslcert', 'sslkey'] as const
+
 const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^/?]*)@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/i
+/** The same parts, if the first `?` comes between a `:` and the first `@`. */
+const PARTS_WITH_QUESTION_MARK =
+  /^postgres(?:ql)?:\/\/([^/?@:]*:[^/?@]*\?[^/@]*(?:@[^/?]*)?)@([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/i
 const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:[\]]*))(?::(\d*))?$/
 
 /**
@@ -12,7 +28,7 @@ const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:[\]]*))(?::(\d*))?$/
  * such URL. A parameter in the query replaces the same part before it.
  */
 export function parsePostgresUrl(text: string): Map<string, string> | undefined {
-  const [whole, userInfo = '', address = '', dbname = '', query = ''] = URL_PARTS.exec(text.trim()) ?? []
+  const [whole, userInfo = '', address = '', dbname = '', query = ''] = splitUrl(text) ?? []
   // A list of hosts stays whole, so that the caller can say that it is not supported.
   const hostAndPort = address.includes(',') ? [address, address] : HOST_AND_PORT.exec(address)
   if (whole === undefined || !hostAndPort) return undefined
@@ -27,6 +43,39 @@ export function parsePostgresUrl(text: string): Map<string, string> | undefined 
     else parameters.set(decodeUrlPart(name), value)
   }
   return new Map([...parameters].flatMap(([name, value]) => (value === '' ? [] : [[name, decodeUrlPart(value)]])))
+}
+
+/** Returns the URL with other values for those of its query's parameters that are in `values`. */
+export function withParameters(text: string, values: ReadonlyMap<string, string>): string {
+  const [url = text, , , , query = ''] = splitUrl(text) ?? []
+  const pairs = query.split('&').map((pair) => {
+    const [name] = splitAtFirst(pair, '=')
+    const value = values.get(decodeUrlPart(name))
+    return value === undefined ? pair : `${name}=${encodeURIComponent(value).replaceAll('%2F', '/')}`
+  })
+  return url.slice(0, url.length - query.length) + pairs.join('&')
+}
+
+/**
+ * Returns the URL, its user with the password, its address, its database and its query. For libpq,
+ * all before the first `@` is the user and the password, even a `?`. But in
+ * `postgres://db:5432?user=app@corp`, that reading would send the text to the host `corp`.
+ */
+function splitUrl(text: string): RegExpExecArray | null {
+  const parts = URL_PARTS.exec(text.trim())
+  const [, , address = '', , query = ''] = parts ?? []
+  const [beforeAt] = splitAtFirst(query, '@')
+  if (HOST_AND_PORT.test(address) && beforeAt.split('&').some(isParameter)) return parts
+  return PARTS_WITH_QUESTION_MARK.exec(text.trim()) ?? parts
+}
+
+function isParameter(pair: string): boolean {
+  const [name, value] = splitAtFirst(pair, '=')
+  return value !== undefined && (name === 'ssl' || PARAMETERS.has(decodeUrlPart(name)))
+}
+
+function anyValue(name: string): [string, undefined] {
+  return [name, undefined]
 }
 
 function splitAtFirst(text: string, separator: string): [string, string?] {
