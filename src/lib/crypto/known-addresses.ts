@@ -4,8 +4,8 @@
  * stop the cluster. The memory belongs to the process, because agents last only for one epoch. A
  * stale address is harmless, because TLS proves the signer's key.
  */
-import dns, { type LookupAddress, type LookupOptions } from 'node:dns'
-import { isIP, type LookupFunction } from 'node:net'
+import dns, { type LookupAddress } from 'node:dns'
+import { isIP } from 'node:net'
 import { dropOldest, getOrAdd } from '../base/collections.js'
 
 /** A name server that is down usually gives no answer at all, for longer than a dial may take. */
@@ -23,17 +23,11 @@ export class AddressFinder {
   failure: Error | undefined
   readonly #name: string
 
-  constructor(host: string, port: number) {
+  constructor(
+    private readonly host: string,
+    port: number,
+  ) {
     this.#name = `${host}:${port}`
-  }
-
-  /** The `lookup` option of a socket. */
-  readonly lookup: LookupFunction = (host, options, done) => {
-    this.#find(host, options).then(
-      (addresses) =>
-        options.all ? done(null, addresses) : done(null, addresses[0]?.address ?? '', addresses[0]?.family),
-      (error: Error) => done(error, []),
-    )
   }
 
   /** Call this once the signer has proved its key at an address. */
@@ -42,9 +36,11 @@ export class AddressFinder {
     dropOldest(remembered.set(this.#name, [{ address, family: isIP(address) }]), MAX_REMEMBERED)
   }
 
-  #find(host: string, options: LookupOptions): Promise<LookupAddress[]> {
-    const name = this.#name
-    const found = getOrAdd(lookups, name, () => resolveName(host, options).finally(() => lookups.delete(name)))
+  /** Resolves with at least one address. */
+  async find(): Promise<LookupAddress[]> {
+    const [host, name] = [this.host, this.#name]
+    if (isIP(host) !== 0) return [{ address: host, family: isIP(host) }]
+    const found = getOrAdd(lookups, name, () => resolveName(host).finally(() => lookups.delete(name)))
     const last = remembered.get(name)
     if (!last) return found
     return new Promise((resolve) => {
@@ -65,8 +61,10 @@ export class AddressFinder {
   }
 }
 
-function resolveName(host: string, options: LookupOptions): Promise<LookupAddress[]> {
+function resolveName(host: string): Promise<LookupAddress[]> {
+  // Like a socket of Node.js, this asks only for the families that this machine has.
+  const hints = process.platform === 'win32' ? 0 : dns.ADDRCONFIG
   return new Promise((resolve, reject) =>
-    dns.lookup(host, { ...options, all: true }, (error, addresses) => (error ? reject(error) : resolve(addresses))),
+    dns.lookup(host, { hints, all: true }, (error, addresses) => (error ? reject(error) : resolve(addresses))),
   )
 }

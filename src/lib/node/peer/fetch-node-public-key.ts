@@ -4,10 +4,12 @@
  * holds the key, and only a verified manifest says whose key it is.
  */
 import { isIP } from 'node:net'
-import { connect } from 'node:tls'
+import { connect, type TLSSocket } from 'node:tls'
 import { type Id, toHex } from '../../base/bytes.js'
 import { call } from '../../client/connections/http-call.js'
 import { readManifest } from '../../core/model/manifest.js'
+import { firstConnection } from '../../crypto/first-connection.js'
+import { AddressFinder } from '../../crypto/known-addresses.js'
 import { provedKey, tlsOptionsFor } from '../../crypto/link-agent.js'
 import { hostOf } from '../../system/address-validation.js'
 import { LINK_TIMING } from '../links/transport-options.js'
@@ -30,21 +32,28 @@ export async function claimedLinkKey(
 }
 
 function certificateKey(url: URL, linkSecretKey: Uint8Array, signal: AbortSignal): Promise<Uint8Array | undefined> {
-  const host = hostOf(url)
+  const [host, port] = [hostOf(url), Number(url.port || 443)]
+  const options = {
+    ...tlsOptionsFor(linkSecretKey),
+    port,
+    // Proxies route by the server name, which must not be an IP address or end in a dot.
+    ...(isIP(host) === 0 && { servername: host.replace(/\.$/, '') }),
+  }
   return new Promise((resolve, reject) => {
-    const socket = connect({
-      ...tlsOptionsFor(linkSecretKey),
-      host,
-      port: Number(url.port || 443),
-      // Proxies route by the server name, which must not be an IP address or end in a dot.
-      ...(isIP(host) === 0 && { servername: host.replace(/\.$/, '') }),
-    })
-    signal.addEventListener('abort', () => socket.destroy(), { once: true })
-    socket.on('error', reject)
-    socket.on('close', () => resolve(undefined))
-    socket.once('secureConnect', () => {
-      resolve(provedKey(socket))
-      socket.destroy()
-    })
+    // A lookup cannot be aborted, and the caller must not wait for it.
+    signal.addEventListener('abort', () => resolve(undefined), { once: true })
+    const readKey = (socket: TLSSocket): void => {
+      signal.addEventListener('abort', () => socket.destroy(), { once: true })
+      socket.on('error', reject)
+      socket.on('close', () => resolve(undefined))
+      socket.once('secureConnect', () => {
+        resolve(provedKey(socket))
+        socket.destroy()
+      })
+    }
+    new AddressFinder(host, port)
+      .find()
+      .then((addresses) => firstConnection(addresses, (address) => connect({ ...options, host: address }), signal))
+      .then(readKey, reject)
   })
 }

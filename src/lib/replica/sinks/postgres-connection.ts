@@ -5,6 +5,7 @@
 import { Socket } from 'node:net'
 import type { Client } from 'pg'
 import { invariant, MusigError } from '../../base/errors.js'
+import { allowDistantServers } from './distant-servers.js'
 import { connectWithChannelBinding } from './postgres-channel-binding.js'
 import { postgresSettings } from './postgres-settings.js'
 import type { UrlSource } from './sink-url.js'
@@ -96,6 +97,7 @@ export class PostgresConnection {
     const { default: pg } = await import('pg')
     const given = await postgresSettings(this.options)
     const { host, port, user, database, password, ssl, channelBinding, options } = given
+    allowDistantServers()
     const socket = new Socket()
     const client = new pg.Client({
       host,

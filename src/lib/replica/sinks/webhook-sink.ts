@@ -3,11 +3,13 @@
  * is at-least-once: the position is stored after a 2xx response, so after a crash the same array is
  * sent again with the same Idempotency-Key. docs/sinks.md has the rules for receivers.
  */
+
 import { createHmac } from 'node:crypto'
 import { fromUtf8, toHex } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
 import { readText } from '../../base/text-decoding.js'
 import { readPrivateBytes } from '../../system/private-files.js'
+import { allowDistantServers } from './distant-servers.js'
 import {
   type HeldRecord,
   RetryLaterError,
@@ -170,6 +172,7 @@ export class WebhookSink implements Sink {
     // another order.
     const key = `${clusterId.slice(0, 16)}-${records[0]?.index}-${records.at(-1)?.index}-${logDigest?.slice(0, 16)}`
     const timestamp = String(Math.floor(Date.now() / 1000))
+    allowDistantServers()
     const response = await fetch(url, {
       method: 'POST',
       redirect: 'manual',
