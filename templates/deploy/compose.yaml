@@ -5,6 +5,7 @@ services:
     image: "{{image}}"
     hostname: "{{member}}"
     # The owner of the files that are mounted below. Only this user can read the keys.
+    # Under rootless Docker, write "0:0", which is your own user there.
     user: "{{user}}"
     # An init process reaps the orphaned child processes of a state machine.
     init: true

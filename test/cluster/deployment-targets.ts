@@ -168,7 +168,9 @@ export function kubernetesServices(folder: string, root: string, ports: readonly
     const values = env.map(({ name, value, valueFrom }) => [name, value ?? (valueFrom ? pod : '')])
     return {
       name: pod,
-      args: args.map((word) => below(own, word.replace(API, `https://127.0.0.1:${ports[i]}`))),
+      args: args.map((word) =>
+        below(own, word.replace(API, `https://127.0.0.1:${ports[i]}`).replace('=:7443', `=127.0.0.1:${ports[i]}`)),
+      ),
       env: moved(Object.fromEntries(values), own),
       ...(isRoot && { user: securityContext.runAsUser }),
       isReady: () => answers(`https://127.0.0.1:${ports[i]}${path}`),

@@ -144,7 +144,9 @@ else {
   })
 
   test('two customers use it with the role user', async () => {
-    alice.send(['customers.token', 'manifest.json', 'api.json'], [ann, ben])
+    alice.send(['manifest.json', 'api.json'], [ann, ben])
+    alice.send(['bank/customers.token'], [ann])
+    bob.send(['bank/customers.token'], [ben])
     for (const customer of [ann, ben]) writeFileSync(customer.at('secret-key'), randomBytes(32))
     await act(ann, { op: 'offer', seconds: 86_400 }, 100)
     await act(ben, { op: 'bid', amount: 10 }, 90)

@@ -137,7 +137,7 @@ async function writeInPage(publisher: Party, port: number, flags: readonly strin
     response.end(url === '/page-settings.json' ? readFileSync(publisher.at('page-settings.json')) : ''),
   ).listen(port, '127.0.0.1')
   await once(server, 'listening')
-  const token = readFileSync(publisher.at('customers.token'), 'utf8').trim()
+  const token = readFileSync(publisher.at('bank/customers.token'), 'utf8').trim()
   try {
     return await withChromium(
       async (browser) => {
@@ -174,7 +174,12 @@ async function followChecklist(operators: Operators, database: PostgresServer): 
   for (const output of [created, ...(await operators.follow(3))]) {
     assert.equal(found(output, /Fingerprint: .*/), fingerprint)
     assert.doesNotMatch(output, /Warning/)
+    if (output !== created) assert.match(output, /"feePercent": 5/)
   }
+  assert.equal(
+    new Set(all.map((operator) => readFileSync(operator.at('bank/customers.token'), 'utf8'))).size,
+    all.length,
+  )
   await operators.follow(4)
   const [peer = ''] = await operators.follow(5)
   values.set('KEY', found(peer, /(?<=--peer )[0-9a-f]{64}/))

@@ -7,6 +7,7 @@ import { printClusterSummary } from '../../lib/cli/print-cluster-summary.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { withClusterFiles } from '../../lib/cluster/deployment/cluster-archive.js'
 import { readClusterInputs, readGenesisManifest, summarize } from '../../lib/cluster/deployment/cluster-inputs.js'
+import { findGenesisState, initialValueLines } from '../../lib/cluster/deployment/genesis-review.js'
 import {
   approvalSubjectOf,
   isProposal,
@@ -52,11 +53,19 @@ export default class ManifestShow extends MusigCommand {
   private showArchive(archive: string): Promise<object> {
     return withClusterFiles(archive, async (files) => {
       const manifest = await readGenesisManifest(files.manifest, loadCrypto().bls)
-      const summary = await summarize(await readClusterInputs(manifest, files))
+      const genesis = await findGenesisState(manifest, files, true)
+      const summary = await summarize(await readClusterInputs(manifest, files), genesis)
       printClusterSummary(summary, { log: (line) => this.log(line), table: (head, rows) => this.table(head, rows) })
       const { clusterId, quorum, machine } = manifest
-      const { fingerprint } = summary
-      return { clusterId, quorum, manifest: manifestToJson(manifest), sandbox: sandboxOf(machine) ?? null, fingerprint }
+      const { fingerprint, initialValues } = summary
+      return {
+        clusterId,
+        quorum,
+        manifest: manifestToJson(manifest),
+        sandbox: sandboxOf(machine) ?? null,
+        fingerprint,
+        initialValues,
+      }
     })
   }
 
@@ -64,6 +73,7 @@ export default class ManifestShow extends MusigCommand {
     const { bls } = loadCrypto()
     const manifest = loadManifest(json, bls, file)
     for (const line of manifestLines(manifest)) this.log(line)
+    if (manifest.epoch === 0) for (const line of initialValueLines(manifest, undefined)) this.log(line)
     // A signer's index is its number only in the genesis manifest.
     const shown = <T>(cells: T[]) => cells.slice(manifest.epoch === 0 ? 0 : 1)
     this.table(shown(['signer', 'name', 'region', 'public key']), signerRows(manifest).map(shown))

@@ -1,7 +1,11 @@
 // runs in CI
 /** Deploying signers and peers from the archive of `manifest create`, and the names that they get. */
+import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { get } from 'node:https'
+import { connect } from 'node:net'
+import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { create, extract } from 'tar'
 import { test } from 'uvu'
@@ -10,6 +14,9 @@ import { parse, parseAllDocuments } from 'yaml'
 import { accessDigestOf } from '../../../src/lib/node/api/access-digest.js'
 import { digestOfNewToken } from '../../../src/lib/node/api/token-digests.js'
 import { readAccess } from '../../../src/lib/node/api/token-file.js'
+import { listen } from '../../../src/lib/node/process/bind-server.js'
+import { parseListenAddress } from '../../../src/lib/node/process/listen-address.js'
+import { parsePostgresUrl } from '../../../src/lib/replica/sinks/postgres-url.js'
 import { Bench } from '../../commands/musig.js'
 import { freePorts } from '../../free-ports.js'
 import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
@@ -34,9 +41,9 @@ async function musig(...args: string[]) {
   return JSON.parse(stdout)
 }
 
-function makeCluster(out: string, addressOf: (pod: number) => string) {
+function makeCluster(out: string, addressOf: (pod: number) => string, ...flags: string[]) {
   const signers = PODS.map((name, i) => `${keyFile(`${name}.pub`)}=${addressOf(i)}`)
-  return musig('manifest', 'create', 'bank', ...signers, '--tolerance=1/3', `--out=${at(out)}`)
+  return musig('manifest', 'create', 'bank', ...signers, '--tolerance=1/3', `--out=${at(out)}`, ...flags)
 }
 
 /** Returns a copy of the archive after `change` has edited its files. */
@@ -89,10 +96,93 @@ test('the fingerprint tells a module from a program with the same bytes', async 
   assert.is.not(prints[0], prints[1])
 })
 
+test('two archives that list the same things in another order are refused, or differ in their fingerprints', async () => {
+  const fingerprintAfter = async (name: string, change: (folder: string) => void) =>
+    (await musig('manifest', 'show', changed(name, change))).fingerprint
+  const editJson = (file: string, edit: (json: { tokens: object[] } & object[]) => void) => (folder: string) => {
+    const json = JSON.parse(readFileSync(join(folder, file), 'utf8'))
+    edit(json)
+    writeFileSync(join(folder, file), JSON.stringify(json))
+  }
+  const twice = changed(
+    'token-twice',
+    editJson('access.json', ({ tokens }) => tokens.push({ ...tokens[0], role: 'read' })),
+  )
+  await bench.refused(['deploy', 'systemd', twice, `--out=${at('no')}`], 2, 'BAD_INPUT', /lists one token twice/)
+
+  const bothKinds = (module: string, program: string) => (folder: string) => {
+    mkdirSync(join(folder, 'machines'))
+    for (const name of [`${module.repeat(64)}.mjs`, program.repeat(64)])
+      writeFileSync(join(folder, 'machines', name), '//\n', { mode: 0o700 })
+  }
+  assert.is.not(await fingerprintAfter('ab', bothKinds('a', 'b')), await fingerprintAfter('ba', bothKinds('b', 'a')))
+
+  const withAdded = (digits: string, hostOf: (digit: string) => string) =>
+    editJson('addresses.json', (list) => {
+      for (const digit of digits)
+        list.push({ publicKey: digit.repeat(96), url: `wss://${hostOf(digit)}`, index: list.length })
+    })
+  const [together, apart] = [
+    (digit: string) => `new.example:700${digit}`,
+    (digit: string) => `new-${digit}.example:7000`,
+  ]
+  assert.is.not(
+    await fingerprintAfter('t12', withAdded('12', together)),
+    await fingerprintAfter('t21', withAdded('21', together)),
+  )
+  assert.is(
+    await fingerprintAfter('a12', withAdded('12', apart)),
+    await fingerprintAfter('a21', withAdded('21', apart)),
+  )
+})
+
+test('the review shows the initial values, and says where to read those that it leaves out', async () => {
+  const machine = bench.file('m.mjs', "import 'musig:sandbox'\nexport const apply = () => ({ ok: true, result: null })")
+  const rows = Array.from({ length: 60 }, (_, i) => `b${i}: 1\n`).join('')
+  const values = bench.file('values.yaml', `admin: mallory\na: ${'x'.repeat(600)}\n${rows}issuer:bob: c0ffee\n`)
+  await makeCluster(
+    'valued',
+    (i) => `wss://host-${i}.example:7000`,
+    `--machine=${machine}`,
+    `--initial-values=${values}`,
+  )
+  const file = at('valued', 'bank.cluster.tar')
+  const commands = [
+    ['manifest', 'show', file],
+    ['deploy', 'systemd', file, `--out=${at('valued-signers')}`],
+    ['deploy', 'systemd', file, '--peer=reports', `--out=${at('valued-peer')}`],
+  ]
+  for (const command of commands) {
+    const { stdout } = await bench.here(command)
+    assert.match(stdout, /^Initial values \(63\):\n {2}"issuer:bob": "c0ffee"\n {2}"a": "x+…\n {2}"admin": "mallory"$/m)
+    assert.match(stdout, 'This list leaves out 12 of them and shortens 1. Read them all in genesis.jsonl')
+  }
+  const { initialValues } = await musig('manifest', 'show', file)
+  assert.equal(
+    [initialValues.count, initialValues.shown[0]],
+    [63, { key: 'issuer:bob', value: '"c0ffee"', isCut: false }],
+  )
+  // The fingerprint covers only the state's digest, so other values must never be shown beside it.
+  mkdirSync(at('forged'))
+  extract({ file, cwd: at('forged'), sync: true })
+  replaceIn('genesis.jsonl', 'mallory', 'alice')(at('forged'))
+  create({ file: at('forged.tar'), cwd: at('forged'), sync: true }, readdirSync(at('forged')))
+  const { code, stdout } = await bench.here(['manifest', 'show', at('forged.tar')])
+  assert.equal([code === 0, stdout], [false, ''])
+})
+
 test('an archive with a link, a stray file or missing parts is refused, and nothing is written', async () => {
   const link = (folder: string) => symlinkSync('manifest.json', join(folder, 'genesis.jsonl'))
   writeFileSync(at('cut.tar'), readFileSync(archive).subarray(0, 1500))
+  writeFileSync(at('zstd.tar'), Buffer.concat([Buffer.from('28b52ffd', 'hex'), Buffer.alloc(2000)]))
+  create({ file: at('twice.tar'), cwd: at('made'), sync: true }, [
+    'manifest.json',
+    'addresses.json',
+    './addresses.json',
+  ])
   const broken = [
+    at('zstd.tar'),
+    at('twice.tar'),
     changed('link', link),
     changed('stray', (folder) => writeFileSync(join(folder, 'install.sh'), '')),
     at('cut.tar'),
@@ -120,6 +210,35 @@ test('each operator derives the listed token from its own key, and the archive h
     tokens.push(token)
   }
   assert.is(new Set(tokens).size, 2)
+})
+
+test('each operator derives its own token for pages, if the archive lists one', async () => {
+  const file = at('for-pages', 'bank.cluster.tar')
+  const tokens = [read('for-pages', 'customers.token').trim()]
+  for (const name of ['bank-1', 'bank-2']) {
+    const out = `shop-${name}`
+    const { customersToken } = await musig(
+      'deploy',
+      'systemd',
+      file,
+      `--keys=${at(`keys-${name}`)}`,
+      `--out=${at(out)}`,
+    )
+    const token = readFileSync(customersToken, 'utf8').trim()
+    const listed = readAccess(at(out, name, 'access.json')).tokens.find((one) => one.name === `customers-${name}`)
+    assert.equal([listed?.role, listed?.origins], ['user', ['https://shop.example']])
+    assert.equal([...(listed?.sha256 ?? [])], [...digestOfNewToken(token)])
+    assert.not.match(readFileSync(file, 'latin1'), token.slice(-64))
+    assert.not.ok(existsSync(at(name, 'customers.token')))
+    tokens.push(token, read(out, 'operator.token').trim())
+  }
+  assert.is(new Set(tokens).size, 5)
+  // Each container of a single operator could otherwise derive a token from its key.
+  assert.is((await musig('deploy', 'compose', file, `--out=${at('one-shop')}`)).customersToken, null)
+  assert.equal(
+    readAccess(at('one-shop', 'config/access.json')).tokens.map(({ name }) => name),
+    ['customers'],
+  )
 })
 
 test('a deployment says that an earlier registration of its name stays as it is', async () => {
@@ -227,6 +346,94 @@ test('a peer’s containers are valid, keep their key in an update, and get secr
   assert.is(parse(read('peer-service', 'compose.yaml')).networks.default.name, 'bank_default')
   const outside = ['deploy', 'compose', archive, '--peer=p', '--sink=jsonl:../x', `--out=${at('no')}`]
   await bench.refused(outside, 2, 'BAD_INPUT', /can write only below/)
+})
+
+test('the pods of signers and peers serve their API over IPv4, and over IPv6 if the host has it', async () => {
+  const hosts = ['127.0.0.1', '::1'].filter((host) =>
+    Object.values(networkInterfaces())
+      .flat()
+      .some((one) => one?.address === host),
+  )
+  if (!hosts.includes('::1')) skipped(1, 'this machine has no IPv6')
+  for (const pod of [podIn('pods', 'signers.yaml'), podIn('peer-pod', 'peer.yaml')]) {
+    const [port = 0] = await freePorts(1)
+    const flagValue = (flag: string): string | undefined =>
+      pod.containers[0].args
+        .find((word: string) => word.startsWith(flag))
+        ?.slice(flag.length)
+        .replace('7443', `${port}`)
+    const [api, given] = [new URL(flagValue('--api=') ?? ''), flagValue('--api-listen=')]
+    const server = createServer()
+    await listen(server, api, { address: given === undefined ? undefined : parseListenAddress(given, api, '') })
+    try {
+      for (const host of hosts) {
+        const socket = connect(port, host)
+        await once(socket, 'connect')
+        socket.destroy()
+      }
+    } finally {
+      server.close()
+    }
+  }
+})
+
+test('a peer in another namespace is admitted by the network policy, or the command says what to change', async () => {
+  const policy = objectsIn('pods', 'signers.yaml').find(({ kind }) => kind === 'NetworkPolicy')
+  assert.equal(kubernetesFaults(policy), [])
+  const { namespaceSelector, podSelector } = policy.spec.ingress[0].from[1]
+  const { labels } = objectsIn('peer-pod', 'peer.yaml').find(({ kind }) => kind === 'StatefulSet').spec.template
+    .metadata
+  assert.equal([namespaceSelector, { ...labels, ...podSelector.matchLabels }], [{}, labels])
+  const warningsFor = async (signers: string, out: string) =>
+    (
+      await bench.here([
+        'deploy',
+        'kubernetes',
+        at(signers, 'config'),
+        '--peer=p',
+        '--namespace=other',
+        `--out=${at(out)}`,
+      ])
+    ).stderr
+  assert.is(await warningsFor('pods', 'admitted'), '')
+  assert.match(await warningsFor('kubernetes', 'unresolved'), 'resolve only in the signers’ namespace')
+  replaceIn('signers.yaml', '- namespaceSelector: {}\n         ', '-')(at('pods'))
+  assert.match(await warningsFor('pods', 'shut-out'), /NetworkPolicy .* admits no links from the namespace other/)
+})
+
+test('a peer gets the certificates that its database’s URL names, on every target', async () => {
+  const names = ['sslrootcert', 'sslcert', 'sslkey']
+  const query = names.map((name) => `${name}=${encodeURIComponent(bench.file(`my ${name}`, name, 0o600))}`).join('&')
+  const urlFile = bench.file('certified-url', `postgres://app:a?b@db.example/app?${query}\n`, 0o600)
+  const sinks = [
+    `postgres:@${urlFile},content=state`,
+    `postgres://app@db.example/app?${query}`,
+    'postgres://other.example/app?sslrootcert=system',
+  ]
+  const targets = {
+    systemd: ['p/environment', 'p'],
+    compose: ['compose.yaml', 'secrets'],
+    kubernetes: ['peer.yaml', 'secrets'],
+  }
+  for (const [target, [flagFile = '', secrets = '']] of Object.entries(targets)) {
+    const out = `certified-${target}`
+    await musig('deploy', target, archive, '--peer=p', ...sinks.map((sink) => `--sink=${sink}`), `--out=${at(out)}`)
+    const readCopy = (path = ''): string => {
+      const name = /^(?:\/run\/secrets|\/etc\/musig-peer\/p)\/([\w-]+)$/.exec(path)?.[1]
+      assert.ok(name, `the peer cannot read ${path}`)
+      if (target === 'kubernetes') assert.match(read(out, 'kustomization.yaml'), `secrets/${name}`)
+      return read(out, secrets, name)
+    }
+    const [inFile, given = '', system] = read(out, flagFile).match(/(?<=--sink=)postgres:[^\s",]+/g) ?? []
+    const url = readCopy(inFile?.slice('postgres:@'.length))
+    assert.is(parsePostgresUrl(url)?.get('password'), 'a?b')
+    for (const one of [url, given])
+      assert.equal(
+        names.map((name) => readCopy(parsePostgresUrl(one)?.get(name))),
+        names,
+      )
+    assert.is(system, sinks[2])
+  }
 })
 
 test('a peer’s https API needs a token for everything but its health, and shows its certificate', async () => {

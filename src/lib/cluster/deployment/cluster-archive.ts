@@ -86,17 +86,22 @@ export async function withClusterFiles<T>(path: string, work: (files: ClusterFil
 async function unpack(archive: string, archiveBytes: number, folder: string): Promise<void> {
   let problem: string | undefined
   let bytes = 0
+  const seen = new Set<string>()
   const isExpected = ({ path, type, size }: ReadEntry): boolean => {
     if (type === 'Directory') return false
     const name = path.replace(/^\.\//, '')
     const isKnown = Object.values<string>(NAMES).includes(name) || MACHINE_FILE.test(name)
     if (type !== 'File' || !isKnown) problem ??= `it contains “${excerpt(path)}”, which does not belong there`
+    if (seen.has(name)) problem ??= `it contains “${excerpt(name)}” twice`
+    seen.add(name)
     bytes += size
     if (bytes > archiveBytes) problem ??= 'it is compressed or cut off'
     return problem === undefined
   }
   const filter = (_: string, entry: unknown) => isExpected(entry as ReadEntry)
-  await extract({ file: archive, cwd: folder, filter, strict: true, preserveOwner: false }).catch((error: unknown) => {
+  // Node.js 20 lacks zstd, and `tar` would then throw where nothing can catch it.
+  const options = { strict: true, preserveOwner: false, zstd: false, brotli: false }
+  await extract({ file: archive, cwd: folder, filter, ...options }).catch((error: unknown) => {
     problem ??= reasonOf(error)
   })
   if (problem !== undefined) throw notAnArchive(archive, problem)

@@ -2,21 +2,22 @@
 import { existsSync } from 'node:fs'
 import { fromHex, toHex, utf8 } from '../../base/bytes.js'
 import { bytes, fromJson, object, uint } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { digestOf } from '../../base/hash.js'
 import type { Bls } from '../../bls/backend.js'
 import { loadManifest, type Manifest } from '../../core/model/manifest.js'
-import { genesisFileOf, requireGenesisState } from '../../execution/genesis-state.js'
 import { machineFileName, readMachineCode } from '../../execution/machine-code.js'
 import { manifestLines } from '../../inspect/manifest/format-manifest.js'
 import { displayName, isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
 import { accessDigestOf } from '../../node/api/access-digest.js'
 import { type Access, readAccess } from '../../node/api/token-file.js'
 import { checkAddressFile, readAddressBook, readAddresses, readJsonFile } from '../../node/process/config-files.js'
+import { socketOf } from '../../node/process/validate-advertised-addresses.js'
 import { requireGenesisManifest } from '../../node/signer/signer-config.js'
 import { linkUrl } from '../../system/address-validation.js'
-import { verifyExportFile } from '../state-export/verify-export.js'
 import type { ClusterFiles } from './cluster-archive.js'
+import { type GenesisState, type InitialValuesReview, initialValueLines } from './genesis-review.js'
 
 /** A signer of the cluster, with the link address that its operator announced. */
 export interface SignerAddress {
@@ -54,11 +55,13 @@ export async function readClusterInputs(manifest: Manifest, files: ClusterFiles)
   const { machineFiles = [], access, operators } = files
   await checkMachineFiles(manifest, machineFiles)
   if (access !== undefined && !existsSync(access)) throw new MusigError('NOT_FOUND', `${access} does not exist`)
+  const admitted = access === undefined ? { tokens: [], peers: [] } : readAccess(access)
+  if (access !== undefined) checkTokensDiffer(admitted, access)
   return {
     manifest,
     machineFiles,
     allSigners: await readSignerAddresses(manifest, files.addresses),
-    access: access === undefined ? { tokens: [], peers: [] } : readAccess(access),
+    access: admitted,
     exchangeKey:
       operators === undefined
         ? undefined
@@ -75,17 +78,31 @@ export async function fingerprintOf(inputs: ClusterInputs): Promise<string> {
   const parts = [
     manifest.clusterId,
     allSigners.map(({ publicKey, url }) => `${toHex(publicKey)} ${url.origin}`).sort(),
-    [...new Set(await Promise.all(machineFiles.map(identifyMachineFile)))].sort(),
+    await identifyMachineFiles(machineFiles),
     accessDigestOf(access),
     exchangeKey && toHex(exchangeKey),
+    ...orderOnSharedHosts(allSigners.slice(manifest.n)),
   ]
   return toHex(digestOf(utf8(JSON.stringify(parts))).subarray(0, FINGERPRINT_BYTES)).replace(/.{4}(?!$)/g, '$& ')
 }
 
-/** A file's name decides whether its bytes are loaded as a module or started as a program. */
-async function identifyMachineFile(file: string): Promise<string> {
-  const { kind, digest } = await readMachineCode(await machineFileName(file), file)
-  return `${kind} ${digest}`
+/**
+ * A file's name decides whether its bytes are loaded as a module or started as a program. Of several
+ * files with the same bytes, a deployment keeps only the last, so only that one counts.
+ */
+async function identifyMachineFiles(files: readonly string[]): Promise<string[]> {
+  const codes = await Promise.all(files.map(async (file) => readMachineCode(await machineFileName(file), file)))
+  return [...new Map(codes.map(({ kind, digest }) => [digest, `${kind} ${digest}`])).values()].sort()
+}
+
+/**
+ * Returns the order of the added signers on each host that has several. That order decides which of
+ * them has replaced another, and which API port each gets. Any other order may differ among operators.
+ */
+function orderOnSharedHosts(added: readonly SignerAddress[]): string[] {
+  const byHost = new Map<string | undefined, string[]>()
+  for (const { publicKey, url } of added) getOrAdd(byHost, socketOf(url).host, () => []).push(toHex(publicKey))
+  return [...byHost.values()].flatMap((keys) => (keys.length > 1 ? keys.join(' ') : [])).sort()
 }
 
 /** What an operator reviews before running a cluster. */
@@ -96,12 +113,14 @@ export interface ClusterSummary {
   /** For each token or peer: its name, its role and the origins of its pages. */
   accessRows: string[][]
   fingerprint: string
+  /** Null if the cluster has no genesis state, or its file is not at hand. */
+  initialValues: InitialValuesReview | null
 }
 
-export async function summarize(inputs: ClusterInputs): Promise<ClusterSummary> {
+export async function summarize(inputs: ClusterInputs, genesis: GenesisState | undefined): Promise<ClusterSummary> {
   const { manifest, allSigners, access } = inputs
   return {
-    lines: manifestLines(manifest),
+    lines: [...manifestLines(manifest), ...initialValueLines(manifest, genesis?.initialValues)],
     signerRows: allSigners.map(({ publicKey, url }, index) => [
       manifest.signers[index]?.name ?? '(added later)',
       url.origin,
@@ -112,29 +131,25 @@ export async function summarize(inputs: ClusterInputs): Promise<ClusterSummary> 
       ...access.peers.map(({ name }) => [name, 'peer', '']),
     ],
     fingerprint: await fingerprintOf(inputs),
+    initialValues: genesis?.initialValues ?? null,
   }
 }
 
 /**
- * Returns the path of the manifest's genesis state, after verifying it. The file is optional for
- * signers that join later, because they can start from a snapshot.
+ * A signer uses the first entry of a token, but the fingerprint ignores the order of the entries.
+ * Two operators could then give the token different roles. Throws `BAD_INPUT`.
  */
-export async function findGenesisState(
-  manifest: Manifest,
-  options: Pick<ClusterFiles, 'manifest' | 'genesis'>,
-  isOptional: boolean,
-): Promise<string | undefined> {
-  const file = genesisFileOf(manifest, options.manifest, options.genesis)
-  if (!manifest.genesisState) return undefined
-  if (options.genesis === undefined && !existsSync(file)) {
-    if (isOptional) return undefined
-    throw new MusigError(
-      'NOT_FOUND',
-      `“${manifest.name}” starts from a genesis state, but ${file} does not exist; give the export with --genesis FILE`,
-    )
+function checkTokensDiffer({ tokens }: Access, file: string): void {
+  const names = new Map<string, string>()
+  for (const { name, sha256 } of tokens) {
+    const earlier = names.get(toHex(sha256))
+    if (earlier !== undefined)
+      throw new MusigError(
+        'BAD_INPUT',
+        `${file} lists one token twice, as “${earlier}” and as “${name}”; remove one entry, or ask the file’s sender to`,
+      )
+    names.set(toHex(sha256), name)
   }
-  requireGenesisState(manifest, await verifyExportFile(file, undefined), file)
-  return file
 }
 
 /** Throws `BAD_INPUT` unless the nodes can start with these state machine files. */

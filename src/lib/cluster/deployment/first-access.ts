@@ -10,16 +10,21 @@ import {
   DEFAULT_PER_SECOND,
   type KnownToken,
 } from '../../node/api/token-file.js'
-import { issueOperatorTokens } from '../../node/keys/operator-tokens.js'
+import { issueOperatorTokens, type OperatorTokens } from '../../node/keys/operator-tokens.js'
 
 /** The name of the token for web pages. */
 export const PAGE_TOKEN = 'customers'
 const MAX_NAME_BYTES = 64
 
-/** The name of the token of a genesis signer's operator. */
-export function operatorTokenName({ name, publicKey }: SignerEntry): string {
-  const wanted = `operator-${name}`
-  return Buffer.byteLength(wanted) <= MAX_NAME_BYTES ? wanted : `operator-${toHex(publicKey).slice(0, 12)}`
+/** The name of one of the two tokens of a genesis signer's operator. */
+function tokenName(kind: 'operator' | typeof PAGE_TOKEN, { name, publicKey }: SignerEntry): string {
+  const wanted = `${kind}-${name}`
+  return Buffer.byteLength(wanted) <= MAX_NAME_BYTES ? wanted : `${kind}-${toHex(publicKey).slice(0, 12)}`
+}
+
+/** The names of the tokens that the operator of a genesis signer may derive. */
+export function operatorTokenNames(signer: SignerEntry): string[] {
+  return [tokenName('operator', signer), tokenName(PAGE_TOKEN, signer)]
 }
 
 /**
@@ -41,25 +46,27 @@ export function newPageToken(origins: readonly string[]): { token: string; entry
 
 /**
  * Returns an access file with a token for each operator, and the key from which they derive them.
- * The operators get none if there are more of them than the file can hold.
+ * With `page`, each also gets a token like it, so that no login server needs another's secret. The
+ * operators get no token of a kind if there are more of them than the file can hold.
  */
 export function firstAccess(
   { clusterId, signers }: Manifest,
-  others: readonly KnownToken[],
+  page: KnownToken | undefined,
 ): { access: Access; exchangeKey: Uint8Array | undefined } {
-  if (signers.length + others.length > ACCESS_LIMITS.tokens)
-    return { access: { tokens: [...others], peers: [] }, exchangeKey: undefined }
+  const others = page ? [page] : []
+  const room = ACCESS_LIMITS.tokens - others.length
+  if (signers.length > room) return { access: { tokens: others, peers: [] }, exchangeKey: undefined }
   const { exchangeKey, tokens } = issueOperatorTokens(
     clusterId,
     signers.map(({ linkKey }) => linkKey),
   )
-  const operators = signers.map(
-    (signer, i): KnownToken => ({
-      name: operatorTokenName(signer),
-      role: 'operate',
-      sha256: digestOfNewToken(present(tokens[i], 'the token of an operator')),
-      perSecond: DEFAULT_PER_SECOND,
-    }),
-  )
-  return { access: { tokens: [...operators, ...others], peers: [] }, exchangeKey }
+  const entriesOf = (kind: keyof OperatorTokens, rights: Omit<KnownToken, 'name' | 'sha256'>): KnownToken[] =>
+    signers.map((signer, i) => ({
+      ...rights,
+      name: tokenName(kind === 'pages' ? PAGE_TOKEN : kind, signer),
+      sha256: digestOfNewToken(present(tokens[i], 'the tokens of an operator')[kind]),
+    }))
+  const operators = entriesOf('operator', { role: 'operate', perSecond: DEFAULT_PER_SECOND })
+  const pages = page && 2 * signers.length <= room ? entriesOf('pages', page) : []
+  return { access: { tokens: [...operators, ...others, ...pages], peers: [] }, exchangeKey }
 }

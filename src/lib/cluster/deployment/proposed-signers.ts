@@ -6,13 +6,7 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { readJsonFile } from '../../node/process/config-files.js'
 import { readProposal } from '../reconfiguration/proposal-file.js'
 import type { ClusterFiles } from './cluster-archive.js'
-import {
-  type ClusterInputs,
-  type ClusterSummary,
-  readClusterInputs,
-  type SignerAddress,
-  summarize,
-} from './cluster-inputs.js'
+import { type ClusterInputs, readClusterInputs, type SignerAddress } from './cluster-inputs.js'
 
 /** Translates the address at which the `known` signers reach a container. */
 type Announced = (url: URL, known: readonly SignerAddress[]) => URL
@@ -25,10 +19,9 @@ export async function readProposedCluster(
   manifest: Manifest,
   files: ClusterFiles & { proposal?: string | undefined; crypto: Crypto },
   announced: Announced = (url) => url,
-): Promise<ClusterInputs & { summary: ClusterSummary }> {
+): Promise<ClusterInputs> {
   const given = await readClusterInputs(manifest, files)
-  const cluster = { ...given, allSigners: await withProposedSigners(given, files.proposal, files.crypto, announced) }
-  return { ...cluster, summary: await summarize(cluster) }
+  return { ...given, allSigners: await withProposedSigners(given, files.proposal, files.crypto, announced) }
 }
 
 /** Returns the signers, followed by those that the proposal in `file` admits. */

@@ -25,13 +25,19 @@ import {
 } from './write-manifest-and-secrets.js'
 import { fillTemplate, type Values, yamlText } from './yaml-template.js'
 
-const OBJECTS = 'signers.yaml'
+export const OBJECTS = 'signers.yaml'
 export const KUSTOMIZATION = 'kustomization.yaml'
 /** The addresses of the APIs for clients outside Kubernetes. */
 export const PUBLIC_APIS = 'public-api.json'
 export const POD = ['spec', 'template', 'spec']
 export const ARGS = [...POD, 'containers', 0, 'args']
 export const CERTIFICATE_FLAG = `--web-certificate=/run/secrets/${WEB_CERTIFICATE}`
+
+/** The pods that may open links: those of the signers' namespace, and musig's peers in any other. */
+const LOCAL_SOURCES = [
+  { podSelector: {} },
+  { namespaceSelector: {}, podSelector: { matchLabels: { 'app.kubernetes.io/name': 'musig' } } },
+]
 
 /** Whether remote signers or browsers must reach each pod. */
 function isExposed({ numbers, webCertificate }: DeploymentContext): boolean {
@@ -120,7 +126,7 @@ async function generateObjects(work: DeploymentContext): Promise<Document[]> {
   const objects = await fill(work, OBJECTS, {
     ...{ name, image, count: deployed.length },
     mayBeAway: Math.min(deployed.length, manifest.n - manifest.quorum),
-    linked: hasRemoteSigners ? [] : [{ podSelector: {} }],
+    linked: hasRemoteSigners ? [] : LOCAL_SOURCES,
   })
   if (work.sharesHosts) findObject(objects, 'StatefulSet', name)?.deleteIn([...POD, 'affinity'])
   if (manifest.genesisState)

@@ -15,11 +15,11 @@ import { credentialFor } from '../../contract/credentials.js'
 import { manifestToJson } from '../../core/model/manifest.js'
 import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { installMachineFile, listMachineFiles } from '../../execution/machine-files.js'
-import { newToken } from '../../node/api/token-digests.js'
+import { digestOfNewToken, newToken } from '../../node/api/token-digests.js'
 import { writeAccess } from '../../node/api/token-file.js'
 import type { Keyring, StoredKey } from '../../node/keys/keyring.js'
 import { keyFileText } from '../../node/keys/keystore.js'
-import { deriveOperatorToken } from '../../node/keys/operator-tokens.js'
+import { deriveOperatorTokens } from '../../node/keys/operator-tokens.js'
 import { isSameAddress, socketOf } from '../../node/process/validate-advertised-addresses.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { writeJson } from '../cluster-folder.js'
@@ -87,6 +87,8 @@ export const WEB_CERTIFICATE = 'web.pem'
 export const CONTAINER_CERTIFICATE = `certificate/${WEB_CERTIFICATE}`
 /** The operator's token that the signers of all operators accept. */
 export const OPERATOR_TOKEN = 'operator.token'
+/** The operator's own token for web pages, if the archive lists one. */
+export const CUSTOMERS_TOKEN = 'customers.token'
 
 /**
  * Returns the cluster's signer keys that are in the keyring, except for signers whose address a
@@ -182,7 +184,7 @@ export async function writeConfig(
  */
 export async function writeSecrets(
   folder: string,
-  { ring, crypto, passphrase, existing, manifest, exchangeKey, draft }: DeploymentContext,
+  { ring, crypto, passphrase, existing, manifest, exchangeKey, access, draft }: DeploymentContext,
   deployed: readonly DeployedSigner[],
 ): Promise<{ token: string; hasPassphrase: boolean; opened: (DeployedSigner & { linkKey: Uint8Array })[] }> {
   const kept = existing && join(existing.folder, 'secrets', 'token')
@@ -199,8 +201,11 @@ export async function writeSecrets(
     invariant(key.kind === 'signer', 'a deployed key is the key of a signer')
     opened.push({ ...signer, linkKey: key.linkKey })
     if (exchangeKey && signer.index < manifest.n && !existsSync(join(draft, OPERATOR_TOKEN))) {
-      const derived = deriveOperatorToken(manifest.clusterId, exchangeKey, key.linkSecretKey)
-      await writePrivateFile(join(draft, OPERATOR_TOKEN), `${derived}\n`)
+      const derived = deriveOperatorTokens(manifest.clusterId, exchangeKey, key.linkSecretKey)
+      await writePrivateFile(join(draft, OPERATOR_TOKEN), `${derived.operator}\n`)
+      const digest = digestOfNewToken(derived.pages)
+      if (access.tokens.some(({ sha256 }) => equalBytes(sha256, digest)))
+        await writePrivateFile(join(draft, CUSTOMERS_TOKEN), `${derived.pages}\n`)
     }
   }
   if (given) await writeFile(join(folder, 'passphrase'), given.bytes, { mode: 0o600, flag: 'wx' })

@@ -4,6 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { Readable } from 'node:stream'
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
@@ -15,9 +16,11 @@ import { createPeerKey, readPeerKey } from '../../node/keys/peer-key.js'
 import { apiUrl, hostOf } from '../../system/address-validation.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { checkWebCertificate } from './check-web-certificate.js'
-import { type ClusterSummary, findGenesisState, readGenesisManifest, toResourceName } from './cluster-inputs.js'
+import { type ClusterSummary, readGenesisManifest, summarize, toResourceName } from './cluster-inputs.js'
 import { writeThroughDraft } from './existing-deployment.js'
+import { findGenesisState } from './genesis-review.js'
 import { type PeerContainer, peerApiOf, updatePeerService, writePeerPod, writePeerService } from './peer-containers.js'
+import { findReachWarnings } from './peer-reach.js'
 import { relocateSinks } from './peer-sinks.js'
 import { readProposedCluster } from './proposed-signers.js'
 import { checkTarget, type DeployOptions } from './write-deployment.js'
@@ -65,18 +68,20 @@ export async function deployPeer(options: PeerOptions): Promise<PeerDeployment> 
   checkPeer(options, manifest)
   if (update) await checkExistingPeer(options, folder, manifest)
   const kept = update ? listMachineFiles(join(folder, 'config')).map(({ path }) => path) : []
-  const { summary, ...given } = await readProposedCluster(manifest, {
+  const given = await readProposedCluster(manifest, {
     ...options,
     machineFiles: [...kept, ...(options.machineFiles ?? [])],
   })
-  const genesisFile = update ? undefined : await findGenesisState(manifest, options, false)
+  const genesis = update ? undefined : await findGenesisState(manifest, options, false)
+  const summary = await summarize(given, genesis)
   const namespace = update && engine === 'kubernetes' ? await readNamespace(folder) : options.namespace
   const api = apiUrl(engine === 'systemd' ? (options.api ?? SYSTEMD_API) : peerApiOf(engine, name, namespace), '--api')
   const warnings =
     webCertificate === undefined ? [] : await checkWebCertificate(webCertificate, engine === 'systemd' ? [api] : [])
   // The signers' tokens give no access to a peer, whose operator decides who reads from it.
   const access = { tokens: [], peers: [] }
-  const work = { ...options, ...given, access, genesisFile, namespace, api }
+  const work = { ...options, ...given, access, genesisFile: genesis?.file, namespace, api }
+  if (engine === 'kubernetes') warnings.push(...(await findReachWarnings(work, options.manifest)))
   await writeThroughDraft(folder, update ? [] : undefined, (draft) => {
     if (engine === 'systemd') return writePeerUnit({ ...work, draft })
     return update ? updatePeerContainer({ ...work, draft }, folder) : writePeerContainer({ ...work, draft })
@@ -143,14 +148,14 @@ async function writePeerUnit(work: PeerWork): Promise<void> {
   const [folder, installed] = [join(draft, name), `/etc/musig-peer/${name}`]
   const place = { secrets: installed, data: `/var/lib/musig-peer/${name}`, isContainer: false }
   const { sinks, secrets } = await relocateSinks(work.sinks, place)
-  if (webCertificate !== undefined) secrets.set(WEB_CERTIFICATE, webCertificate)
   await writeConfig(
     folder,
     work,
     allSigners.map(({ url }) => url),
   )
   await writeIdentity(work, `${name}/token`)
-  for (const [file, source] of secrets) await copyPrivateFile(source, join(folder, file))
+  for (const [file, content] of secrets) await writePrivateFile(join(folder, file), Readable.from([content]))
+  if (webCertificate !== undefined) await copyPrivateFile(webCertificate, join(folder, WEB_CERTIFICATE))
   const flags = [
     `--key=${installed}/key.json`,
     ...(api.protocol === 'https:' ? [`--token-file=${installed}/token`, `--access=${installed}/access.json`] : []),
@@ -186,11 +191,11 @@ async function writePeerContainer(work: PeerWork): Promise<void> {
   const machineFlags = await writeContainerConfig(work)
   for (const folder of ['keys', 'secrets']) await makePrivateFolder(join(draft, folder))
   await writeIdentity(work, 'secrets/token')
-  for (const [file, source] of secrets) await copyPrivateFile(source, join(draft, 'secrets', file))
+  for (const [file, content] of secrets) await writePrivateFile(join(draft, 'secrets', file), Readable.from([content]))
   const args = [
     ...['peer', 'start', '--manifest=/etc/musig/manifest.json', '--addresses=/etc/musig/addresses.json'],
     ...['--access=/etc/musig/access.json', '--key=/run/musig/key.json', '--token-file=/run/secrets/token'],
-    ...['--store=/var/lib/musig/store', `--api=${api.origin}`, '--api-listen=0.0.0.0:7443'],
+    ...['--store=/var/lib/musig/store', `--api=${api.origin}`, '--api-listen=:7443'],
     ...confirmFlags(work.manifest),
     ...sinks.map((sink) => `--sink=${sink}`),
   ]
