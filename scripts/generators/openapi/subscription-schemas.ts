@@ -2,7 +2,7 @@
 
 import type { EndReason } from '../../../src/lib/node/api/subscriber-channel.js'
 import { derived } from './derived-schemas.js'
-import { anyOf, boolean, component, named, oneOf, text, untypedComponent } from './schema.js'
+import { anyOf, boolean, component, list, named, nullable, oneOf, optional, text, untypedComponent } from './schema.js'
 
 const cursor = untypedComponent('Cursor', 'A point from which a subscription can resume, at any node.', {
   reached: [text, 'The value of `after` with which to resume.'],
@@ -18,11 +18,21 @@ const heartbeat = untypedComponent('Heartbeat', 'Tells a watcher that the node k
   current: [boolean, 'Always true.'],
 })
 
+const change = list(nullable(text), { minItems: 2, maxItems: 2 })
+const pageUpdate = untypedComponent('PageUpdate', 'A message of a watch of pages.', {
+  page: [text, 'The query path of the page.'],
+  isWhole: optional(boolean, 'Whether the steps begin with an empty page, and not with the last one that was sent.'),
+  steps: [
+    nullable(list(list(change))),
+    'Each step lists pairs of a key and its stored JSON, or null if the key leaves the page. Null in place of the steps means that the node sends this page no more.',
+  ],
+})
+
 /** The data of one event of a watch. */
 export const watchEvent = named<unknown>(
   'WatchEvent',
-  'The `data` of one event. An event without a name is a `ProvedValue` or a `Hint`, `heartbeat` is a `Heartbeat`, and `end` is a `StreamEnd`.',
-  anyOf(derived('ProvedValue'), derived('Hint'), heartbeat, streamEnd),
+  'The `data` of one event. An event without a name is a `ProvedValue`, a `Hint` or a `PageUpdate`, `heartbeat` is a `Heartbeat`, and `end` is a `StreamEnd`.',
+  anyOf(derived('ProvedValue'), derived('Hint'), pageUpdate, heartbeat, streamEnd),
 )
 
 /** The data of one Server-Sent Event. */

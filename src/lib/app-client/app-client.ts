@@ -3,6 +3,7 @@ import type { CollectionName, InputOf, KeyOf, KeyStartOf, OperationName, Outcome
 import type { App } from '../app/define-app.js'
 import { outcomeOf } from '../app/failures.js'
 import { type ListRange, type Page, pagePath, storedKey } from '../app/keys.js'
+import { pageOf } from '../app/pages.js'
 import { payloadOf } from '../app/payloads.js'
 import { MusigError } from '../base/errors.js'
 import type { Client, QueryOptions } from '../client/client.js'
@@ -70,7 +71,12 @@ export class AppClient<A extends App> {
     options: ListRange & Omit<WatchOptions, 'from'> = {},
   ): Promise<() => void> {
     const path = pagePath(name, start, options)
-    return this.client.watchQuery<Page<RowOf<A, Name>>>(path, (page) => page && onPage(page), options)
+    return this.client.watchPage({
+      ...options,
+      path,
+      answer: (values) => pageOf(path, values),
+      onValue: (page) => page && onPage(page as Page<RowOf<A, Name>>),
+    })
   }
 
   /** Closes the client. */

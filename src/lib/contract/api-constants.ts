@@ -22,7 +22,7 @@ export const API_LIMITS = {
   /** How often a node checks its connections against the time limits. */
   lookMs: 1_000,
   /** Maximum number of simultaneous API connections to one node. */
-  connections: 2_048,
+  connections: 4_096,
   /** The largest JSON response, or part of a streamed one. Clients read no more than this. */
   responseBytes: 64 * 1024 * 1024,
   /** The most bytes of stored values in one response. */
@@ -58,10 +58,10 @@ export const API_LIMITS = {
   /** How long a node that has not reached a subscriber's cursor tries to catch up. */
   resumeMs: 3_000,
   /**
-   * Maximum number of simultaneous connections for watches at one node, each of at most 64 keys or
-   * paths.
+   * Maximum number of simultaneous connections for watches at one node, each of at most 64 keys and
+   * 64 pages, or of 64 paths.
    */
-  watchers: 1_024,
+  watchers: 2_048,
   /** The shortest time between two values of a watched key. */
   watchPauseMs: 250,
   /**
@@ -74,6 +74,18 @@ export const API_LIMITS = {
    * wait.
    */
   watchBytes: 32 * 1024 * 1024,
+  /**
+   * The memory for the pages that a node pushes, with their unsent changes. A page counts once for
+   * all its watchers, and at least 16 KiB. Further pages get hints.
+   */
+  pageBytes: 64 * 1024 * 1024,
+  /** The most different pages that a node pushes for one account or address of users. */
+  pagesPerVisitor: 128,
+  /**
+   * Number of messages about pages that a node sends in a second, at most. A message counts once
+   * more for each 4 KiB. Beyond that, pages wait for their turn.
+   */
+  pageMessagesPerSecond: 4_000,
   /** Interval between two heartbeats to a watcher. */
   watchHeartbeatMs: 5_000,
   /**

@@ -174,6 +174,7 @@ longTest('every read of a signer and of a peer, after a reconfiguration', async 
     await check(`${url}/api/values?key=a&key=nothing&prove`, 200)
     await check(`${url}/api/watch?key=a`, 200, { until: has('proof') })
     await check(`${url}/api/watch?path=a`, 200, { until: has('changed') })
+    await check(`${url}/api/watch?page=a*1`, 200, { until: has('steps') })
     await check(`${url}/api/machine`, 200)
     await check(`${url}/api/signer-set`, url === peer ? 404 : 200)
     await check(`${url}/api/identity?challenge=${UNKNOWN}`, url === peer ? 404 : 200)

@@ -2,12 +2,14 @@
 import { MusigError } from '../../base/errors.js'
 import { safeReason } from '../../base/sanitize-output.js'
 import type { KeyValue } from '../../contract/proofs.js'
+import type { WatchParameter } from '../../contract/watch.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import { isBefore } from '../verifying/seen-heights.js'
 import type { WatchUpdate } from './watch-connection.js'
 import type { WatchMultiplexer } from './watch-multiplexer.js'
 
 export interface WatchStreamOptions {
+  parameter: WatchParameter
   keys: readonly string[]
   multiplexer: WatchMultiplexer
   /** Whether the node has refused these keys before. */
@@ -42,6 +44,7 @@ export class WatchStream {
   ) {
     this.#earlier = options.latest()
     this.#remove = options.multiplexer.add({
+      parameter: options.parameter,
       keys: options.keys,
       wasRefused: options.wasRefused,
       receive: (value) => this.#receive(value),

@@ -39,15 +39,15 @@ export type UserCluster = Awaited<ReturnType<typeof startUserCluster>>
 
 export async function startUserCluster(
   n: number,
-  { isRemote, ...settings }: Partial<SignerConfig> & { isRemote?: true } = {},
+  { isRemote, code = APPLICATION, ...settings }: Partial<SignerConfig> & { isRemote?: true; code?: string } = {},
   rules?: number,
 ) {
-  const machine = keyedName(`sha256:${createHash('sha256').update(APPLICATION).digest('hex')}`, DEFAULT_BUDGETS, rules)
+  const machine = keyedName(`sha256:${createHash('sha256').update(code).digest('hex')}`, DEFAULT_BUDGETS, rules)
   const files = await clusterFiles(n, 'users', isRemote && '127.0.0.1', 0, { machine, timeBoundMs: 60_000 })
   const { manifest } = files
   const addresses = files.addresses.map((address) => (isRemote ? address.replace('http:', 'https:') : address))
   const [access, machineFile] = [join(files.folder, 'access.json'), join(files.folder, 'application.mjs')]
-  writeFileSync(machineFile, APPLICATION)
+  writeFileSync(machineFile, code)
   const tokens = {
     page: await addToken(access, { name: 'page', role: 'user', origins: [ORIGIN] }),
     limited: await addToken(access, { name: 'limited', role: 'user', perSecond: 200 }),

@@ -1,0 +1,335 @@
+/** A live list against four scripted signers, of which three must agree, in virtual time. */
+import { mock } from 'node:test'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { utf8 } from '../../src/lib/base/bytes.js'
+import { MusigError } from '../../src/lib/base/errors.js'
+import { platform } from '../../src/lib/client/platform/node.js'
+import type { SocketEvents } from '../../src/lib/client/platform/platform.js'
+import { LiveList } from '../../src/lib/client/watching/live-list.js'
+import type { WatchContext } from '../../src/lib/client/watching/watch.js'
+import { capabilityHeaders } from '../../src/lib/contract/capabilities.js'
+import { HEARTBEAT } from '../../src/lib/contract/watch.js'
+
+const STEP_MS = 50
+
+/** Every page has one row with a counter. */
+let counter = 0
+
+interface Connection {
+  events: SocketEvents
+  pages: string[]
+  paths: string[]
+  delayMs: number
+  /** The counter in its latest message. */
+  sent?: number
+}
+
+class ScriptedSigner {
+  readonly connections = new Set<Connection>()
+  /** The status for all handshakes. */
+  status: number | undefined
+  reason = 'it refuses'
+  afterMs: number | undefined
+  isOld = false
+  refusesPages = false
+  isSilent = false
+  /** The delay of the messages on later connections, and on all connections. */
+  delayMs = 0
+  lagMs = 0
+  /** Returns what it sends as the row, or undefined to leave out this step. */
+  rowOf = (value: number): number | string | undefined => value
+
+  open(url: URL, events: SocketEvents) {
+    const [pages, paths] = [url.searchParams.getAll('page'), url.searchParams.getAll('path')]
+    const connection: Connection = { events, pages, paths, delayMs: this.delayMs }
+    const admit = () => {
+      const status = this.status ?? (this.isOld && pages.length > 0 ? 400 : undefined)
+      if (status) return events.rejected(status, bodyOf({ error: { message: this.reason, afterMs: this.afterMs } }))
+      this.connections.add(connection)
+      this.#later(connection, () => events.opened(capabilityHeaders('1')))
+      this.#update(connection)
+    }
+    const timer = setTimeout(admit, STEP_MS)
+    const terminate = () => {
+      clearTimeout(timer)
+      this.connections.delete(connection)
+    }
+    return { ping() {}, setPaused() {}, terminate }
+  }
+
+  tick(): void {
+    for (const connection of this.connections)
+      if (connection.sent === counter) this.#send(connection, HEARTBEAT)
+      else this.#update(connection)
+  }
+
+  stop(status = 503): void {
+    this.status = status
+    for (const { events } of [...this.connections]) events.closed('it has stopped')
+  }
+
+  #update(connection: Connection): void {
+    const row = this.rowOf(counter) ?? (connection.sent === undefined ? counter : undefined)
+    connection.sent = counter
+    if (connection.paths.length > 0) this.#send(connection, JSON.stringify({ changed: connection.paths }))
+    const steps = this.refusesPages ? null : [[['row', typeof row === 'number' ? String(row) : [row]]]]
+    for (const page of row === undefined ? [] : connection.pages)
+      this.#send(connection, JSON.stringify({ page, isWhole: true, steps }))
+  }
+
+  #send(connection: Connection, message: string): void {
+    if (!this.isSilent) this.#later(connection, () => connection.events.received(message))
+  }
+
+  #later(connection: Connection, task: () => void): void {
+    setTimeout(() => this.connections.has(connection) && task(), connection.delayMs + this.lagMs)
+  }
+}
+
+async function* bodyOf(document: object) {
+  yield utf8(JSON.stringify(document))
+}
+
+let signers: [ScriptedSigner, ScriptedSigner, ScriptedSigner, ScriptedSigner]
+let context: WatchContext
+let [reads, readMs, culprits] = [0, 0, 0]
+const lists: LiveList[] = []
+
+test.before.each(() => {
+  counter = reads = culprits = 0
+  readMs = STEP_MS
+  signers = [new ScriptedSigner(), new ScriptedSigner(), new ScriptedSigner(), new ScriptedSigner()]
+  const endpoints = signers.map((_, i) => ({ name: `signer ${i}`, url: new URL(`http://127.0.0.1:${i + 1}`) }))
+  const report = () => new MusigError('CHECK_FAILED', `culprit ${++culprits}`)
+  context = Object({
+    nodes: { culprits: { report }, session: { recordWatched() {} } },
+    verifier: {
+      manifest: { syncByzantineBound: 1 },
+      signers: { find: async () => {}, list: () => endpoints },
+      replies: () => ({ needed: 3 }),
+      heights: { recordAnswerWithoutHeights() {} },
+    },
+    multiplexers: { values: new Map(), hints: new Map() },
+  })
+  mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'Date'] })
+  mock.method(platform, 'openSocket', ({ url }: { url: URL }, events: SocketEvents) =>
+    signers[Number(url.port) - 1]?.open(url, events),
+  )
+  mock.method(platform, 'openResponse', () => new Promise(() => {}))
+  performance.now = () => Date.now()
+})
+test.after.each(() => {
+  for (const list of lists.splice(0)) list.close()
+  const left = countConnections('pages') + countConnections('paths')
+  mock.reset()
+  Reflect.deleteProperty(performance, 'now')
+  assert.is(left, 0)
+})
+
+const countConnections = (kind: 'pages' | 'paths') =>
+  signers.flatMap(({ connections }) => [...connections]).filter((connection) => connection[kind].length > 0).length
+
+/** Lets time pass, and raises the counter every `writeMs`. */
+async function pass(durationMs: number, writeMs = Number.POSITIVE_INFINITY): Promise<void> {
+  for (let passedMs = STEP_MS; passedMs <= durationMs; passedMs += STEP_MS) {
+    await yieldToEventLoop()
+    if (passedMs % writeMs === 0) counter++
+    for (const signer of signers) signer.tick()
+    mock.timers.tick(STEP_MS)
+  }
+  await yieldToEventLoop()
+}
+
+/** Starts a list, whose log gets its rows, the codes of its errors, and its recoveries. */
+function follow(path = 'a*1', timeoutMs?: number): unknown[] {
+  const log: unknown[] = []
+  const list = new LiveList(context, {
+    path,
+    timeoutMs,
+    read() {
+      const value = counter
+      reads++
+      return new Promise((resolve) => setTimeout(() => resolve(value), readMs))
+    },
+    answer: (values) => values.get('row'),
+    onValue: (value) => log.push(value),
+    warning: ({ code }) => log.push(code),
+    recovered: () => log.push('recovered'),
+  })
+  list.started.catch(({ code }) => log.push(code))
+  lists.push(list)
+  return log
+}
+
+function assertRises(log: unknown[]): void {
+  assert.ok(
+    log.every((value, i) => Number(value) > Number(log[i - 1] ?? -1)),
+    log.join(' '),
+  )
+}
+
+/** Returns by how many writes a list trails at most, while there are ten writes a second. */
+async function worstLag(log: unknown[], durationMs: number): Promise<number> {
+  let worst = 0
+  for (let passedMs = 0; passedMs < durationMs; passedMs += 100) {
+    await pass(100, 100)
+    worst = Math.max(worst, counter - Number(log.at(-1)))
+  }
+  return worst
+}
+
+test('lists that start together share three connections, and need no query', async () => {
+  const logs = [follow(), follow('b*1')]
+  await pass(500)
+  await pass(3_000, 1_000)
+  await pass(30_000)
+  assert.equal(
+    [logs, reads, countConnections('pages')],
+    [
+      [
+        [0, 1, 2, 3],
+        [0, 1, 2, 3],
+      ],
+      0,
+      3,
+    ],
+  )
+})
+
+test('a list does not go back when it moves to slower connections', async () => {
+  const log = follow()
+  for (const path of ['b*1', 'c*1']) {
+    await pass(2_000, 100)
+    for (const signer of signers) signer.delayMs += 400
+    follow(path)
+  }
+  await pass(2_000, 100)
+  await pass(2_000)
+  assertRises(log)
+  assert.is(log.at(-1), counter)
+})
+
+test('lists follow and start with one signer down and another refusing pages', async () => {
+  const running = follow()
+  await pass(500)
+  signers[0].stop()
+  await pass(1_000, 500)
+  signers[1].refusesPages = true
+  counter++
+  const later = follow('b*1')
+  await pass(2_000)
+  assert.equal([running, later], [[0, 1, 2, 3], [3]])
+})
+
+test('a list uses hints while the signers’ pages do not match, and is pushed again afterwards', async () => {
+  const log = follow()
+  await pass(500)
+  for (const [i, signer] of signers.entries()) signer.rowOf = (value) => (value % 4 === i ? value : undefined)
+  assert.ok((await worstLag(log, 30_000)) <= 20)
+  for (const signer of signers) signer.rowOf = (value) => value
+  // A busy list must return too, although it takes longer to connect than to read.
+  for (const signer of signers) signer.delayMs = 400
+  await pass(100_000, 100)
+  const before = reads
+  await pass(2_000, 100)
+  assert.equal([reads, countConnections('paths')], [before, 0])
+  assertRises(log)
+})
+
+for (const lagMs of [900, 1_600])
+  test(`a signer that trails by ${lagMs} ms is replaced, without hints`, async () => {
+    const log = follow()
+    await pass(500)
+    signers[0].lagMs = lagMs
+    signers[3].delayMs = 200
+    await pass(3_000, 100)
+    assert.ok((await worstLag(log, 3_000)) <= 3)
+    assert.equal([reads, signers[0].connections.size], [0, 0])
+    assertRises(log)
+  })
+
+const LIES: Record<string, Partial<ScriptedSigner>> = {
+  'withholds changes': { rowOf: () => undefined },
+  'forges rows': { rowOf: () => 666 },
+  'sends nonsense': { rowOf: () => 'nonsense' },
+  'refuses pages': { refusesPages: true },
+  'is silent': { isSilent: true },
+}
+for (const [name, lie] of Object.entries(LIES))
+  test(`a signer that ${name} neither changes a list nor sends it back to hints`, async () => {
+    const running = follow()
+    await pass(500)
+    Object.assign(signers[0], lie)
+    await pass(4_000, 2_000)
+    const later = follow('b*1')
+    await pass(15_000)
+    assert.equal([running, later, reads, culprits > 0], [[0, 1, 2], [2], 0, name === 'sends nonsense'])
+  })
+
+test('a slow query does not follow a later page that was pushed', async () => {
+  const log = follow()
+  await pass(500)
+  readMs = 3_000
+  for (const signer of signers.slice(2)) signer.rowOf = (value) => (value === 1 ? undefined : value)
+  signers[3].lagMs = 2_000
+  await pass(4_000, 2_000)
+  await pass(5_000)
+  assert.ok(reads > 0)
+  assertRises(log)
+  assert.is(log.at(-1), 2)
+})
+
+test('a list follows signers through a downgrade and an upgrade', async () => {
+  const log = follow()
+  await pass(500)
+  for (const isOld of [true, false]) {
+    for (const signer of signers) {
+      signer.stop()
+      await pass(2_000, 1_000)
+      Object.assign(signer, { isOld, status: undefined })
+      await pass(6_000, 1_000)
+    }
+    await pass(100_000)
+    assert.equal([log.at(-1), countConnections('paths')], [counter, isOld ? 2 : 0])
+  }
+  assertRises(log)
+})
+
+test('a list warns of each cause, and reports its recovery after the latest page', async () => {
+  const log = follow()
+  await pass(500)
+  for (const status of [503, 403]) {
+    for (const signer of signers) signer.stop(status)
+    await pass(20_000)
+  }
+  counter++
+  readMs = 500
+  for (const signer of signers) signer.status = undefined
+  await pass(100_000)
+  assert.equal([log, countConnections('paths')], [[0, 'UNREACHABLE', 'BAD_INPUT', 1, 'recovered'], 0])
+})
+
+test('falling back to hints does not extend the timeout', async () => {
+  for (const signer of signers) signer.isSilent = true
+  const log = follow('a*1', 4_000)
+  await pass(4_100)
+  assert.equal(log, ['TIMED_OUT'])
+})
+
+test('a list waits for room at full signers, and says why if it finds none', async () => {
+  for (const signer of signers.slice(1))
+    Object.assign(signer, { status: 503, afterMs: 250, reason: 'limit of watchers' })
+  const refused = follow()
+  const message = lists[0]?.started.catch(String)
+  await pass(8_000)
+  const admitted = follow('b*1')
+  await pass(2_100)
+  assert.match(String(await message), 'limit of watchers')
+  signers[3].status = undefined
+  await pass(3_000)
+  assert.equal([refused, admitted], [['UNREACHABLE'], [0]])
+})
+
+test.run()
