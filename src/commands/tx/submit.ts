@@ -48,8 +48,8 @@ While nothing else writes, the result is that of applying the rows one by one in
 
 --rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved unsigned. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains. The first 100,000 transactions are checked before any is sent; a later one that is malformed stops the import.`
   static override examples = [
+    `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":9}' --deps acct:alice`,
     '<%= config.bin %> tx submit --deps acct:alice   # an empty transaction',
-    `<%= config.bin %> tx submit '{"op":"open","account":"bob","amount":9}' --deps auto`,
     `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps acct:alice,acct:bob`,
     '<%= config.bin %> tx submit hello --deps greetings --cluster log   # after cluster up --machine append --cluster log',
     '<%= config.bin %> tx submit --payload order.json --deps stock:17 --as shop --json',
