@@ -10,6 +10,7 @@ import { readInput } from '../../lib/cli/read-input.js'
 import { staleStateWarning } from '../../lib/cli/stale-state-warning.js'
 import { encodingOf, tableFlags, tableOptionsOf } from '../../lib/cli/table-flags.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
+import { explainChangingKeys } from '../../lib/client/submitting/changing-keys.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { ImportReport } from '../../lib/cluster/import/import-report.js'
 import { ImportSource, type SourceOptions } from '../../lib/cluster/import/import-source.js'
@@ -134,6 +135,8 @@ While nothing else writes, the result is that of applying the rows one by one in
     this.draw((options) => transactionText(result, options))
     const { attempts = 1 } = result
     if (attempts > 1) this.log(`This was attempt ${attempts}; the others lacked a key and changed nothing.`)
+    const advice = result.receipt?.ok === false && explainChangingKeys(result.receipt.reason, attempts)
+    if (advice) this.warn(`the transaction has failed, because ${advice}`)
     if (result.exception) for (const line of exceptionLines(result.exception)) this.log(line)
     else if (result.status === 'rejected' && !this.jsonEnabled() && hasExampleTransaction(folder))
       this.note(`Example of a valid transaction for this cluster: ${first()}`)
