@@ -26,21 +26,22 @@ export function newChallenge(): Challenge {
 export async function connectProvider({ url, clientId, clientSecret, callbackUrl, ignoresAuthTime }: ProviderSettings) {
   const options = { execute: url.hostname === 'localhost' ? [oidc.allowInsecureRequests] : [] }
   // Providers accept the secret in a header or in the body, and many only in the way that was registered.
-  let usual = await oidc.discovery(url, clientId, undefined, secretInHeader(clientSecret), options)
-  let other = await oidc.discovery(url, clientId, undefined, oidc.ClientSecretPost(clientSecret), options)
+  const byHeader = await oidc.discovery(url, clientId, undefined, secretInHeader(clientSecret), options)
+  const byBody = await oidc.discovery(url, clientId, undefined, oidc.ClientSecretPost(clientSecret), options)
+  const methods = byHeader.serverMetadata().token_endpoint_auth_methods_supported ?? ['client_secret_basic']
+  let usual = methods.includes('client_secret_basic') ? byHeader : byBody
 
   async function redeemCode(search: string, { verifier, state }: Challenge) {
     const checks = { pkceCodeVerifier: verifier, expectedState: state }
     const allChecks = ignoresAuthTime ? checks : { ...checks, maxAge: SIGN_IN_SECONDS }
-    const [first, second] = [usual, other]
+    const first = usual
     try {
       return await oidc.authorizationCodeGrant(first, new URL(search, callbackUrl), allChecks)
     } catch (error) {
       if (!isSecretRefused(error)) throw error
-      const tokens = await oidc.authorizationCodeGrant(second, new URL(search, callbackUrl), allChecks)
-      usual = second
-      other = first
-      return tokens
+      // The refusal may have used up the code, so the next sign-in begins with the other way in any case.
+      usual = first === byHeader ? byBody : byHeader
+      return oidc.authorizationCodeGrant(usual, new URL(search, callbackUrl), allChecks)
     }
   }
 
