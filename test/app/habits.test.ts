@@ -43,6 +43,26 @@ test('a few timers that compete, and one that follows many rows, do not pause', 
   assert.is(staff.get('counter', ['private', 'length'])?.value, 20)
 })
 
+test('a timer with large rows has enough steps to lose a race', async () => {
+  const draft = Array.from({ length: 10 }, (_, id) => ({ id, text: 'x'.repeat(20_000) }))
+  for (const action of ['get', 'delete'] as const) {
+    const { kit, staff } = await open({ draft })
+    staff.submit('tidy', { action })
+    staff.submit('invoice', {})
+    kit.advance(1000)
+    assert.is(staff.get('counter', ['private', 'invoices'])?.value, 2)
+    assert.is(staff.get('draft', ['private', 9]) === undefined, action === 'delete')
+  }
+})
+
+test('an index has enough steps for a field with 180 objects', async () => {
+  const { staff } = await open()
+  for (const count of [1, 2]) {
+    const lines = Array.from({ length: 180 }, (_, i) => ({ sku: `s${i}`, count, cents: 100 }))
+    assert.is(codeOf(staff.submit('putOrder', { id: 1, lines })), 'ok')
+  }
+})
+
 test('a timer that an earlier bundle has nearly given up still takes effect', async () => {
   const initialValues = { 'musig:timer:bill:0000000000000007': { atMs: 0, value: { id: [7], attempts: 100 } } }
   const app = await AppTestKit.open<Habits>(file, { initialValues })

@@ -3,6 +3,7 @@ import * as z from 'zod/mini'
 import { type Account, anyKey, defineApp, fail, table, timer } from '../../src/app.js'
 
 type Counter = { name: string; value: number }
+type Order = { id: number; lines: { sku: string; count: number; cents: number }[] }
 type Item = { id: string; stock: number; tags: string[]; endMs?: number; sizes?: Record<string, number> }
 
 const counters = table('counter', (counter: Counter) => ['private', counter.name])
@@ -17,6 +18,11 @@ const items = table('item', (item: Item) => ['public', item.id])
   )
   .index('byFirstSize', ['id', 'sizes'], ({ id, sizes = {} }) => [['public', Object.keys(sizes)[0] ?? '', id]])
   .index('byYear', ['id', 'endMs'], ({ id, endMs = 0 }) => [['public', new Date(endMs).getUTCFullYear(), id]])
+
+const drafts = table('draft', (draft: { id: number; text: string }) => ['private', draft.id])
+const orders = table('order', (order: Order) => ['private', order.id]).index('bySku', ['lines'], ({ lines }) => [
+  ['private', lines[0]?.sku ?? ''],
+])
 
 const IMPURE = {
   table: () => projects.get('private', 'p') !== undefined,
@@ -38,10 +44,17 @@ const tips = table('tip', (tip: z.infer<typeof feeSchema>) => ['public', tip.id]
 
 const NO_VISITS = { name: 'visits', value: 0 }
 
-const bill = timer('bill', ({ atMs }, member: number) => {
+function writeInvoice(member: number, atMs: number): void {
   const number = (counters.get('private', 'invoices')?.value ?? 0) + 1
   counters.put({ name: 'invoices', value: number })
   invoices.put({ number, member, atMs })
+}
+
+const bill = timer('bill', ({ atMs }, member: number) => writeInvoice(member, atMs))
+/** Reads or deletes ten large rows before it competes for a number. */
+const tidy = timer('tidy', ({ atMs }, action: 'get' | 'delete') => {
+  for (let id = 0; id < 10; id++) drafts[action]('private', id)
+  writeInvoice(0, atMs)
 })
 const visit = timer('visit', () => {
   const visits = counters.get('private', 'visits') ?? NO_VISITS
@@ -71,13 +84,16 @@ const refined = z
 
 const app = defineApp({
   dataVersion: 1,
-  tables: [counters, invoices, items, offers, fees, tips],
+  tables: [counters, drafts, invoices, items, offers, fees, tips],
   operations: {
     bill: anyKey(given<{ member: number }>(), ({ timeMs }, { member }) => bill.set(timeMs + 1000, member)),
     visit: anyKey(given(), ({ timeMs }) => {
       visit.set(timeMs + 1000)
       return counters.get('private', 'visits') ?? NO_VISITS
     }),
+    tidy: anyKey(given<{ action: 'get' | 'delete' }>(), ({ timeMs }, { action }) => tidy.set(timeMs + 1000, action)),
+    invoice: anyKey(given(), ({ timeMs }) => writeInvoice(0, timeMs)),
+    putOrder: anyKey(given<Order>(), (_, order) => orders.put(order)),
     walk: anyKey(given(), ({ timeMs }) => walk.set(timeMs + 1000)),
     spoil: anyKey(given(), ({ timeMs }) => spoil.set(timeMs + 1000)),
     offer: anyKey(given<{ reads: keyof typeof IMPURE }>(), (_, offer) => offers.put(offer)),

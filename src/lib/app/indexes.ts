@@ -96,16 +96,31 @@ export function entriesIn(index: Index, row: Fields): Entries {
 
 /**
  * An index gets a copy, or sorting a list in place would change what the next index sees. The copy
- * has sorted fields, because storing an object changes their order.
+ * has sorted fields, because storing an object changes their order. A copy through JSON would cost
+ * several times as many steps.
  */
 function copyOf(part: object): unknown {
-  const text = JSON.stringify(part)
-  return text.includes('{') ? JSON.parse(text, withSortedFields) : JSON.parse(text)
-}
-
-function withSortedFields(_name: string, value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
-  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+  if (typeof (part as Fields)['toJSON'] === 'function') {
+    const stored = JSON.parse(JSON.stringify(part))
+    return typeof stored === 'object' && stored !== null ? copyOf(stored) : stored
+  }
+  if (Array.isArray(part)) {
+    const items = part.slice()
+    for (let i = 0; i < items.length; i++) {
+      const item = items[i]
+      if (typeof item === 'object' && item !== null) items[i] = copyOf(item)
+    }
+    return items
+  }
+  const names = Object.keys(part).sort()
+  // Assigning this name would set the prototype, unless the object has such a field already.
+  const copy: Fields = names.includes('__proto__') ? { ['__proto__']: undefined } : {}
+  for (let i = 0; i < names.length; i++) {
+    const name = names[i] as string
+    const field = (part as Fields)[name]
+    if (field !== undefined) copy[name] = typeof field === 'object' && field !== null ? copyOf(field) : field
+  }
+  return copy
 }
 
 function haveSameFields(fields: readonly string[], old: Fields, row: Fields): boolean {

@@ -18,7 +18,7 @@ export class Trial implements CallState {
   /** Whether the handler has read a key that was not readable, and so may have taken a wrong turn. */
   hasGuessed = false
   protected readonly call: Call = newCall(this)
-  readonly #written = new Map<string, string>()
+  protected readonly written = new Map<string, string>()
 
   constructor(
     private readonly timerName: string,
@@ -37,7 +37,7 @@ export class Trial implements CallState {
 
   get(key: string): Json | undefined {
     this.use(key)
-    const text = this.#written.get(key)
+    const text = this.written.get(key)
     if (text !== undefined) return (JSON.parse(text) as Json) ?? undefined
     if (this.readable.includes(key)) return this.state.get(key)
     this.hasGuessed = true
@@ -46,7 +46,7 @@ export class Trial implements CallState {
 
   set(key: string, value: Json): void {
     this.use(key)
-    this.#written.set(key, JSON.stringify(value))
+    this.written.set(key, JSON.stringify(value))
   }
 
   grant(...[reader]: Parameters<CallState['grant']>): void {
@@ -77,17 +77,29 @@ export class Trial implements CallState {
 export class Firing extends Trial {
   /** Whether the handler has used a key that the timer does not declare. */
   lacksKey = false
+  /** The keys that the handler has read before that. Only their values can have led to that key. */
+  readonly keysRead = new Set<string>()
   readonly #oldValues = new Map<string, Json | undefined>()
   /** Changes of grants and timers, which could not be undone. */
   readonly #deferred: (() => void)[] = []
 
-  /** A row is written at once, so that the node refuses an invalid one as it does in an operation. */
+  override get(key: string): Json | undefined {
+    const value = super.get(key)
+    if (!this.lacksKey) this.keysRead.add(key)
+    return value
+  }
+
+  /**
+   * A row is written at once, so that the node refuses an invalid one as it does in an operation. A
+   * deletion waits, because reading and restoring large rows could use up the timer's steps.
+   */
   override set(key: string, value: Json): void {
     this.use(key)
-    if (this.lacksKey) super.set(key, value)
+    if (this.lacksKey || value === null) super.set(key, value)
     else {
       if (!this.#oldValues.has(key)) this.#oldValues.set(key, this.state.get(key))
       this.state.set(key, value)
+      this.written.delete(key)
     }
   }
 
@@ -107,6 +119,7 @@ export class Firing extends Trial {
   }
 
   commit(): void {
+    for (const deleted of this.written.keys()) this.state.set(deleted, null)
     for (const change of this.#deferred) change()
     this.call.state = this.state
     setPendingTimers(this.call)
