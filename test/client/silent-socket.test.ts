@@ -62,9 +62,26 @@ const waitsForLongCall = () =>
     assert.equal([await call, node.connections], [{ over: 'socket' }, connections])
   })
 
+/** On a slow link, a health check waits behind the call, but a new socket's few bytes get through. */
+const survivesSlowLink = (options: { method: 'POST'; body: Uint8Array } | undefined, maxRepeats: number) =>
+  withNode(async (send, node) => {
+    let repeats = 0
+    node.respond = (id, socket) => void setTimeout(() => answer(id, socket), 4_000)
+    const stop = new AbortController()
+    const onRepeat = () => ++repeats > maxRepeats && queueMicrotask(() => stop.abort())
+    const outcome = await send({ ...options, timeoutMs, onRepeat, signal: stop.signal }).catch(String)
+    assert.equal(outcome, { over: 'socket' }, `the call was repeated ${repeats} times`)
+  })
+
 // The cases mostly wait, so they run at the same time.
-test('calls leave a dead socket, but stay with an overloaded node and while health checks pass', async () => {
-  await Promise.all([leavesDeadSocket(), sparesOverloadedNode(), waitsForLongCall()])
+test('calls leave a dead socket, but stay with an overloaded node, on a slow link, and while health checks pass', async () => {
+  await Promise.all([
+    leavesDeadSocket(),
+    sparesOverloadedNode(),
+    waitsForLongCall(),
+    survivesSlowLink({ method: 'POST', body: new Uint8Array(60_000) }, 0),
+    survivesSlowLink(undefined, 1),
+  ])
 })
 
 test.run()

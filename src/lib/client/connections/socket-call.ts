@@ -63,7 +63,7 @@ export class SocketCall {
 
   constructor(
     readonly options: CallOptions,
-    private readonly request: EncodedRequest,
+    readonly request: EncodedRequest,
     private readonly carrier: CallCarrier,
   ) {
     const { timeoutMs, isBackground, signal } = options
