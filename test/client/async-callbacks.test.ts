@@ -13,13 +13,13 @@ import { putDocument } from '../node/cluster-fixture.js'
 import { until } from '../until.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
-const { characters } = QUEUE_LIMIT
+const usualLimit = { ...QUEUE_LIMIT }
 let cluster: ProxiedCluster
 test.before(async () => {
   cluster = await startProxiedCluster('async', { machine: 'documents/6', timeBoundMs: 60_000 })
 })
 test.after.each(() => {
-  QUEUE_LIMIT.characters = characters
+  Object.assign(QUEUE_LIMIT, usualLimit)
   cluster.reset()
 })
 test.after(() => cluster.stop())
@@ -88,9 +88,23 @@ test('a handler that rejects ends the subscription, even in a process that survi
   assert.match(warnings.at(-1)?.message ?? '', /has ended.*the bank is closed/)
 })
 
+test('a handler that waits for a later transaction of its subscription causes a warning', async () => {
+  QUEUE_LIMIT.patienceMs = 10
+  const { client } = cluster.connect()
+  const [reply, warnings] = [gate(), [] as MusigError[]]
+  let calls = 0
+  const options = { keys: ['doc:asked'], warning: warnings.push.bind(warnings) }
+  await client.subscribe(() => (++calls === 1 ? reply.promise : reply.open()), options)
+  for (const version of [1, 2]) await cluster.put('asked', version)
+  await until('there is a warning', () => warnings.some(({ code }) => code === 'BUSY'))
+  assert.match(warnings.at(-1)?.message ?? '', /must not wait for a later transaction/)
+  reply.open()
+  await until('the subscription goes on', () => calls === 2)
+})
+
 test('an exception is reported before the next callback, so it can end the process first', async () => {
   const events: string[] = []
-  const call = new CallbackQueue({ setFull() {}, rejected() {} }).wrap((name: string) => {
+  const call = new CallbackQueue({ setFull() {}, rejected() {}, stuck() {} }).wrap((name: string) => {
     if (name === 'first') throw new Error(name)
     events.push(name)
   })

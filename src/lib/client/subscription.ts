@@ -69,7 +69,8 @@ export interface SubscribeOptions {
    * cursor (`UNSUPPORTED`), the node that `from` names is cut off (`NO_QUORUM` or `UNREACHABLE`),
    * or a node has sent something that cannot be verified or may be incomplete (`CHECK_FAILED`). By
    * default they become process warnings, the first one only after 5 seconds. Only after `REJECTED`
-   * has the subscription ended, because the promise of a callback has rejected.
+   * has the subscription ended, because the promise of a callback has rejected. `BUSY` says that
+   * such a promise has been pending for 30 seconds.
    */
   warning?: ((problem: MusigError) => void) | undefined
 }

@@ -3,15 +3,22 @@
  * would otherwise save a cursor while an earlier transaction is unfinished, and lose that one.
  */
 import { isPromiseLike } from '../await-callback.js'
+import { platform } from '../platform/node.js'
 
-/** The queue is full when the waiting arguments have this many characters as JSON. */
-export const QUEUE_LIMIT = { characters: 4 * 1024 * 1024 }
+export const QUEUE_LIMIT = {
+  /** The queue is full when the waiting arguments have this many characters as JSON. */
+  characters: 4 * 1024 * 1024,
+  /** A promise that takes longer is reported, because it may wait for a callback that is behind it. */
+  patienceMs: 30_000,
+}
 
 interface QueueEvents {
   /** Called with true when the queue is full, and with false when it has emptied again. */
   setFull(isFull: boolean): void
   /** Called when a promise has rejected. The queue is closed by then. */
   rejected(error: unknown): void
+  /** Called once for a promise that takes too long. */
+  stuck(): void
 }
 
 export class CallbackQueue {
@@ -62,6 +69,7 @@ export class CallbackQueue {
 
   async #continueAfter(promise: PromiseLike<unknown>): Promise<void> {
     this.#isBusy = true
+    const timer = platform.setBackgroundTimeout(() => this.#isClosed || this.events.stuck(), QUEUE_LIMIT.patienceMs)
     try {
       await promise
     } catch (error) {
@@ -70,6 +78,8 @@ export class CallbackQueue {
       if (!wasClosed) this.events.rejected(error)
       // The rejection stays unhandled, as it would be if nothing had waited for the promise.
       throw error
+    } finally {
+      clearTimeout(timer)
     }
     this.#isBusy = false
     while (!this.#isBusy) {

@@ -2,7 +2,7 @@
 import { MusigError, reasonOf } from '../../base/errors.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import { emitWarning, type ReceivedTransaction, type SubscribeOptions, Subscription } from '../subscription.js'
-import { CallbackQueue } from './callback-queue.js'
+import { CallbackQueue, QUEUE_LIMIT } from './callback-queue.js'
 import { type SubscribeFilter, SubscriptionFilter } from './subscription-filter.js'
 import type { StreamVerification } from './verified-stream.js'
 
@@ -16,6 +16,10 @@ export function startSubscription(
   const { onCursor, missed, warning = emitWarning } = options
   const queue = new CallbackQueue({
     setFull: (isFull) => subscription.setSuspended(isFull),
+    stuck() {
+      const message = `the subscription delivers nothing, because the promise of its callback has been pending for ${QUEUE_LIMIT.patienceMs / 1000} s; a callback must not wait for a later transaction, and should not return the promise of work that may overlap`
+      warning(new MusigError('BUSY', message))
+    },
     rejected(cause) {
       close()
       const message = `the subscription has ended, because its callback has rejected: ${reasonOf(cause)}; subscribe again after the last cursor that you have saved`
