@@ -131,6 +131,8 @@ const staying: SweepPlan = {
         'an unknown attack': jammedType !== undefined,
         'a floor on the throughput': plan.isMeasured,
         'slow root signers': isSlow,
+        'false logs': plan.hiding === 'false logs',
+        'withheld certificates': plan.hiding === 'withheld certificates',
         'private batches': hasStock && !isSlow,
         'costly batches': isCostly && !isSlow,
         'an operator’s order': orderAfterMs !== undefined && !isSlow,

@@ -3,20 +3,42 @@
 /** Runs of the sweep `staying`, and controls that show that its deadlines can fail. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { ThroughputFloor } from '../../scripts/fault-tests/general/throughput-floor.js'
+import type { Cluster } from '../../scripts/fault-tests/general/cluster.js'
+import { FLOOR, ThroughputFloor } from '../../scripts/fault-tests/general/throughput-floor.js'
 import { runSweep, type SweepOptions } from '../../scripts/fault-tests/sweep-runner.js'
 import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { present } from '../../src/lib/base/errors.js'
+import type { ExecutedBatch } from '../../src/lib/core/events-and-effects.js'
 import { RootShares } from '../../src/lib/core/shares/root-shares.js'
+import { WaitingPages } from '../../src/lib/core/sync/waiting-pages.js'
 import { longTest } from '../long-run.js'
 
 const UNKNOWN_ATTACK = 10_000_000_014
 const COSTLY_BATCHES = 10_000_000_001
 const SLOW_ROOT_SIGNER = 10_000_000_040
 const MUTATING_ATTACKERS = 15_300_000_304
+const FALSE_LOGS = 16_000_000_025
+const WITHHELD_CERTIFICATES = 16_000_000_043
+const DELAYED_JUSTIFICATION = 12_928_042_706
+/**
+ * These runs have flat trees and no mutations, and must keep more than the guarantees promise. The
+ * floors of the runs that have a control lie above what remains without the defence.
+ */
+const HIGHER_FLOORS = new Map([
+  [COSTLY_BATCHES, 0.2],
+  [DELAYED_JUSTIFICATION, 0.2],
+  [SLOW_ROOT_SIGNER, 0.3],
+  [FALSE_LOGS, 0.5],
+])
 
-function run(first: number, options: Partial<SweepOptions> = {}) {
-  return runSweep(present(SWEEPS['staying'], 'the sweep'), { first, seeds: 1, priority: 'epoch', ...options })
+async function run(first: number, options: Partial<SweepOptions> = {}) {
+  const { share } = FLOOR
+  FLOOR.share = HIGHER_FLOORS.get(first) ?? share
+  try {
+    return await runSweep(present(SWEEPS['staying'], 'the sweep'), { first, seeds: 1, priority: 'epoch', ...options })
+  } finally {
+    FLOOR.share = share
+  }
 }
 
 for (const [seed, attack] of [
@@ -25,6 +47,7 @@ for (const [seed, attack] of [
   [SLOW_ROOT_SIGNER, 'a root signer that sends each step late'],
   [15_106_039_842, 'a slow root signer in a deep tree, whose seed would also lower the shares'],
   [11_244_124_225, 'a stock of batches whose recoveries all fall to one honest coordinator'],
+  [FALSE_LOGS, 'false logs'],
   [10_000_000_029, 'a fence, until the operators ignore its author'],
 ] as const)
   test(`a write and the attacker’s replacement finish despite ${attack}`, async () => {
@@ -34,8 +57,9 @@ for (const [seed, attack] of [
 
 for (const [seed, attack] of [
   [11_244_124_378, 'a coordinator that takes on the debt of its accomplice'],
-  [12_928_042_706, 'an honest coordinator that is made to wait for a justification'],
+  [DELAYED_JUSTIFICATION, 'an honest coordinator that is made to wait for a justification'],
   [13_948_780_695, 'full batches of two debtors'],
+  [WITHHELD_CERTIFICATES, 'certificates that are withheld from one signer'],
   [14_000_000_393, 'two attackers about whose debts the signers disagree'],
 ] as const)
   longTest(`the floor holds despite ${attack}`, async () => {
@@ -64,6 +88,33 @@ test('costly batches pile up without the shares', async () => {
 
 test('a cluster that merely stays alive under a slow root signer fails the floor', async () => {
   assert.match(await violationsWithoutShares(SLOW_ROOT_SIGNER), /the attackers leave [\d.]+ % of the throughput/)
+})
+
+test('false logs break the floor if a signer fetches nothing beside a scan', async () => {
+  const { fetchOverdue } = WaitingPages.prototype
+  WaitingPages.prototype.fetchOverdue = () => {}
+  try {
+    assert.match(String((await run(FALSE_LOGS)).failures[0]?.violations), /the attackers leave [\d.]+ % of/)
+  } finally {
+    WaitingPages.prototype.fetchOverdue = fetchOverdue
+  }
+})
+
+test('a write counts only once its own signer and a majority without the attackers have executed it', () => {
+  let writes = 0
+  const cluster = {
+    ...{ observers: new Set(), byzantine: new Set([3]), manifest: { n: 4 } },
+    timeline: { after: (_: number, work: () => void) => work() },
+    submit: () => `write ${++writes}`,
+  }
+  const floor = new ThroughputFloor(cluster as unknown as Cluster, 0)
+  floor.check().next()
+  const executeAt = (...hosts: number[]) => {
+    const executed = { batch: { txIds: [`write ${writes}`] }, value: {} } as unknown as ExecutedBatch
+    for (const host of hosts) floor.onExecuted(host, executed)
+    return writes
+  }
+  assert.equal([executeAt(0, 1, 1, 3), executeAt(2), executeAt(1, 2, 3), executeAt(0)], [1, 2, 2, 3])
 })
 
 test('mutating attackers do not lower the healthy throughput, from which the floor follows', async () => {

@@ -11,6 +11,7 @@ import { type Cluster, honestHosts, type Script, spawn, until } from './cluster.
 import { CostlyWork } from './costly-work.js'
 import { Dice } from './dice.js'
 import type { Forger } from './forger.js'
+import { FalseLogs, WithheldCertificates } from './hiders.js'
 import { Monitor } from './monitor.js'
 import { Pacer } from './pacer.js'
 import { obtainFence } from './preparer.js'
@@ -25,6 +26,9 @@ const KNOWN_ATTACK_MS = 60_000
 const UNRELATED_KEY_MS = 20_000
 /** The bounds assume that one cut is enough to recover from whatever the attackers have left. */
 const CUT_MS = 9000
+/** Lower seeds never draw the attacks of `hiders.ts`, because tests refer to their runs. */
+const FIRST_SEED_WITH_HIDERS = 15_400_000_000
+const HIDERS = { 'false logs': FalseLogs, 'withheld certificates': WithheldCertificates }
 
 export function stayingPlanOf(seed: number) {
   const dice = new Dice(`staying/${seed}`)
@@ -47,7 +51,13 @@ export function stayingPlanOf(seed: number) {
   const isMeasured = !isJammed && !plan.hasFence
   /** The delay of each step, if the attackers are only slow root signers. */
   const slowStepMs = isMeasured && dice.chance(0.5) ? dice.pick([100, 300, 600, 1000]) : undefined
-  return { ...plan, isMeasured, slowStepMs }
+  if (seed < FIRST_SEED_WITH_HIDERS || dice.chance(0.7)) return { ...plan, isMeasured, slowStepMs, hiding: undefined }
+  return {
+    ...{ ...plan, jammedType: undefined, hasMutations: false, hasStock: false, isCostly: false, hasFence: false },
+    ...{ orderAfterMs: undefined, isMeasured: true, slowStepMs: undefined },
+    /** The attack, if the attackers only keep some signers behind. */
+    hiding: dice.pick(['false logs', 'withheld certificates'] as const),
+  }
 }
 
 /** The bound holds for the real timeouts and limits, so only the shares are lowered. */
@@ -88,15 +98,16 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   // The attack may begin in any turn of the rota.
   const boundMs = present(BOUNDS_MS[plan.n], 'a bound')
   yield 10_000 + dice.upTo(boundMs)
-  const floor = plan.isMeasured && new ThroughputFloor(cluster, dice.pick(honestHosts(cluster)), plan.hasMutations)
+  const floor = plan.isMeasured && new ThroughputFloor(cluster, dice.pick(honestHosts(cluster)))
   // With equal delays, two measurements differ only by the attack.
   scheduler.isStalling = plan.isMeasured
   if (floor) yield* floor.measureHealthy()
   scheduler.areMutationsPaused = false
-  if (floor && plan.slowStepMs !== undefined) {
-    const slowRoots = new SlowRoots(cluster, plan.slowStepMs)
-    cluster.observers.add(slowRoots)
-    spawn(cluster, slowRoots.run())
+  const slowRoots = plan.slowStepMs !== undefined && new SlowRoots(cluster, plan.slowStepMs)
+  const onlyAttack = plan.hiding ? new HIDERS[plan.hiding](cluster, dice) : slowRoots
+  if (floor && onlyAttack) {
+    cluster.observers.add(onlyAttack)
+    spawn(cluster, onlyAttack.run())
     spawn(cluster, checkSuspects(cluster))
     yield* floor.check()
     cluster.reconfigure('replace', dice.pick([...cluster.byzantine]))

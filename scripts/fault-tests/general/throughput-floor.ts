@@ -4,22 +4,19 @@
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
-import { fanoutOf } from '../../../src/lib/core/model/aggregation-tree.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { type Cluster, type Observer, type Script, spawn } from './cluster.js'
 import { ATTACKED_KEY } from './stayer.js'
 
-const FLOOR = 0.2
-/**
- * The floor of the two exceptions. In a deep tree, the slow path alone leaves a third, and an attacker
- * can delay what it relays. Several attackers that mutate messages make the honest signers disagree
- * about their debts, and get their batches in through the signer that sees the least.
- */
-const LOWER_FLOOR = 0.1
+/** The part of the throughput that must remain. A test may require more of a single seed. */
+export const FLOOR = { share: 0.1 }
 const HEALTHY_MS = 3000
-/** The fast path of a tree with two levels allows over five writes a second. Far fewer would lower the floor. */
-const MIN_HEALTHY_PER_SECOND = 4
+/**
+ * In a tree with two levels, the fast path and the certificate's way to a majority take six hops,
+ * which allows 3.7 writes a second. Far fewer would lower the floor.
+ */
+const MIN_HEALTHY_PER_SECOND = 3
 /** The attackers' first long hold-up is forgiven, so the measurement begins after it. */
 const WARM_UP_MS = 15_000
 const ATTACKED_MS = 40_000
@@ -29,19 +26,23 @@ const STEPS: ReadonlySet<Message['type']> = new Set(['order', 'lock', 'certifica
 /** These would show the others that a batch is decided. */
 const WITHHELD: ReadonlySet<Message['type']> = new Set(['sync', 'page', 'have', 'heard', 'certified'])
 
-/** One client that keeps a write on the attacked key in flight. */
+/**
+ * One client that keeps a write on the attacked key in flight. It waits for a verified result, which
+ * needs its own signer and a majority of all. Attackers sign no results, so they can slow the client
+ * down by keeping other signers behind.
+ */
 export class ThroughputFloor implements Observer {
   #inFlight: Id | undefined
+  /** The signers that have a result of that write. */
+  readonly #results = new Set<number>()
+  #isAttacked = false
   #finished = 0
   #healthyPerSecond = 0
-  #floor: number
 
   constructor(
     private readonly cluster: Cluster,
     private readonly host: number,
-    hasMutations: boolean,
   ) {
-    this.#floor = hasMutations && cluster.byzantine.size > 1 ? LOWER_FLOOR : FLOOR
     cluster.observers.add(this)
   }
 
@@ -53,8 +54,9 @@ export class ThroughputFloor implements Observer {
   }
 
   *check(): Script {
+    this.#isAttacked = true
     const left = (yield* this.#measure(WARM_UP_MS, ATTACKED_MS)) / this.#healthyPerSecond
-    if (left >= this.#floor) return
+    if (left >= FLOOR.share) return
     this.cluster.report({ id: 'L1', text: `the attackers leave ${(100 * left).toFixed(1)} % of the throughput` })
   }
 
@@ -68,16 +70,22 @@ export class ThroughputFloor implements Observer {
   }
 
   #write(): void {
+    this.#results.clear()
     this.#inFlight = this.cluster.submit(this.host, [ATTACKED_KEY])
   }
 
   onExecuted(host: number, { batch, value }: ExecutedBatch): void {
     const txId = this.#inFlight
-    if (host !== this.host || value.untimely || txId === undefined || !batch.txIds.includes(txId)) return
-    const { manifest } = this.cluster
-    if (fanoutOf(manifest, batch.bytes.length) < manifest.n - 1) this.#floor = LOWER_FLOOR
+    if (value.untimely || txId === undefined || !batch.txIds.includes(txId) || this.#hasVerifiedResult) return
+    if (this.#isAttacked && this.cluster.byzantine.has(host)) return
+    this.#results.add(host)
+    if (!this.#hasVerifiedResult) return
     this.#finished++
     this.cluster.timeline.after(0, () => this.#inFlight === txId && this.#write())
+  }
+
+  get #hasVerifiedResult(): boolean {
+    return this.#results.has(this.host) && this.#results.size > this.cluster.manifest.n / 2
   }
 }
 
