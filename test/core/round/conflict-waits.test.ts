@@ -79,6 +79,20 @@ test('RELAY-14: a signer that hangs during a conflict is found once, and not aga
   assert.ok(cluster.runUntil(isDone, 1100))
 })
 
+test('TIMEOUT-11: an abandoned batch gains no time from the committed batches that it holds up', () => {
+  const cluster = new SmallCluster({ n: 24, deltaMs: 50 })
+  const others = [...Array(12).keys()].map((i) => 1 + i)
+  cluster.delay = ({ from, message }) => (from === 0 && message.type !== 'propose' ? undefined : HOP_MS)
+  const { id } = cluster.propose(
+    0,
+    others.map((root) => `k${root}`),
+  )
+  cluster.run(5 * HOP_MS)
+  const ids = others.map((root) => cluster.propose(root, [`k${root}`]).id)
+  assert.ok(cluster.runUntil(() => ids.every((one) => cluster.signers[1]?.journal.isDecided(one))))
+  assert.ok(cluster.runUntil(() => cluster.sentOf('timeout', id).length > 0, cluster.manifest.timing.hopTimeoutMs))
+})
+
 /** Starts two batches that half of the signers receive in each order, so that neither is fast. */
 function race(cluster: SmallCluster, voteMs: (from: number) => number | undefined): string[] {
   cluster.delay = ({ from, to, message }) => {
