@@ -19,19 +19,27 @@ const MAX_PAGES = 32
 const RESPONSE_WAITS = 2
 /** A request counts as lost after this multiple of `hopTimeoutMs`. */
 const LOST_AFTER_HOPS = 4
+/** Slow requests are repeated so rarely that they occupy a link for about one part in this many. */
+const SLOW_REQUEST_INTERVAL = 16
 
 export interface WaitingPage {
   readonly from: number
   readonly page: MessageOf<'page'>
   /** The listed batches that this node has not committed, in log order. */
   readonly missing: Set<Id>
-  /** The page is overdue from this time on. Each batch that the scan supplies postpones it. */
+  /** The page is overdue from this time on. Each of its batches that arrives postpones it. */
   dueAt: number
+  /** When the latest of its batches arrived. */
+  suppliedAt: number
 }
 
 interface Request {
   readonly missing: Set<Id>
   readonly at: number
+  /** By when the batches that have arrived so far would have arrived at a useful rate. */
+  dueAt: number
+  /** How long the request took if it was slow or is lost, and otherwise 0. */
+  slowMs: number
 }
 
 export class WaitingPages {
@@ -47,7 +55,8 @@ export class WaitingPages {
     if (this.#pages.length >= MAX_PAGES && this.has(from)) return false
     const missing = new Set(page.ids.filter((batchId) => !journal.isDecided(batchId)))
     // Most of the missing batches are probably in flight.
-    this.#pages.push({ from, page, missing, dueAt: now + manifest.timing.catchUpWaitMs })
+    const dueAt = now + manifest.timing.catchUpWaitMs
+    this.#pages.push({ from, page, missing, dueAt, suppliedAt: Number.NEGATIVE_INFINITY })
     return missing.size > 0
   }
 
@@ -72,6 +81,9 @@ export class WaitingPages {
 
   dropPagesOf(signer: number): void {
     this.#pages = this.#pages.filter(({ from }) => from !== signer)
+    // A request that is lost with its connection says nothing about the speed of this node's link.
+    const request = this.#requests.get(signer)
+    if (request) request.slowMs = 0
   }
 
   /** Returns the first page of each signer but the `source`, whose log is being read. */
@@ -82,7 +94,25 @@ export class WaitingPages {
   }
 
   overdue(source: number): WaitingPage[] {
-    return this.#firstPages(source).filter(({ missing, dueAt }) => missing.size > 0 && this.ctx.now >= dueAt)
+    const patienceMs = this.#patienceMs(source)
+    return this.#firstPages(source).filter(
+      ({ missing, dueAt, suppliedAt }) => missing.size > 0 && this.ctx.now >= Math.max(dueAt, suppliedAt + patienceMs),
+    )
+  }
+
+  /**
+   * Returns how long the source may pause between two batches because this node's own link is slow.
+   * Further requests would fetch every batch twice over that link, and make it slower still. If the
+   * source is Byzantine, one of f other signers is honest, so it cannot feign a slow link.
+   */
+  #patienceMs(source: number): number {
+    const { now, byzantineBound } = this.ctx
+    const needed = Math.max(1, byzantineBound)
+    const durations = [...this.#requests].flatMap(([signer, { at, slowMs }]) => {
+      const isCurrent = now >= at + slowMs && now < at + SLOW_REQUEST_INTERVAL * needed * slowMs
+      return signer !== source && isCurrent ? slowMs : []
+    })
+    return durations.sort((a, b) => b - a)[needed - 1] ?? 0
   }
 
   /**
@@ -97,7 +127,8 @@ export class WaitingPages {
     const open = [...this.#requests].filter(([signer, request]) => signer !== source && isOpen(request))
     // If the source is Byzantine, one of f other signers is honest. If the source is honest and this
     // node's link is slow, each further request only slows that link, so the pauses grow.
-    const pauseMs = RESPONSE_WAITS * catchUpWaitMs * timeoutFactor * 2 ** (open.length - 1)
+    const responseMs = RESPONSE_WAITS * catchUpWaitMs * timeoutFactor
+    const pauseMs = responseMs * 2 ** (open.length - 1)
     if (open.length >= Math.max(1, byzantineBound) || open.some(([, { at }]) => now < at + pauseMs)) return
     const askedAt = ({ from }: WaitingPage): number => this.#requests.get(from)?.at ?? -1
     const [next] = this.overdue(source)
@@ -105,7 +136,8 @@ export class WaitingPages {
       .sort((a, b) => askedAt(a) - askedAt(b))
     if (!next) return
     const ids = [...next.missing].slice(0, count)
-    this.#requests.set(next.from, { missing: new Set(ids), at: now })
+    const slowMs = LOST_AFTER_HOPS * hopTimeoutMs
+    this.#requests.set(next.from, { missing: new Set(ids), at: now, dueAt: now + responseMs, slowMs })
     this.ctx.send(next.from, { type: 'fetch', ids })
   }
 
@@ -115,22 +147,31 @@ export class WaitingPages {
 
   /** Returns whether the batch was the last one of a request. */
   onBatchCommitted(batchId: Id): boolean {
+    const { now, manifest } = this.ctx
     const requests = [...this.#requests.values()].filter(({ missing }) => missing.delete(batchId))
-    for (const page of this.#pages)
-      if (page.missing.delete(batchId) && requests.length === 0) this.#postpone(page, batchId)
+    for (const request of requests) {
+      request.dueAt += this.#earnedMs(batchId)
+      if (request.missing.size > 0) continue
+      request.slowMs = now > request.dueAt ? Math.min(request.slowMs, now - request.at) : 0
+    }
+    // Requested batches count too. Otherwise a page that was overdue once would stay so, however fast
+    // the source is, because each request asks for the very batches that the source sends next.
+    for (const page of this.#pages) {
+      if (!page.missing.delete(batchId)) continue
+      page.dueAt = Math.min(Math.max(page.dueAt, now) + this.#earnedMs(batchId), now + manifest.timing.hopTimeoutMs)
+      page.suppliedAt = now
+    }
     return requests.some(({ missing }) => missing.size === 0)
   }
 
   /**
-   * A scan keeps a page from becoming overdue if it supplies a full window of small batches, or the
-   * bytes of one full batch, in each `hopTimeoutMs`. A few batches at long intervals are not enough.
+   * Returns how long a batch takes at a useful rate: a full window of small batches, or the bytes of
+   * one full batch, in each `hopTimeoutMs`. A few batches at long intervals are not enough.
    */
-  #postpone(page: WaitingPage, batchId: Id): void {
-    const { journal, now, manifest } = this.ctx
-    const { hopTimeoutMs } = manifest.timing
+  #earnedMs(batchId: Id): number {
+    const { journal, manifest } = this.ctx
     const bytes = journal.get(batchId)?.batch.bytes.length ?? 0
-    const earnedMs = hopTimeoutMs * (1 / THRESHOLDS.batchesInFlight + bytes / LIMITS.batchBytes)
-    page.dueAt = Math.min(Math.max(page.dueAt, now) + earnedMs, now + hopTimeoutMs)
+    return manifest.timing.hopTimeoutMs * (1 / THRESHOLDS.batchesInFlight + bytes / LIMITS.batchBytes)
   }
 }
 
