@@ -12,7 +12,7 @@ import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews } from '../../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
 import { RETRIES_PER_BATCH } from '../../../src/lib/core/sync/batch-fetcher.js'
-import { Attack } from '../attack.js'
+import { Attack, HIDING_LOGS } from '../attack.js'
 import { fastWith } from '../finality/votes-with-heights.js'
 import { view } from '../model/evidence-samples.js'
 
@@ -27,7 +27,7 @@ class Story extends Attack {
   readonly u = this.batch(7)
 
   constructor() {
-    super({ n: 9, liars: LIARS, deltaMs: DELTA_MS })
+    super({ n: 9, liars: LIARS, deltaMs: DELTA_MS, rules: HIDING_LOGS })
   }
 
   /** The Byzantine signers give the same height as the others. */

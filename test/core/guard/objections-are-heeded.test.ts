@@ -12,7 +12,7 @@ import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { countedViews } from '../../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
 import { newIds } from '../../held-memory.js'
-import { Attack } from '../attack.js'
+import { Attack, HIDING_LOGS } from '../attack.js'
 import { fastWith } from '../finality/votes-with-heights.js'
 import { view } from '../model/evidence-samples.js'
 
@@ -23,7 +23,7 @@ class Story extends Attack {
   #sequence = 0
 
   constructor(liars = [3, 4]) {
-    super({ n: 3 + liars.length, liars, deltaMs: DELTA_MS })
+    super({ n: 3 + liars.length, liars, deltaMs: DELTA_MS, rules: HIDING_LOGS })
   }
 
   next(...keys: string[]): Batch {

@@ -10,7 +10,7 @@ import type { Certificate, Order } from '../../../src/lib/core/model/certificate
 import { findVoteContradiction } from '../../../src/lib/core/model/evidence.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
-import { Attack } from '../attack.js'
+import { Attack, HIDING_LOGS } from '../attack.js'
 import { executesOnKey, fastWith, propose, voteOf } from '../finality/votes-with-heights.js'
 import { change } from '../membership/eviction.js'
 import { view } from '../model/evidence-samples.js'
@@ -309,7 +309,7 @@ test('a signer that is never absent cannot be rolled back through reports of the
 /** A reconfiguration has a fast certificate, and a hidden slow one with another value. */
 function contestReconfiguration() {
   const liars = [4, 5, 6]
-  const story = new Attack({ n: 7, liars, deltaMs: DELTA_MS })
+  const story = new Attack({ n: 7, liars, deltaMs: DELTA_MS, rules: HIDING_LOGS })
   const { cluster, honest } = story
   const a = Array.from({ length: 40 }, (_, i) => change(cluster, { type: 'renew', time: i + 1 }).transaction)
     .map((transaction) => story.batchWith(4, 0, transaction))

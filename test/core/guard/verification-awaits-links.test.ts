@@ -6,7 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
-import { Attack } from '../attack.js'
+import { Attack, HIDING_LOGS } from '../attack.js'
 import type { SmallCluster } from '../small-cluster.js'
 
 const DELTA_MS = 50
@@ -32,7 +32,7 @@ function restart(cluster: SmallCluster, self: number, slow: readonly number[]): 
 }
 
 function restartWithout(slow: readonly number[]) {
-  const attack = new Attack({ n: 9, liars: LIARS, deltaMs: DELTA_MS })
+  const attack = new Attack({ n: 9, liars: LIARS, deltaMs: DELTA_MS, rules: HIDING_LOGS })
   const { cluster } = attack
   cluster.run(20 * DELTA_MS)
   const usual = cluster.delay
@@ -74,7 +74,7 @@ for (const slow of [[], [3, 4]])
       [3, 4, 5, 6, 7],
       [8, 9, 10, 11, 12],
     ]
-    const attack = new Attack({ n: 13, liars, deltaMs: DELTA_MS })
+    const attack = new Attack({ n: 13, liars, deltaMs: DELTA_MS, rules: HIDING_LOGS })
     const { cluster } = attack
     cluster.run(20 * DELTA_MS)
     const usual = cluster.delay

@@ -24,9 +24,9 @@ class FalseLogs {
   readonly #hidden = new Set<string>()
   readonly #positions = new Map<number, number>()
 
-  constructor(n: number) {
+  constructor(n: number, rules = {}) {
     const timing = { syncIntervalMs: 600_000 }
-    this.cluster = new SmallCluster({ n, tolerance: '1/3', fanout: n, timing })
+    this.cluster = new SmallCluster({ n, tolerance: '1/3', fanout: n, timing, rules })
     this.liars = [...this.cluster.signers.keys()].slice(this.cluster.manifest.quorum)
     this.cluster.delay = ({ from, to, message }) => {
       if (to !== VICTIM) return HOP_MS
@@ -203,6 +203,13 @@ test('a signer loses its turn on time, although it keeps supplying batches of a 
     alone.tell(0, have)
   }
   assert.equal(alone.sent('fetch', 0), [])
+})
+
+test('without otherLogsFollowed, the endless log keeps a hidden batch from the signer', () => {
+  const attack = new FalseLogs(4, { otherLogsFollowed: false })
+  attack.begin()
+  attack.hide(1)
+  assert.not.ok(attack.executesNextWrite(PROMPT_MS))
 })
 
 test.run()

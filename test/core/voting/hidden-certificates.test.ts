@@ -7,7 +7,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
-import { Attack } from '../attack.js'
+import { Attack, HIDING_LOGS } from '../attack.js'
 
 const [ROOT, LIAR] = [0, 6]
 const PAUSED = [3, 4, 5]
@@ -15,7 +15,7 @@ const [CHAIN, ROUNDS] = [60, 4]
 
 /** Returns whether each batch of one transaction was untimely. */
 function verdictsUnderAttack(): boolean[] {
-  const attack = new Attack({ n: 7, liars: [LIAR], timeBoundMs: 1000 })
+  const attack = new Attack({ n: 7, liars: [LIAR], timeBoundMs: 1000, rules: HIDING_LOGS })
   const { cluster, honest } = attack
   const { hopTimeoutMs, recoveryTimeoutMs } = cluster.manifest.timing
   const { journal } = present(cluster.signers[ROOT], 'the root signer')
