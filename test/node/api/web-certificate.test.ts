@@ -85,6 +85,7 @@ else {
       [authority.certifyPeriod(-9, -1, HOST), /expired at/],
       [authority.certifyPeriod(1, 9, HOST), /not valid before/],
       [authority.certifyKey('ed25519', HOST), /RSA or ECDSA key, not ed25519/],
+      [authority.certifyKey('secp256k1', HOST), /cannot use the curve secp256k1/],
     ]
     for (const publicUrl of ['https://a.shop.example:7443', 'https://0.0.0.0:7443']) {
       const { shown, problem } = await serve(good, publicUrl)

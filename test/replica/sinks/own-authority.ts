@@ -15,6 +15,7 @@ export function hasOpenssl(): boolean {
 }
 
 const NEW_KEY = {
+  secp256k1: ['ec', '-pkeyopt', 'ec_paramgen_curve:secp256k1'],
   ec: ['ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1'],
   rsa: ['rsa:2048'],
   ed25519: ['ed25519'],

@@ -28,6 +28,9 @@ const WEB_CERTIFICATE_FIRST = [
   ...['ed448', 'ed25519'],
 ].join(':')
 
+/** OpenSSL's names for the curves of those algorithms. */
+const TLS_CURVES = ['prime256v1', 'secp384r1', 'secp521r1']
+
 /** The settings of a server that prefers the web certificate to its link key. */
 export function preferWebCertificate(sniCallback: SniCallback): TlsOptions {
   return { SNICallback: sniCallback, sigalgs: WEB_CERTIFICATE_FIRST, honorCipherOrder: true }
@@ -129,8 +132,11 @@ function findFault(certificate: Loaded, host: string | undefined): string | unde
   if (Date.now() > validToMs) return `the certificate expired at ${dateText(validToMs)}`
   if (Date.now() < validFromMs) return `the certificate is not valid before ${dateText(validFromMs)}`
   if (host !== undefined && !hasName(certificate, host)) return `the certificate is not valid for ${host}`
-  const keyType = x509.publicKey.asymmetricKeyType
-  return keyType === 'rsa' || keyType === 'ec' ? undefined : `browsers need an RSA or ECDSA key, not ${keyType}`
+  const { asymmetricKeyType: keyType, asymmetricKeyDetails } = x509.publicKey
+  if (keyType !== 'rsa' && keyType !== 'ec') return `browsers need an RSA or ECDSA key, not ${keyType}`
+  const curve = asymmetricKeyDetails?.namedCurve
+  if (curve !== undefined && !TLS_CURVES.includes(curve)) return `browsers cannot use the curve ${curve}; choose P-256`
+  return undefined
 }
 
 /** Like a browser, this ignores the subject's common name. A caller can send any text as the host. */
