@@ -87,7 +87,7 @@ test.after(async () => {
   project.remove()
 })
 
-if (!hasOpenssl()) skipped(4, 'there is no openssl on this machine', 'openssl')
+if (!hasOpenssl()) skipped(5, 'there is no openssl on this machine', 'openssl')
 else {
   test.before(async () => {
     await once(provider.listen(0, '127.0.0.1'), 'listening')
@@ -105,6 +105,15 @@ else {
     assert.ok([...browser.cookies].join().length < 4_096)
     assert.is((await browser.request(await browser.openTab())).status, 302)
     assert.is((await browser.request('/callback?state=%0d%0a;=')).status, 400)
+  })
+
+  test('only the shop’s own page can begin a sign-out of all devices', async () => {
+    const statusFrom = async (site: string, path = '/login?sign-out=everywhere') => {
+      const options = { headers: { 'sec-fetch-site': site }, redirect: 'manual' } as const
+      return (await fetch(new URL(path, service.north.origin), options)).status
+    }
+    for (const site of ['cross-site', 'same-site', 'none']) assert.is(await statusFrom(site), 403, site)
+    assert.equal([await statusFrom('same-origin'), await statusFrom('cross-site', '/login')], [302, 302])
   })
 
   test('a provider can take the secret in a header, decoded or not, or in the body', async () => {
