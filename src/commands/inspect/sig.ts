@@ -50,11 +50,13 @@ export default class InspectSig extends MusigCommand {
       )
     const request = { home: this.home(flags), cluster, from, id: args.id, draw: this.draw.bind(this) }
     const { batch, asked, signers, signatures } = await withBatch(request, async (open) => {
-      const { source } = open
-      const batch = await source.rootView(open.batch.batchId)
-      const all = await fetchSignatures(source, { bls: loadCrypto().bls, now: () => performance.now() }, batch, from)
+      const { source, batch } = open
+      // The signatures are those of the queried signer, but only the root signer knows of invalid shares.
+      const { tree } = await source.rootView(batch.batchId)
+      const verifier = { bls: loadCrypto().bls, now: () => performance.now() }
+      const all = await fetchSignatures(source, verifier, { ...batch, tree }, from)
       const signatures = all.filter((signature) => phase === undefined || signature.phase === phase)
-      if (signatures.length > 0) return { ...open, batch, signatures }
+      if (signatures.length > 0) return { ...open, signatures }
       throw new MusigError(
         'NOT_FOUND',
         `this signer holds no ${phase ?? 'vote'} signature of batch ${batch.batchId.slice(0, 12)}${batch.status === 'pending' ? ': it is not decided yet' : ''}`,
