@@ -77,7 +77,7 @@ async function checkReceipt(shown: ShownResult): Promise<Verdict> {
       }
     return {
       tone: 'good',
-      text: `✓ Position and receipt verified in this browser, using only the genesis manifest: ${signers.length} of ${n} signers signed them (${needed} are needed).`,
+      text: `✓ Position and receipt verified in this browser, using only the genesis manifest: ${signers.length} of ${n} signers signed them (a receipt needs only ${needed}).`,
     }
   } catch (error) {
     return { tone: 'bad', text: `✗ The proof of the receipt is invalid: ${messageOf(error)}.` }
