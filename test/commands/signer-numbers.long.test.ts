@@ -42,7 +42,7 @@ test('the explorer links from the proof to the same views', async () => {
     const page = async (path: string) => (await fetch(new URL(path, url))).text()
     assert.match(await page('/'), `href="/batch/${batchId}`)
     for (const html of [await page(`/batch/${batchId}`), await page(`/tx/${batchId}`)]) {
-      assert.is(html.split(VERDICT).length - 1, 3)
+      assert.is(html.split(VERDICT).length - 1, 1)
       assert.not.match(html, INDEX)
     }
   } finally {

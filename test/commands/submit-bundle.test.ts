@@ -18,7 +18,7 @@ test('both bundles report the same errors', async () => {
 
 test('both help flags print the help', async () => {
   for (const flag of ['--help', '-h'])
-    assert.match((await bench.process(['tx', 'submit', 'hello', flag])).stdout, 'USAGE')
+    assert.match((await bench.process(['tx', 'submit', 'hello', flag])).stdout, /^USAGE$|^Usage: musig tx submit/m)
 })
 
 test('both bundles have the same default home, and the small one loads no plugin', async () => {

@@ -137,12 +137,16 @@ function rewrite(response: ServerResponse, withholdsToken: boolean, change: (tex
     response.write.bind(response),
     response.end.bind(response),
   ]
+  let isEventStream = false
+  const changeEvent = (event: string) => event.replace(/(?<=^data: ).*/m, change)
   Object.assign(response, {
     writeHead(status: number, { 'content-length': _, ...headers }: Record<string, string> = {}) {
+      isEventStream = headers['content-type']?.startsWith('text/event-stream') === true
       if (withholdsToken) response.removeHeader(REACHED_HEADER)
       return writeHead(status, headers)
     },
-    write: (line: Buffer, done: () => void) => write(`${change(String(line))}\n`, done),
-    end: (body?: Buffer) => end(body && change(String(body))),
+    write: (line: Buffer, done: () => void) =>
+      write(isEventStream ? changeEvent(String(line)) : `${change(String(line))}\n`, done),
+    end: (body?: Buffer) => end(body && (isEventStream ? changeEvent : change)(String(body))),
   })
 }
