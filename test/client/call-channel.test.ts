@@ -162,10 +162,10 @@ else
         const { verified } = await client.submitJson([['set', 'ann:page', value]], { deps: 'auto', timeoutMs })
         return verified && client.query('ann:page', { timeoutMs }).finally(() => client.close())
       }
-      function watch() {
+      function follow(start) {
         const { manifest, key, ...rest } = ${JSON.stringify(settings)}
         const client = new musig.Client({ ...rest, manifest: musig.readManifest(manifest), user: { secretKey: new Uint8Array(key) } })
-        return client.watchQuery('ann:*', () => {}, { timeoutMs: 20000 }).catch(({ message }) => message)
+        return start(client).then(() => 'started', ({ message }) => message).finally(() => client.close())
       }`
     await withChromium(
       async (browser) => {
@@ -186,8 +186,11 @@ else
         await page.goto(`${origin}/policy`)
         await page.addScriptTag({ content: script })
         assert.is(await page.evaluate(`visit('policy')`), 'policy')
+        // A watch can use an event stream, but a subscription needs the socket.
+        const watch = `(client) => client.watchQuery('ann:*', () => {}, { timeoutMs: ${timeoutMs} })`
+        assert.is(await page.evaluate(`follow(${watch})`), 'started')
         const advice = `add ${relay.url.replace('http', 'ws')} to connect-src in the page’s Content-Security-Policy`
-        assert.match(await page.evaluate<string>('watch()'), advice)
+        assert.match(await page.evaluate<string>('follow((client) => client.subscribe(() => {}))'), advice)
       },
       { offline: false },
     )
