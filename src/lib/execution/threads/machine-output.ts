@@ -15,7 +15,7 @@ export class MachineOutput {
   #line = ''
   #recent: string[] = []
   #window = { since: 0, lines: 0, dropped: 0 }
-  #recording: { lines: string[]; dropped: number } | undefined
+  #recording: { lines: string[]; dropped: number; isForwarded: boolean } | undefined
 
   constructor(private readonly forward: (line: string) => void) {}
 
@@ -28,7 +28,7 @@ export class MachineOutput {
       const words = line.trimEnd().slice(0, MAX_CHARACTERS)
       if (words === '') continue
       if (!NATIVE_FRAME.test(words)) this.#recent.push(words.trim())
-      this.#forwardWithinLimit(words, now)
+      if (this.#recording?.isForwarded !== false) this.#forwardWithinLimit(words, now)
       this.#addToRecording(line.length > MAX_CHARACTERS ? `${words.slice(0, -1)}…` : words)
     }
     this.#recent = this.#recent.slice(-LAST_LINES)
@@ -40,9 +40,9 @@ export class MachineOutput {
   }
 
   /** Copies the first lines from now on, whatever the rate. The returned function ends that. */
-  record(): () => string[] {
+  record({ isForwarded = true }: { isForwarded?: boolean } = {}): () => string[] {
     this.flush()
-    const recording = { lines: [], dropped: 0 }
+    const recording = { lines: [], dropped: 0, isForwarded }
     this.#recording = recording
     return () => {
       this.flush()
