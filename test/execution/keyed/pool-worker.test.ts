@@ -149,6 +149,14 @@ test('a worker is slow after several moderately slow groups, and recovers after 
   assert.equal(isSlow, [false, false, true, true, false])
 })
 
+test('a worker whose calls take few steps is not slow, however long they take', async () => {
+  const pool = new SimulatedPool(2)
+  for (const { thread } of pool.workers) new GroupProgress(thread.callMemory).isLight = true
+  pool.start('unrelated', times(20, 25))
+  await pool.finish()
+  assert.equal([pool.groups, pool.workers[0]?.isSlow], [1, false])
+})
+
 test('more than two workers are useful only for spare cores, or if all are slow', () => {
   const [quick, slow] = [{ isSlow: false }, { isSlow: true }]
   assert.equal([usefulWorkers([quick], 0), usefulWorkers([quick, slow], 0), usefulWorkers([quick], 3)], [2, 2, 4])
