@@ -55,12 +55,35 @@ test('a timer with large rows has enough steps to lose a race', async () => {
   }
 })
 
-test('an index has enough steps for a field with 180 objects', async () => {
-  const { staff } = await open()
-  for (const count of [1, 2]) {
-    const lines = Array.from({ length: 180 }, (_, i) => ({ sku: `s${i}`, count, cents: 100 }))
-    assert.is(codeOf(staff.submit('putOrder', { id: 1, lines })), 'ok')
-  }
+test('an index has enough steps for a field with 450 objects, wherever it changes', async () => {
+  const { kit, staff } = await open()
+  const lines = Array.from({ length: 450 }, (_, i) => ({ sku: `s${i}`, count: 1, cents: 100 }))
+  const other = { sku: 'other', count: 2, cents: 100 }
+  for (const changed of [lines, lines, lines.with(-1, other), lines.with(0, other)])
+    assert.is(codeOf(staff.submit('putOrder', { id: 1, lines: changed })), 'ok')
+  await kit.upgrade(file)
+})
+
+test('an index notices every change within a field, and uses no key without one', async () => {
+  const { kit, staff } = await open()
+  const forms = [
+    '{}',
+    '[]',
+    '{"a":{}}',
+    '{"__proto__":{}}',
+    '{"a":null}',
+    '{"a":[1]}',
+    '{"a":{"0":1}}',
+    '{"a":[1],"b":2}',
+  ]
+  const orderOf = (form: string) => ({ id: 1, lines: [JSON.parse(form)] })
+  for (const before of forms)
+    for (const after of forms) {
+      staff.submit('putOrder', orderOf(before))
+      assert.is(kit.findKeys({ op: 'putOrder', ...orderOf(after) }, { as: 'staff' }).length, before === after ? 1 : 2)
+      staff.submit('putOrder', orderOf(after))
+      assert.is(JSON.stringify(kit.get('in:private:order.bySku:')), `{"lines":[${after}]}`)
+    }
 })
 
 test('a timer that an earlier bundle has nearly given up still takes effect', async () => {

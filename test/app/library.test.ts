@@ -8,6 +8,7 @@ import { SeededRandom } from '../../src/lib/base/prng.js'
 import { checkingLayout } from '../../src/lib/cluster/apps/check-layout.js'
 import { openInSharedSandbox } from '../../src/lib/execution/keyed/shared-sandbox.js'
 import type { StoredEntry } from '../../src/lib/machines/keyed-state-machine.js'
+import { firingOf } from '../../src/lib/machines/timers.js'
 import { openVersion } from '../../src/lib/test-kit/open-machine.js'
 import { TestKit } from '../../src/lib/test-kit/test-kit.js'
 import { freshSeed } from '../fresh-seed.js'
@@ -184,21 +185,32 @@ test('a timer finds keys that did not exist when it was set, and takes effect on
   assert.equal(phone.list('note', ['team/authors']).rows, [])
 })
 
-test('a timer that needs too many keys, or new ones for ever, fails and does not repeat', async () => {
+test('a timer that needs too many keys fails and does not repeat', async () => {
   const { kit, ann } = await openNotes()
   ann.submit('startGreedy', {})
   assert.throws(() => kit.advance(1000), /more than 63 keys/)
   assert.equal(kit.timers, [])
-  // The kit's clock stands still between firings, so each kit here takes over the timer at a later time.
-  async function valueAfterFiring(timeMs: number, value: Json): Promise<{ attempts: number }> {
-    const initialValues = { 'musig:timer:restless': { atMs: 0, value } }
-    const restless = await TestKit.open(notesFile(2), { initialValues, timeMs })
-    return restless.advance(0)[1]?.value as { attempts: number }
+})
+
+test('a timer with the clock in a key takes effect once, however much it reads', async () => {
+  const rows = { counter: [{ name: 'large', value: 0, text: 'x'.repeat(5000) }] }
+  const { machine } = await openVersion(notesFile(2), {
+    ...initialValues(rows),
+    'musig:timer:restless': { atMs: 0, value: { id: [], attempts: 0 } },
+  })
+  // The kit's clock stands still between firings, unlike that of a cluster.
+  for (let firing = 1; ; firing++) {
+    const [[, text] = []] = machine.entries(['musig:timer:restless'])
+    if (text === undefined) break
+    assert.ok(firing < 20, 'the timer ends')
+    const transaction = firingOf({ name: 'restless', deps: [], ...JSON.parse(text) }, new Uint8Array(16), null)
+    const heights = new Map(transaction.deps.map((key) => [key, firing]))
+    const position = { txId: '0'.repeat(64), batchId: '0'.repeat(64), index: 0, heights, timeMs: firing * 1_000_000 }
+    const { receipt, writes } = machine.dryRun({ transaction, position }, machine.entries(transaction.deps))
+    assert.equal(receipt, DONE)
+    machine.write(new Map(writes.map(([key, value]) => [key, value ?? undefined])))
   }
-  const first = await valueAfterFiring(1, { id: [], attempts: 0 })
-  const last = await valueAfterFiring(2, { ...first, attempts: 99 })
-  assert.is(last.attempts, 100)
-  assert.match(await failureOf(() => valueAfterFiring(3, last)), 'derive no key from the clock')
+  assert.is(machine.entries({ prefix: 'in:private:counter:at ' }).length, 1)
 })
 
 test('the test kit notices a secret in the key of an index', async () => {

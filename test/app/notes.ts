@@ -63,7 +63,10 @@ const greedy = timer('greedy', () => {
   for (let i = 0; !counters.get('private', `${i}`); i++);
 })
 /** Each firing makes the next one need another key. */
-timer('restless', () => counters.put({ name: `${Date.now()}`, value: 1 }))
+timer('restless', () => {
+  counters.get('private', 'large')
+  counters.put({ name: `at ${Date.now()} ${new Date().toISOString()} ${Date()}`, value: 1 })
+})
 
 /** A Standard Schema of another make, whose paths have objects as their steps. */
 const pair = {

@@ -1,7 +1,8 @@
 /** The types that clients derive from `typeof app`. They need none of the application's code. */
 import type { App } from './define-app.js'
+import type { EventRow } from './event-rows.js'
 import type { Outcome } from './failures.js'
-import type { Key } from './keys.js'
+import type { Key, KeyPart, ListRange } from './keys.js'
 import type { Collection } from './tables.js'
 
 type Operations<A extends App> = NonNullable<A['types']>['operations']
@@ -16,6 +17,8 @@ type Starts<K> = K extends readonly [...infer Head, unknown]
       ? K
       : never
     : never
+type PartAfter<K, Start extends Key> = K extends Key ? K[Start['length']] : never
+type LogName<C> = C extends Collection<infer Name, Key, EventRow> ? Name : never
 
 /** The names of an application's operations. */
 export type OperationName<A extends App> = keyof Operations<A> & string
@@ -37,3 +40,21 @@ export type KeyOf<A extends App, Name extends CollectionName<A>> = Named<A, Name
 
 /** The first parts of a key: at least its scope, and not its last part. */
 export type KeyStartOf<A extends App, Name extends CollectionName<A>> = Starts<Named<A, Name>['key']> & Key
+
+/** The range of a list that begins with `Start`. Its `min` and `max` have the type of the next part of the key. */
+export type RangeOf<A extends App, Name extends CollectionName<A>, Start extends Key = KeyStartOf<A, Name>> = ListRange<
+  PartAfter<Named<A, Name>['key'], Start> & KeyPart
+>
+
+/** The names of an application's event logs. */
+export type EventLogName<A extends App> = LogName<Collections<A>> & CollectionName<A>
+
+/** An event of a log. */
+export type EventOf<A extends App, Name extends EventLogName<A>> =
+  RowOf<A, Name> extends EventRow<infer Event> ? Event : never
+
+/** What an operation reads or writes: a row or an index entry, a timer, or a stored key from `Table.keysOf`. */
+export type Use<A extends App> =
+  | { [Name in CollectionName<A>]: readonly [name: Name, key: KeyOf<A, Name>] }[CollectionName<A>]
+  | { timer: string; id: readonly KeyPart[] }
+  | string

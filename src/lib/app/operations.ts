@@ -1,6 +1,6 @@
 /** Operations, whose payload is `{"op": NAME, …INPUT}` (applications.md, *Operations*). */
 import { fail, read } from './call.js'
-import { type Account, deviceKey } from './keys.js'
+import { type Account, deviceKey, markAsPlain } from './keys.js'
 import { type TypeOf, toFunction, type Validator } from './validators.js'
 
 /** Keeps an `async` handler from compiling. */
@@ -24,6 +24,8 @@ export interface Operation<Input = unknown, Result = unknown> {
   /** Exists only as a type, for the clients. */
   readonly types?: { input: Input; result: Result }
   run(sender: string, timeMs: number, input: Record<string, unknown>): unknown
+  /** Returns the account for which a key sends the operation, or fails. Only `signedIn` defines it. */
+  accountOf?(sender: string): Account
 }
 
 /** A key belongs to one account for ever, and once it is forgotten it never signs in again. */
@@ -45,12 +47,16 @@ export function signedIn<V extends Validator, Result>(
 ): Defined<V, Result> {
   const validate = toFunction<TypeOf<V, 'output'>>(validator, refuseInput)
   return {
-    run(sender, timeMs, input) {
-      const device = read<StoredDevice>(deviceKey(sender))
-      if (device === undefined || device.isForgotten) return fail('SIGNED_OUT', 'this device is not signed in')
-      return handler({ account: device.account, sender, timeMs }, validate(input))
-    },
+    run: (sender, timeMs, input) => handler({ account: accountOf(sender), sender, timeMs }, validate(input)),
+    accountOf,
   }
+}
+
+function accountOf(sender: string): Account {
+  const device = read<StoredDevice>(deviceKey(sender))
+  if (device === undefined || device.isForgotten) return fail('SIGNED_OUT', 'this device is not signed in')
+  markAsPlain(device.account)
+  return device.account
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Runs a timer's handler although some of its keys may be unknown, and finds those keys. */
 import type { Json } from '../base/canonical-json.js'
 import type { Receipt } from '../machines/state-machine.js'
-import { type Call, type CallState, newCall, runHandler, setPendingTimers } from './call.js'
+import { type Call, type CallState, newCall, runHandler, setPendingTimers, writePendingRows } from './call.js'
 import { readerKey } from './keys.js'
 
 /** The most keys that a timer can have, besides its own. */
@@ -77,17 +77,9 @@ export class Trial implements CallState {
 export class Firing extends Trial {
   /** Whether the handler has used a key that the timer does not declare. */
   lacksKey = false
-  /** The keys that the handler has read before that. Only their values can have led to that key. */
-  readonly keysRead = new Set<string>()
   readonly #oldValues = new Map<string, Json | undefined>()
   /** Changes of grants and timers, which could not be undone. */
   readonly #deferred: (() => void)[] = []
-
-  override get(key: string): Json | undefined {
-    const value = super.get(key)
-    if (!this.lacksKey) this.keysRead.add(key)
-    return value
-  }
 
   /**
    * A row is written at once, so that the node refuses an invalid one as it does in an operation. A
@@ -122,6 +114,7 @@ export class Firing extends Trial {
     for (const deleted of this.written.keys()) this.state.set(deleted, null)
     for (const change of this.#deferred) change()
     this.call.state = this.state
+    writePendingRows(this.call)
     setPendingTimers(this.call)
   }
 

@@ -22,7 +22,7 @@ export function proofVerdictText(verdict: ProofVerdict, options: TextOptions, nu
   const width = Math.max(20, options.width - LABEL)
   if (!verdict.valid) return printLines([[['bad', 'INVALID'], `: ${plain(verdict.reason)}`]], options)
   const rows = [
-    ...(verdict.type === 'receipt' ? receiptRows(verdict) : valueRows(verdict)),
+    ...(verdict.type === 'receipt' ? [...receiptRows(verdict), ...timeRows(verdict)] : valueRows(verdict)),
     ...signerRows({ ...verdict, signers: verdict.signers.map(toNumber({ numbers })) }),
   ]
   const lines = rows.flatMap(([label, text]) =>
@@ -58,6 +58,12 @@ function receiptRows({ txId, transaction, batchId, batchEpoch, index, position, 
     ['batch', `${shortId(batchId, 16)} of epoch ${batchEpoch}, at index ${index}`],
     ...outcome,
   ]
+}
+
+function timeRows({ timeMs, receipt }: ProvedReceipt): Row[] {
+  if (timeMs === undefined) return []
+  const repeat = Object(receipt).result?.isRepeat ? ' at the first execution, which this transaction has repeated' : ''
+  return [['time', `${new Date(timeMs).toISOString()}, as the application recorded it${repeat}`]]
 }
 
 /** Shows a payload as text if it is UTF-8 without unusual control characters, and otherwise in hex. */

@@ -1,11 +1,12 @@
 /** Verifies a proof file against the genesis manifest (reference/proof-verifier.md). */
 import { setBitsOf } from '../../base/bitmap.js'
-import { fromHex, type Id } from '../../base/bytes.js'
+import { fromHex, fromUtf8, type Id } from '../../base/bytes.js'
 import { canonicalJson, type Json } from '../../base/canonical-json.js'
 import { fromJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { entryHash } from '../../base/hash.js'
 import { parseJson } from '../../base/json-depth.js'
+import { recordedTimeOf } from '../../base/timed-receipt.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { followChain } from '../../core/model/reconfiguration-chain.js'
@@ -28,6 +29,11 @@ export interface ProvedReceipt {
   position: Record<string, number>
   /** Null for a transaction without keys: its proof shows only that the batch contains it. */
   receipt: Json
+  /**
+   * The time that `musig-paxos/app` has written into the receipt of an operation with an id, in Unix
+   * milliseconds. For a repeat, it is the time of the first execution.
+   */
+  timeMs?: number
 }
 
 /** What a valid proof file proves about keys. It does not prove that a value is the latest. */
@@ -110,7 +116,21 @@ function provedReceipt(file: ReceiptFile): ProvedReceipt {
   const fact = receiptFactOf(file)
   const canonical = fact.receipt === null ? null : canonicalJson(fact.receipt)
   if (file.receipt !== canonical) fail('the receipt is not canonical JSON')
-  return { ...fact, batchEpoch: file.batch.epoch, transaction: file.transaction }
+  const timeMs = recordedTimeOf(payloadAsJson(file.transaction.payload), fact.receipt)
+  return {
+    ...fact,
+    batchEpoch: file.batch.epoch,
+    transaction: file.transaction,
+    ...(timeMs !== undefined && { timeMs }),
+  }
+}
+
+function payloadAsJson(hex: string): unknown {
+  try {
+    return parseJson(fromUtf8(fromHex(hex)) ?? '')
+  } catch {
+    return undefined
+  }
 }
 
 function provedValues({ values }: ValuesClaim): ProvedValues {

@@ -1,0 +1,48 @@
+/**
+ * Finds the migrations that an upgrade would skip, and the tables that it would leave behind. A
+ * migration sees one entry at a time, so a row cannot know which of them it has missed.
+ */
+import type { Layout, Migration } from './keys.js'
+
+/** Returns why the stored data cannot be upgraded to a file with the layout `next`, or undefined. */
+export function upgradeProblem(stored: Layout, next: Layout): string | undefined {
+  const applied = appliedMigrations(stored, next)
+  const newVersion = Math.max(next.dataVersion, stored.dataVersion + 1)
+  for (const migration of next.migrations ?? []) {
+    const { table, version } = migration
+    if (stored.dataVersion < version && version < next.dataVersion)
+      return `the data has version ${stored.dataVersion}, so the table “${table}” would miss its migration to version ${version}; upgrade to that version first`
+    if (version <= stored.dataVersion && applied && !includes(applied, migration))
+      return `the data has reached version ${version} without the migration that ${migration.type}s the table “${table}”, as happens when two branches use one number; give that migration and dataVersion the number ${newVersion}`
+  }
+  const removed = dueMigrations(stored, next).flatMap(({ type, table }) => (type === 'convert' ? [] : [table]))
+  const lost = stored.tables?.find((table) => next.tables?.includes(table) === false && !removed.includes(table))
+  return lost && explainLostTable(lost, newVersion)
+}
+
+export function explainLostTable(table: string, version: number): string {
+  return `the application no longer defines the table “${table}”; with dataVersion ${version}, add .renamedFrom(${version}, '${table}') to its successor, or dropped: { ${table}: ${version} } to defineApp`
+}
+
+/** Keeps the record of a migration that the code no longer has, because a merge may bring it back. */
+export function layoutAfterUpgrade(stored: Layout, next: Layout): Layout {
+  const applied = appliedMigrations(stored, next) ?? []
+  return { ...next, migrations: [...applied, ...(next.migrations ?? []).filter((one) => !includes(applied, one))] }
+}
+
+function dueMigrations(stored: Layout, { migrations = [] }: Layout): Migration[] {
+  return migrations.filter(({ version }) => version > stored.dataVersion)
+}
+
+/** A table takes its conversions along to its new name. */
+function appliedMigrations(stored: Layout, next: Layout): Migration[] | undefined {
+  const due = dueMigrations(stored, next)
+  return stored.migrations?.map((applied) => {
+    const newName = due.find(({ type, table }) => type === 'rename' && table === applied.table)?.to
+    return applied.type === 'convert' && newName ? { ...applied, table: newName } : applied
+  })
+}
+
+function includes(migrations: readonly Migration[], { type, table, version }: Migration): boolean {
+  return migrations.some((other) => other.type === type && other.table === table && other.version === version)
+}

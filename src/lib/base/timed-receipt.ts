@@ -1,0 +1,33 @@
+/**
+ * The receipt of an operation of `musig-paxos/app` that was submitted with an id. Signers certify a
+ * receipt but no time, so the library writes the time into the receipt, where a proof covers it.
+ */
+
+type Receipt = { ok: true; result: unknown } | { ok: false; reason: string }
+
+/** For a repeat, `result` and `timeMs` are those of the first execution. */
+export type TimedResult = { result: unknown; timeMs: number; isRepeat?: true }
+
+/** Separates the name of the operation from the id, in the field `op` of the payload. */
+export const ID_MARK = '#'
+
+const TIME_OF_REASON = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) /
+
+/** The time comes first, because the message may end in a text that the sender has chosen. */
+export function timedReason(reason: string, timeMs: number): string {
+  return `${new Date(timeMs).toISOString()} ${reason}`
+}
+
+export function withoutTime(receipt: Receipt): Receipt {
+  if (receipt.ok) return { ok: true, result: (receipt.result as TimedResult).result }
+  return { ok: false, reason: receipt.reason.replace(TIME_OF_REASON, '') }
+}
+
+/** Takes any JSON values. Without an id, a field `timeMs` of the result could mean anything. */
+export function recordedTimeOf(payload: unknown, receipt: unknown): number | undefined {
+  const { op } = Object(payload)
+  if (typeof op !== 'string' || !op.includes(ID_MARK)) return undefined
+  const { reason, result } = Object(receipt)
+  const timeMs = typeof reason === 'string' ? Date.parse(TIME_OF_REASON.exec(reason)?.[1] ?? '') : result?.timeMs
+  return typeof timeMs === 'number' && new Date(timeMs).getTime() === timeMs ? timeMs : undefined
+}

@@ -1,0 +1,68 @@
+// runs in CI
+/** The options `id` and `uses` of `submit`, in the sandbox. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { openBank } from './bank-kit.js'
+import { payments } from './bank-tables.js'
+import { codeOf } from './notes-kit.js'
+
+const WEEK_MS = 7 * 86_400_000
+const input = { ref: 'a', day: 1 }
+const id = 'x'.repeat(40)
+
+test('an id executes once for all devices of an account, and is forgotten after seven days', async () => {
+  const { app, kit, ann } = await openBank()
+  const { timeMs } = kit
+  assert.equal(ann.submit('pay', input, { id }), { ok: true, result: 1 })
+  kit.advance(WEEK_MS - 1)
+  const phone = app.signIn(ann.account, { device: 'phone' })
+  const repeat = phone.submit('pay', { day: 1, ref: 'a' }, { id })
+  assert.equal(repeat, { ok: true, result: 1 })
+  assert.is(phone.proveOutcome(repeat).timeMs, timeMs)
+  assert.is(ann.prove('payment', [ann.account, 'a']).value?.count, 1)
+  assert.is(codeOf(ann.submit('pay', { ...input, day: 2 }, { id })), 'ID_REUSED')
+  kit.advance(1)
+  assert.equal([kit.timers, kit.query('app.id:*')], [[], { entries: [], next: null }])
+  assert.equal(ann.submit('pay', input, { id }), { ok: true, result: 2 })
+})
+
+test('no other account, key or signed-out device can use up an id or get its result', async () => {
+  const { app, kit, ann, staff } = await openBank()
+  const bob = app.signIn('bob@north')
+  for (const user of [bob, ann]) {
+    user.submit('pay', input, { id })
+    assert.is(user.get('payment', [user.account, 'a'])?.count, 1)
+  }
+  app.forget(ann.account)
+  assert.is(codeOf(ann.submit('pay', input, { id })), 'SIGNED_OUT')
+  const first = staff.submit('clock', {}, { id })
+  assert.equal(first, staff.submit('clock', {}))
+  kit.advance(1)
+  assert.equal(staff.submit('clock', {}, { id }), first)
+  assert.not.equal(app.stranger('eve').submit('clock', {}, { id }), first)
+})
+
+test('a failure keeps its code, has a time, and leaves the id free', async () => {
+  const { kit, ann } = await openBank()
+  const failure = ann.submit('pay', { ref: 'a', day: -1 }, { id })
+  assert.equal(failure, { ok: false, code: 'CLOSED', message: 'the day is over', field: 'day' })
+  assert.is(ann.proveOutcome(failure).timeMs, kit.timeMs)
+  assert.is(codeOf(ann.submit('pay', input, { id })), 'ok')
+  assert.is(ann.proveOutcome(ann.submit('clock', {})).timeMs, undefined, 'a result cannot pass for the time')
+  for (const wrong of ['', 'a:b', `${id}x`]) {
+    assert.throws(() => ann.submit('pay', input, { id: wrong }), /1 to 40 letters/)
+    assert.match(JSON.stringify(kit.submit({ ...input, op: `pay#${wrong}` }, { as: ann.account })), 'INVALID_INPUT')
+  }
+})
+
+test('a table computes the keys for uses, and the kit names a missing one', async () => {
+  const { ann, staff } = await openBank()
+  const keys = payments.keysOf({ ...input, account: ann.account })
+  assert.throws(() => ann.submit('pay', input, { uses: keys }), /also uses \["in:ann@north:payment.byDay:0+1:a"\]/)
+  const outcome = ann.submit('pay', input, { id, uses: [...keys, ['payment.byDay', [ann.account, 1, 'a']]] })
+  assert.equal(outcome, { ok: true, result: 1 })
+  assert.is(codeOf(staff.submit('later', { ref: 'a:b' }, { id, uses: [{ timer: 'later', id: ['a:b'] }] })), 'ok')
+  assert.is(codeOf(staff.submit('clock', {}, { uses: [] })), 'ok')
+})
+
+test.run()
