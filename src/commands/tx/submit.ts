@@ -19,7 +19,13 @@ import { RetryFile } from '../../lib/cluster/import/retry-file.js'
 import { type RowOutcome, runImport } from '../../lib/cluster/import/run-import.js'
 import { LineRanges, Tally } from '../../lib/cluster/import/tally.js'
 import { dryRunLines, exceptionLines } from '../../lib/cluster/submission/describe-dry-run.js'
-import { dryRunOne, isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/submission/submit-one.js'
+import {
+  dryRunAsAccount,
+  dryRunOne,
+  isAccepted,
+  type SubmitSettings,
+  submitOne,
+} from '../../lib/cluster/submission/submit-one.js'
 import {
   exampleSubmitCommand,
   hasExampleTransaction,
@@ -54,6 +60,7 @@ While nothing else writes, the result is that of applying the rows one by one in
     `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps acct:alice,acct:bob`,
     '<%= config.bin %> tx submit hello --deps greetings --cluster log   # after cluster up --machine append --cluster log',
     '<%= config.bin %> tx submit --payload order.json --deps stock:17 --as shop --json',
+    `<%= config.bin %> tx submit '{"op":"cancel","ref":"a1"}' --dry-run --account ann@north`,
     'echo hello | <%= config.bin %> tx submit --payload - --wait none',
     '<%= config.bin %> tx submit --batch transfers.jsonl --deps auto --rest rest.jsonl',
     '<%= config.bin %> tx submit --batch items.csv --field op=addItem --number price,stock --deps auto --rest rest.jsonl',
@@ -83,12 +90,22 @@ While nothing else writes, the result is that of applying the rows one by one in
         'Order nothing, and show what the transaction would do on the state of one signer: its receipt, its changes, its log, the budget that it uses, and any exception or undeclared key. Needs a keyed state machine.',
       exclusive: ['batch'],
     }),
+    account: Flags.string({
+      description:
+        'With --dry-run, act as this account of a musig-paxos/app application, such as ann@north. It need not have signed in. The signer finds the keys.',
+      helpValue: 'ACCOUNT',
+    }),
     ...tableFlags,
     ...sendFlags,
   }
 
   async run(): Promise<object | undefined> {
     const { args, flags } = await this.parse(TxSubmit)
+    const { account } = flags
+    if (account !== undefined && !flags['dry-run'])
+      throw new MusigError('BAD_INPUT', `only the devices of ${account} can submit as that account; add --dry-run`)
+    if (account !== undefined && (flags.as !== undefined || (flags.deps?.join() ?? 'auto') !== 'auto'))
+      throw new MusigError('BAD_INPUT', '--account chooses the sender and the keys; leave out --as and --deps')
     const sending = submitSettingsOf(flags, this.home(flags))
     const sources = [args.payload, flags.payload, flags.batch].filter((source) => source !== undefined)
     if (sources.length > 1) throw new MusigError('BAD_INPUT', 'give one of: a payload, --payload FILE, --batch FILE')
@@ -121,7 +138,11 @@ While nothing else writes, the result is that of applying the rows one by one in
       this.warn('the payload is empty, so this transaction changes no state')
     preferOpenssl()
     if (flags['dry-run']) {
-      const trial = await this.interruptible((signal) => dryRunOne({ ...sending, signal }, content))
+      const trial = await this.interruptible((signal) =>
+        account === undefined
+          ? dryRunOne({ ...sending, signal }, content)
+          : dryRunAsAccount({ ...sending, signal }, account, payload),
+      )
       const warning = staleStateWarning('the state of this dry run', trial.ageMs)
       if (warning) this.warn(warning)
       if (!trial.receipt.ok) this.markCheckFailed()

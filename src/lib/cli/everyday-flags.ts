@@ -77,6 +77,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, readonly string[]>> = {
     'payload Read the payload from this file, - for stdin.',
     'as Sign with this client key.',
     'dry-run Order nothing, and show what would happen.',
+    'account With --dry-run, act as this account.',
     'batch Submit the transactions in this JSON or CSV file.',
     'rest With --batch, save those that did not succeed.',
     'timeout How long to wait, in milliseconds.',

@@ -38,6 +38,8 @@ export interface DryRunResponse {
     /** The new value, or null. */
     after: unknown
   }[]
+  /** With `account`, the keys that the signer found. */
+  deps?: string[]
   /** The first key that the transaction used without declaring it. */
   undeclaredKey: string | null
   /** The age of the state in milliseconds, as in a query. Null if the signer does not know it. */

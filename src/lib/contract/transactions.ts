@@ -60,6 +60,11 @@ export interface TransactionResult extends Partial<TransactionContent> {
    * covers it.
    */
   timeMs?: number
+  /**
+   * For a timer’s successful firing, whether it changed nothing except to set that timer again. Only
+   * lookups and lists have it, for the last 10,000 firings since the node started. No proof covers it.
+   */
+  onlySetTimerAgain?: boolean
 }
 
 /** A page of the list of transactions, newest first. */

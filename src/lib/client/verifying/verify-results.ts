@@ -65,7 +65,8 @@ export function readResult(
   if (claimed.payload === undefined || status === 'rejected') return result
   const content = verifyContent(verifier.manifest.clusterId, claimed)
   if (!content) throw nodes.culprits.report(sender, `a sender, keys or payload that transaction ${txId} does not have`)
-  const { time, timeMs } = claimed
+  const { time, timeMs, onlySetTimerAgain } = claimed
+  if (typeof onlySetTimerAgain === 'boolean') result.onlySetTimerAgain = onlySetTimerAgain
   return { ...result, ...content, ...(isCount(time) && { time }), ...(isCount(timeMs) && { timeMs }) }
 }
 

@@ -7,16 +7,17 @@ import { describeBudgets } from '../../machines/sandbox-budgets.js'
 /** `--json` has the whole values. */
 const VALUE_CHARACTERS = 200
 
-export function dryRunLines(trial: DryRunResponse & { deps?: string[] }): string[] {
+export function dryRunLines(trial: DryRunResponse): string[] {
   const { receipt, changes, undeclaredKey, exception, budget, deps, log } = trial
   const show = (value: unknown) => shorten(JSON.stringify(value ?? undefined) ?? 'nothing', VALUE_CHARACTERS)
+  const asText = (value: unknown) => (typeof value === 'string' ? value : show(value))
   return [
     'Dry run on the state of one signer; nothing was ordered or verified.',
-    ...(deps ? [`Keys: ${deps.join(', ')}`] : []),
+    ...(Array.isArray(deps) ? [`Keys: ${deps.map(asText).join(', ')}`] : []),
     ...(receipt.ok ? [`Succeeds with ${show(receipt.result)}`] : labelled('Fails: ', receipt.reason)),
     ...(undeclaredKey === null ? [] : [`Undeclared key: ${undeclaredKey} (add it to --deps, or use --deps auto)`]),
     ...(exception ? exceptionLines(exception) : []),
-    ...(Array.isArray(log) ? ['Log:', ...log.map((line) => `  ${typeof line === 'string' ? line : show(line)}`)] : []),
+    ...(Array.isArray(log) ? ['Log:', ...log.map((line) => `  ${asText(line)}`)] : []),
     changes.length === 0 ? 'Changes: none' : 'Changes:',
     ...changes.map(({ key, before, after }) => `  ${key}: ${show(before)} → ${show(after)}`),
     ...(budget ? [`Used:   ${describeBudgets(budget.used)}`, `Budget: ${describeBudgets(budget.limit)}`] : []),

@@ -131,6 +131,19 @@ export function dryRunOne(settings: SubmitSettings, content: OpenInput): Promise
   })
 }
 
+/** Asks one signer what a payload would do if an account sent it. No key is opened, and nothing is signed. */
+export function dryRunAsAccount(
+  settings: SubmitSettings,
+  account: string,
+  payload: Uint8Array,
+): Promise<DryRunResponse> {
+  const { to, timeoutMs } = settings
+  const options = { account, from: to === 'any' ? undefined : to, timeoutMs }
+  return withCluster(settings, ({ client, manifest }) =>
+    readDryRun(client, draftNew(manifest, { deps: [], payload }), options),
+  )
+}
+
 /**
  * Returns an error if the operation belongs to another state machine than the cluster's, or to a
  * later version of it.

@@ -56,6 +56,9 @@ export interface TransactionData {
   readonly time?: number
   /** The execution time under a time bound, in Unix milliseconds. */
   readonly timeMs?: number
+  readonly onlySetTimerAgain?: boolean
+  /** The sender's account in `musig-paxos/app`, which the explorer looks up. */
+  readonly account?: string | undefined
 }
 
 /** Adds what a transaction's score is compared with. A cluster's tolerance never changes. */

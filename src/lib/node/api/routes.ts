@@ -7,6 +7,7 @@
 import { CALLS_PATH } from '../../contract/calls.js'
 import { manifestToJson } from '../../core/model/manifest.js'
 import { serveDryRun } from './dry-run.js'
+import { serveDryRunAsAccount } from './dry-run-as-account.js'
 import { checkDeps, suggestAllDeps, suggestDeps } from './find-deps.js'
 import { participationResponse } from './participation-statistics.js'
 import { HttpError, READ_METHODS } from './request-validation.js'
@@ -25,6 +26,7 @@ import {
 } from './route-handlers.js'
 import { reconfigurationsResponse } from './serve-chain-of-reconfigurations.js'
 import { descriptionResponse, groupResponse, timelineResponse } from './serve-data-for-batch-diagrams.js'
+import { listEntries } from './serve-entries.js'
 import { listExecutedBatches } from './serve-executed-batches.js'
 import { readOpenApiDescription } from './serve-openapi-description.js'
 import { listTransactions } from './serve-transaction-list.js'
@@ -84,7 +86,9 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     path: '/api/dry-run',
     summary: 'Show what a transaction would do, without ordering it.',
-    handler: json(serveDryRun),
+    handler: json((context) =>
+      context.url.searchParams.has('account') ? serveDryRunAsAccount(context) : serveDryRun(context),
+    ),
     servesResults: true,
     needsCurrentState: true,
   },
@@ -129,6 +133,14 @@ export const ROUTES: readonly Route[] = [
     summary: 'Read the stored values of keys.',
     handler: json(readValues),
     forUsers: ifGranted(keysIn),
+    servesResults: true,
+    needsCurrentState: true,
+  },
+  {
+    method: 'GET',
+    path: '/api/entries',
+    summary: 'List the stored keys and values with a prefix.',
+    handler: json(listEntries),
     servesResults: true,
     needsCurrentState: true,
   },

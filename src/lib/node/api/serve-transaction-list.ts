@@ -10,7 +10,14 @@ import type { Transaction } from '../../core/model/transaction.js'
 import { createSerialQueue, type SerialQueue } from '../../system/serial-queue.js'
 import { findTransactionId } from './pruned-transactions.js'
 import { API_LIMITS } from './request-validation.js'
-import { findTransaction, latestOnKey, type NodeState, transactionResponse, withContent } from './response-builders.js'
+import {
+  findTransaction,
+  latestOnKey,
+  type NodeState,
+  transactionResponse,
+  withContent,
+  withTimerEffect,
+} from './response-builders.js'
 import { wholeNumber } from './url-parameters.js'
 
 /** How many ids are taken from the history at once. */
@@ -43,7 +50,8 @@ export async function listTransactions(
   const latest = (count: number, end: Id | undefined) => latestIds(state, key, count, end)
   const describe = (txId: Id) => {
     const result = transactionResponse(state, txId)
-    return url.searchParams.has('brief') ? result : withContent(state, result, API_LIMITS.listedPayloadBytes)
+    if (url.searchParams.has('brief')) return result
+    return withContent(state, withTimerEffect(state, result), API_LIMITS.listedPayloadBytes)
   }
   const isWanted = searchOf(url)
   const list = (): TransactionPage => {
