@@ -30,6 +30,7 @@ import { packageFolder } from '../system/package-folder.js'
 import { writePrivateFile } from '../system/private-files.js'
 import { batchPage } from './batch-views.js'
 import { ClusterInspector, type Overview, type SearchResult } from './cluster-data-source.js'
+import { keysPage, tablePage } from './data-pages.js'
 import { overviewPage } from './overview-page.js'
 import { errorPage, POLICY } from './page-layout.js'
 import { playPage } from './playground-page.js'
@@ -210,7 +211,7 @@ export class Explorer {
         return { body: overviewPage(await this.#overview(), this.#load.samples) }
       case 'tx': {
         const { found, count } = await view.find(wanted, PAGE_SIZE)
-        return { body: transactionPage(cluster, await view.explain(found), count) }
+        return { body: transactionPage(cluster, await view.explain(await view.data.withAccounts(found)), count) }
       }
       case 'batch':
         return { body: batchPage(cluster, await view.batch(wanted)) }
@@ -219,12 +220,17 @@ export class Explorer {
         return { body: listPage(cluster, page, { before, sender, prefix }) }
       }
       case 'key': {
-        const [page, value] = await Promise.all([
-          view.list({ limit: PAGE_SIZE, before, key: wanted }),
-          view.value(wanted),
+        const key = searchParams.get('name') ?? wanted
+        const [page, value, stored] = await Promise.all([
+          view.list({ limit: PAGE_SIZE, before, key }),
+          // As a query, a key with a star would be a listing.
+          key.includes('*') ? undefined : view.value(key),
+          view.data.text(key),
         ])
-        return { body: keyPage(cluster, wanted, { ...page, value }, before) }
+        return { body: keyPage(cluster, key, { ...page, value, stored }, before) }
       }
+      case 'data':
+        return { body: await this.#dataPage(view, searchParams) }
       case 'signer': {
         const signer = await view.signer(parseNumber(wanted))
         return { body: signerPage(await this.#overview(), signer) }
@@ -254,6 +260,16 @@ export class Explorer {
       default:
         throw new MusigError('NOT_FOUND', `there is no page ${pathname}`)
     }
+  }
+
+  async #dataPage({ data }: ClusterInspector, parameters: URLSearchParams): Promise<string> {
+    const { cluster } = this.#location
+    const [table, scope, cursor] = ['table', 'scope', 'cursor'].map((name) => parameters.get(name) || undefined)
+    const prefix = parameters.get('prefix') ?? ''
+    const tables = await data.tables()
+    if (table === undefined) return keysPage(cluster, tables, { prefix, cursor }, await data.keys(prefix, cursor))
+    const selection = { table, scope, cursor }
+    return tablePage(cluster, tables, selection, await data.rows(selection))
   }
 
   /** Performs the action that a form requests, and responds with its outcome. */

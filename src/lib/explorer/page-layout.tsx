@@ -14,7 +14,7 @@ const SCRIPT_DIGEST = createHash('sha256').update(LIVE_SCRIPT).digest('base64')
  */
 export const POLICY = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${SCRIPT_DIGEST}'; worker-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'`
 
-const SECTIONS = { Overview: '/', Transactions: '/transactions', Actions: '/#actions', Play: '/play' }
+const SECTIONS = { Overview: '/', Transactions: '/transactions', Data: '/data', Actions: '/#actions', Play: '/play' }
 
 interface PageSettings {
   cluster: string

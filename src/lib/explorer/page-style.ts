@@ -65,13 +65,15 @@ search button{flex:none}
 
 .transactions td{white-space:nowrap}
 .sender:has(.id),.age{white-space:nowrap}
+.result .sender:has(>a){white-space:normal;overflow-wrap:anywhere}
 .age{display:inline-block}
 .sender>svg{width:1em;height:1em;margin-right:.375rem;border-radius:50%;vertical-align:-.15em}
 .transactions [data-of=operation]{width:100%;white-space:normal;overflow-wrap:anywhere}
 .fields{display:inline-flex;flex-wrap:wrap;gap:.125rem .75rem;align-items:baseline}
 .fields .fields{padding:0 .5rem;border-radius:.25rem;background:var(--shade)}
 .fields b{padding:0 .5rem;border-radius:.25rem;font-weight:500;background:color-mix(in srgb,var(--info) 12%,var(--paper))}
-.transactions [data-of=keys] .fields{flex-wrap:nowrap}
+.transactions [data-of=keys] .fields{width:max-content;max-width:13rem}
+.transactions .sender>a{display:inline-block;max-width:9rem;overflow:hidden;text-overflow:ellipsis;vertical-align:bottom}
 .score{display:grid;grid-template-columns:auto minmax(0,1fr);gap:.125rem 1rem;align-items:center}
 .score>strong{font-size:var(--title);font-weight:600;white-space:nowrap}
 .score>p{grid-column:2}
@@ -92,6 +94,19 @@ figure .wide,:is(#order,#tree,#signatures) .wide,.fold>.wide:has(>svg){border:1p
 time{white-space:nowrap}
 .to-come{opacity:.15}
 
+.browser{display:grid;grid-template-columns:14rem minmax(0,1fr);gap:var(--gap);align-items:start}
+#tables nav{display:grid;gap:.125rem;margin:0 -.5rem}
+#tables a,.prefixes a{padding:.25rem .5rem;border-radius:.375rem;overflow-wrap:anywhere}
+#tables .index{padding-left:1.25rem;font-size:var(--small)}
+#tables [aria-current]{font-weight:600;color:var(--ink);background:var(--shade)}
+.prefixes,.filter,.filter label{display:flex;flex-wrap:wrap;gap:.375rem .5rem;align-items:center}
+.prefixes a{border:1px solid var(--rule);font-size:var(--small)}
+.filter label{flex:1 1 10rem;max-width:24rem;color:var(--faint)}
+.filter input{flex:1;width:6rem}
+.rows td{white-space:nowrap;overflow:hidden}
+.rows th::first-letter{text-transform:none}
+.keys td{width:50%;overflow-wrap:anywhere}
+
 #actions h3{color:var(--faint);font-weight:500}
 .forms{display:grid;grid-template-columns:repeat(auto-fill,minmax(min(100%,21rem),1fr));gap:.75rem}
 .act{padding:.75rem;border:1px solid var(--rule);border-radius:.5rem}
@@ -110,6 +125,9 @@ time{white-space:nowrap}
 @media (min-width:64.01rem){.result .facts{grid-template-columns:repeat(2,5rem minmax(0,1fr))}.transactions :is(th,td):not(:last-child){padding-right:.875rem}.wide>svg:not(.mp-large){zoom:1.15}}
 @media (max-width:64rem){
 #health{grid-template-columns:auto minmax(0,1fr)}
+.browser{grid-template-columns:minmax(0,1fr)}
+#tables nav{display:flex;flex-wrap:wrap;align-items:baseline}
+#tables .index{padding-left:.5rem}
 #health .stats{grid-column:1/-1}
 .board{grid-template-columns:repeat(auto-fit,minmax(14rem,1fr));grid-template-rows:none}
 #network,#signers{grid-area:auto/1/auto/-1}
@@ -118,6 +136,7 @@ time{white-space:nowrap}
 .top>div{gap:.375rem .75rem}
 .cluster{padding-left:.75rem}
 .top nav,search{flex:1 0 100%}
+.top nav a{padding-inline:.375rem}
 .stats{gap:.75rem 1.25rem;justify-content:space-between}
 .figures dl>div{flex:1 0 40%}
 #participation :is(th,td){padding:.5rem .375rem}
@@ -126,7 +145,7 @@ time{white-space:nowrap}
 .transactions thead{display:none}
 .transactions tr{display:flex;flex-wrap:wrap;gap:.25rem .75rem;padding:.625rem 0;border-top:1px solid var(--rule)}
 .transactions td{padding:0;border:0}
-.transactions [data-of=keys],.transactions [data-of=keys] .fields{flex-wrap:wrap;white-space:normal}
+.transactions [data-of=keys],.transactions [data-of=keys] .fields{width:auto;max-width:none;white-space:normal}
 .transactions [data-of=status]{margin-left:auto}
 .transactions [data-of=operation]{order:1}
 .transactions :is([data-of=sender],[data-of=position],[data-of=keys],[data-of=path],[data-of=score]){order:2}

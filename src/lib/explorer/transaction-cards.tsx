@@ -17,8 +17,9 @@ import {
 } from '../inspect/report/format-transaction.js'
 import { payloadText, type ReportBatch, type ReportTransaction } from '../inspect/report/report-data.js'
 import { drawTimelineSvg } from '../inspect/timeline/timeline-svg.js'
+import { TIMER_PREFIX } from '../machines/timers.js'
 import { nearest, OrderView, SignatureView, TreeView, Verification } from './batch-views.js'
-import { ageText, dateText, encoded, Fields, Fold, Id, IsReport, PageLink, Sentences } from './values.js'
+import { ageText, dateText, encoded, Fields, Fold, Id, IsReport, keyPath, PageLink, Sentences } from './values.js'
 
 /** The maximum number of characters of a payload or result that are shown. */
 const MAX_CHARACTERS = 2000
@@ -30,14 +31,37 @@ const STATUSES = new Map<string, [Tone, string]>([
   ['committed', ['info', 'Committed']],
 ])
 
+/** Returns the name of the timer that a transaction fires, if it is a firing. */
+function timerOf({ client, json, keys }: TransactionData): string | undefined {
+  const name: unknown = Object(json)['musig:timer']
+  if (client !== null || typeof name !== 'string') return undefined
+  return Array.isArray(keys) && keys.includes(TIMER_PREFIX + name) ? name : undefined
+}
+
+/** A successful firing has the same receipt whether its handler has taken effect or not. */
+function firingStatusOf(data: TransactionData): { tone: Tone; word: string; meaning: string } | undefined {
+  if (!data.receipt?.ok) return undefined
+  if (data.onlySetTimerAgain === true)
+    return { tone: 'faint', word: 'Set again', meaning: 'The timer only set itself again, and changed nothing else.' }
+  if (data.onlySetTimerAgain === false || timerOf(data) === undefined) return undefined
+  return { tone: 'info', word: 'Fired', meaning: 'The node no longer knows whether the timer only set itself again.' }
+}
+
 /** Whether a transaction succeeded. */
 export function Status({ of }: { of: TransactionData }) {
+  const firing = firingStatusOf(of)
+  if (firing) return <Badge tone={firing.tone}>{firing.word}</Badge>
   const [tone, word] = STATUSES.get(displayStatusOf(of)) ?? ['info', 'Pending']
   return <Badge tone={tone}>{word}</Badge>
 }
 
-/** The sender's public key, which links to its transactions, after two colours derived from it. */
-export function Sender({ of: { client }, copy }: { of: TransactionData; copy?: string }) {
+/**
+ * The sender's account or else its public key, which links to the key's transactions, after two colours
+ * derived from the key. With `copy`, the key also follows an account.
+ */
+export function Sender({ of, copy }: { of: TransactionData; copy?: string }) {
+  const { client, account } = of
+  if (timerOf(of) !== undefined) return <small>timer</small>
   if (typeof client !== 'string') return <small>{client === null ? 'unsigned' : 'not known'}</small>
   const [left, right] = [0, 2].map(
     (at) => `hsl(${Math.round(Number.parseInt(client.slice(at, at + 2), 16) * 1.4)} 65% 55%)`,
@@ -48,7 +72,13 @@ export function Sender({ of: { client }, copy }: { of: TransactionData; copy?: s
         <path d="M0 0H1V1H0Z" fill={left} />
         <path d="M1 0V1H0Z" fill={right} />
       </svg>
-      <Id id={client} under="/transactions?sender=" copy={copy} />
+      {account && (
+        <a href={`/transactions?sender=${encoded(client)}`} title={account}>
+          {account}
+        </a>
+      )}
+      {account && copy && ' '}
+      {(!account || copy) && <Id id={client} under="/transactions?sender=" copy={copy} />}
     </span>
   )
 }
@@ -63,10 +93,11 @@ export function Operation({ of }: { of: TransactionData }) {
 /** Who sent a transaction, when, and with which result. `proof` follows the result. */
 export function ResultCard({ one: { data, content }, proof }: { one: ReportTransaction; proof?: ComponentChildren }) {
   const facts = Object.fromEntries(transactionFacts(data))
+  const firing = firingStatusOf(data)
   const [time, isReport] = [timeOf(data), useContext(IsReport)]
   const keys = (content?.deps ?? Object.keys(data.position)).map((key) => (
     <span>
-      <PageLink to={`/key/${encoded(key)}`}>{key}</PageLink>{' '}
+      <PageLink to={keyPath(key)}>{key}</PageLink>{' '}
       {Object.hasOwn(data.position, key) && <small>at position {data.position[key]}</small>}
     </span>
   ))
@@ -90,7 +121,13 @@ export function ResultCard({ one: { data, content }, proof }: { one: ReportTrans
           // A report is meant to be shared, and promises to contain no keys.
           sender: !isReport && <Sender of={data} copy="sender’s key" />,
           operation: <Operation of={data} />,
-          result: data.receipt?.ok && <Fields value={data.receipt.result ?? 'done'} />,
+          result:
+            data.receipt?.ok &&
+            (firing && data.receipt.result === null ? (
+              firing.meaning
+            ) : (
+              <Fields value={data.receipt.result ?? 'done'} />
+            )),
           reason: facts['reason'] && <span class="lines">{facts['reason']}</span>,
           proof,
           keys: keys.length === 0 ? <small>none</small> : <span class="fields">{keys}</span>,

@@ -8,7 +8,7 @@ import { PRUNED_NOTE, type TransactionData, timeOf, transactionScore } from '../
 import { explorerPage } from './page-layout.js'
 import { ShortScore } from './score.js'
 import { Operation, Sender, Status } from './transaction-cards.js'
-import { ageText, dateText, encoded, Fields, Id, PageLink } from './values.js'
+import { ageText, dateText, encoded, Fields, Id, keyPath, PageLink } from './values.js'
 
 /** The most keys that a row names, and the most columns of each. */
 const MAX_KEYS = 3
@@ -106,7 +106,7 @@ function Keys({ of: { position, keys: declared, status } }: { of: TransactionDat
   return (
     <span class="fields">
       {keys.slice(0, MAX_KEYS).map((key) => (
-        <PageLink to={`/key/${encoded(key)}`}>
+        <PageLink to={keyPath(key)}>
           <bdi>{cut(key, MAX_KEY_COLUMNS)}</bdi>
         </PageLink>
       ))}
@@ -141,15 +141,16 @@ export function listPage(
 }
 
 /**
- * Renders a key's history, and its `value` in the state machine, which is undefined if it has none.
+ * Renders a key's history, the `value` that a query of the key returns, and its `stored` text if that
+ * differs. Each is undefined if there is none.
  */
 export function keyPage(
   cluster: string,
   key: string,
-  { value, ...page }: TransactionPage & { value: unknown },
+  { value, stored, ...page }: TransactionPage & { value: unknown; stored?: string | undefined },
   before?: string,
 ): string {
-  const list = { first: `/key/${encoded(key)}`, before, onKey: key, empty: 'No transaction has used this key.' }
+  const list = { first: keyPath(key), before, onKey: key, empty: 'No transaction has used this key.' }
   return explorerPage(
     { cluster, title: key, isLive: !before },
     <>
@@ -158,6 +159,11 @@ export function keyPage(
       {value !== undefined && (
         <Card id="state" title="Current state">
           <Preformatted>{JSON.stringify(value, null, 2)}</Preformatted>
+        </Card>
+      )}
+      {stored !== undefined && stored !== JSON.stringify(value) && (
+        <Card id="stored" title="Stored value">
+          <Preformatted>{stored}</Preformatted>
         </Card>
       )}
     </>,

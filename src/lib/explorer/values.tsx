@@ -16,6 +16,9 @@ export const IsReport = createContext(false)
  */
 export const encoded = (text: string) => encodeURIComponent(text.replace(/\p{Cs}/gu, '\ufffd'))
 
+/** The path of a key's page. A browser would take the keys `.` and `..` for folders. */
+export const keyPath = (key: string) => (key === '.' || key === '..' ? `/key?name=${key}` : `/key/${encoded(key)}`)
+
 /** A link to another page of the explorer. A report shows only its text. */
 export function PageLink({ to, children }: { to: string; children: ComponentChildren }) {
   return useContext(IsReport) ? <span>{children}</span> : <a href={to}>{children}</a>
