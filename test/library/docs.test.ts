@@ -27,6 +27,23 @@ test('every value that is exported is on the page as a function, class or consta
   assert.equal(values.map(({ name }) => name).sort(), Object.keys(library).sort())
 })
 
+test('the page has every value and type that any entry point in package.json exports', async () => {
+  const root = new URL('../../', import.meta.url)
+  const { exports } = JSON.parse(readFileSync(new URL('package.json', root), 'utf8'))
+  const generated = libraryPage()
+  for (const [path, target] of Object.entries<{ default: string; types: string }>(exports)) {
+    if (path.endsWith('.json')) continue
+    const values = Object.keys(await import(new URL(target.default, root).href))
+    const declarations = readFileSync(new URL(target.types, root), 'utf8')
+    const lists = declarations.match(/^export (?:type )?\{[^}]*\}/gm) ?? []
+    const listed = lists.join().match(/\w+(?=,|\s*\})/g) ?? []
+    const declared = declarations.match(/(?<=^export (?:type|interface) )\w+/gm) ?? []
+    assert.ok(values.length > 0, path)
+    for (const name of [...values, ...listed, ...declared])
+      assert.ok(generated.includes(`### ${name}\n`) || generated.includes(`\n| \`${name}\` |`), `${path}: ${name}`)
+  }
+})
+
 /** The names that are built into the language. */
 const LANGUAGE = new Set([
   'ArrayBuffer',

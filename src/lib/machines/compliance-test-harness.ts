@@ -25,6 +25,7 @@ export interface Sample {
 
 const FIRST_TIME_MS = Date.UTC(2025, 0, 1)
 
+/** The state machine that `complies` tests, and how it declares the tests. */
 export interface Suite {
   /**
    * Declares a test: `test` of `node:test`, of uvu, or of another runner that waits for promises.
