@@ -23,6 +23,38 @@ export interface UpgradeResult {
   digest: Id
 }
 
+/** An entry of the present state on which a migration fails. */
+export interface FailedEntry {
+  /** Its key. */
+  key: string
+  /** Why the migration fails. It can quote values. */
+  reason: string
+}
+
+/** How far a node has [prepared an upgrade](docs/operating/application-upgrades.md#preparation). */
+export interface PreparationStatus {
+  /** The digest of the new file, as in `sha256:HEX`. */
+  file: string
+  /**
+   * The state of the preparation.
+   *
+   * - `preparing`: entries remain, or the node is more than a second behind the writes.
+   * - `ready`: the node has migrated all entries, and follows the writes.
+   * - `failing`: the upgrade would fail on the present state.
+   * - `unable`: the node has given up, and will migrate at the upgrade.
+   * - `unneeded`: the file has no migration for the present data.
+   */
+  state: 'preparing' | 'ready' | 'failing' | 'unable' | 'unneeded'
+  /** The share of the state that has been migrated, from 0 to 100. */
+  percent: number
+  /** The number of entries in that share on which the migration fails. */
+  failedCount: number
+  /** Up to ten of these entries. */
+  failedEntries: FailedEntry[]
+  /** Why the node is unable to prepare. */
+  reason?: string
+}
+
 /** The state machine section of a signer's status. */
 export interface MachineReport {
   /** The name of the state machine that runs, without the version of its rules. */
@@ -113,6 +145,8 @@ export interface MachineStatus extends MachineReport, Partial<Halt> {
   data?: DataFormat
   /** The latest upgrade that the node has executed since it started. */
   upgrade?: UpgradeResult
+  /** The upgrade that the node is preparing, if any. */
+  preparation?: PreparationStatus
   /** How the node's results differ from certified ones; null if no difference is known. */
   divergence?: DivergenceReport | null
 }

@@ -13,6 +13,7 @@ export interface RunningVersion {
   /** The version's name, as in a manifest. */
   readonly name: string
   readonly runtime: MachineRuntime
+  readonly preparer?: MachineRuntime['preparer']
   /** Undefined for a built-in state machine, which has no fatal transactions. */
   readonly repairable: Pick<RepairableRuntime<never>, 'hold' | 'idle' | 'held'> | undefined
   /** Gets ready to switch to a version. Returns the reason if the node lacks its file. */

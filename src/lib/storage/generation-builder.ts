@@ -1,0 +1,85 @@
+/** Writes the values of a generation of the value store that is not in use yet, and keeps their digest. */
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { shorten, toHex } from '../base/bytes.js'
+import { invariant, MusigError } from '../base/errors.js'
+import { KeyedStateDigest, valueHash } from '../machines/keyed-state-digest.js'
+import type { StoredEntry, StoredValue } from '../machines/keyed-state-machine.js'
+import { ENTRY_OVERHEAD_BYTES } from '../machines/keyed-state-snapshot.js'
+import type { BufferedDatabase } from './buffered-database.js'
+import type { ValuePoint } from './value-store.js'
+import { textIn } from './value-store-format.js'
+
+export type BuiltValues = Pick<ValuePoint, 'bytes' | 'sum'>
+
+/** The message quotes both values, because those of an index tell which rows are in conflict. */
+export class RepeatedKey extends MusigError {
+  constructor(
+    readonly key: string,
+    values: readonly string[],
+  ) {
+    const quoted = values.map((value) => shorten(value, 100)).join(' and ')
+    super('BAD_INPUT', `the new state has the key “${shorten(key, 128)}” twice, with the values ${quoted}`)
+  }
+}
+
+export class GenerationBuilder {
+  readonly #digest = new KeyedStateDigest()
+  #bytes = 0
+  #highestKey = ''
+
+  constructor(
+    private readonly database: BufferedDatabase,
+    private readonly prefix: string,
+  ) {}
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Adds all entries, or throws `RepeatedKey` and adds none. */
+  async add(entries: readonly StoredEntry[]): Promise<void> {
+    const added = new Map<string, string>()
+    for (const [key, value] of entries) {
+      const earlier = added.get(key) ?? this.#get(key)
+      if (earlier !== undefined) throw new RepeatedKey(key, [earlier, value])
+      added.set(key, value)
+    }
+    for (const [key, value] of entries) {
+      if (key > this.#highestKey) this.#highestKey = key
+      const hash = valueHash(key, value)
+      this.#digest.add(hash)
+      this.#bytes += entryBytes(key, value)
+      this.database.put(this.prefix + key, hash + value)
+    }
+    await this.#pause()
+  }
+
+  async remove(entries: readonly StoredEntry[]): Promise<void> {
+    for (const [key, value] of entries) {
+      invariant(this.#get(key) === value, 'only an entry that was added is removed')
+      this.#digest.remove(valueHash(key, value))
+      this.#bytes -= entryBytes(key, value)
+      this.database.put(this.prefix + key, undefined)
+    }
+    await this.#pause()
+  }
+
+  describe(): BuiltValues {
+    return { bytes: this.#bytes, sum: toHex(this.#digest.encode()) }
+  }
+
+  #get(key: string): StoredValue {
+    // Exports and snapshots are sorted, so they hardly ever need the slow lookup.
+    const record = key > this.#highestKey ? undefined : this.database.get(this.prefix + key)
+    return record && textIn(record)
+  }
+
+  #pause(): Promise<void> {
+    return this.database.isFull ? this.database.flush() : yieldToEventLoop()
+  }
+}
+
+/** Returns what an entry adds to the size of a snapshot. */
+export function entryBytes(key: string, value: StoredValue): number {
+  return value === undefined ? 0 : ENTRY_OVERHEAD_BYTES + Buffer.byteLength(key) + Buffer.byteLength(value)
+}
