@@ -234,6 +234,8 @@ export interface SignerStatusResponse extends NodeStatus {
   evictedIn: number | null
   /** The number of peers that are connected to this signer. */
   peers: number
+  /** Those of these peers that say that they are halted. Peers of release 0.8.0 and earlier do not say so. */
+  haltedPeers?: HaltedPeer[]
   /** Whether this signer can commit now, and if not, why. */
   health: Health
   /** The connected signers that do not vote, and so do not count towards this signer's quorum. */
@@ -332,4 +334,14 @@ export interface PeerStatusResponse extends NodeStatus {
   behindMs: number | null
   /** The progress of state sync; null if no state sync is running. */
   beginning: StateSyncProgress | null
+}
+
+/** A peer that has told a signer that it has stopped executing. */
+export interface HaltedPeer {
+  /** The peer’s public link key. @schema hex32 */
+  key: string
+  /** Its name in the signer’s access file; null if the signer admits any peer. */
+  name: string | null
+  /** The address from which it has connected. */
+  address: string
 }

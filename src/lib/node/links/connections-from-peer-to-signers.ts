@@ -2,6 +2,8 @@
  * The transport of a peer. It keeps one link to each signer that the peer follows, by dialling
  * them; it accepts no incoming connections.
  */
+
+import type { WebSocket } from 'ws'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Ed25519 } from '../../bls/backend.js'
@@ -16,7 +18,7 @@ import { LinkProblems } from './link-failure-reasons.js'
 import { REPLACED_REASON, SharedKeyWarning } from './shared-key-warning.js'
 import { LinkTable } from './table-of-open-connections.js'
 import { LINK_LIMITS, LINK_TIMING, type LinkTiming, type TransportLog } from './transport-options.js'
-import { newMetrics, type TransportMetrics, WebSocketLink } from './websocket-link.js'
+import { newMetrics, PEER_PINGS, type TransportMetrics, WebSocketLink } from './websocket-link.js'
 
 export interface PeerTransportOptions {
   manifest: Manifest
@@ -43,6 +45,8 @@ export class PeerTransport implements Transport {
   readonly problems: LinkProblems
   readonly #links: LinkTable
   readonly #diallers = new Map<number, LinkDialler>()
+  readonly #webSockets = new Map<number, WebSocket>()
+  #hasAnnouncedHalt = false
   #handlers: TransportHandlers | undefined
   #stopped = false
 
@@ -78,6 +82,7 @@ export class PeerTransport implements Transport {
       },
       closed: (signer, wasHealthy, reason) => {
         if (reason === REPLACED_REASON) sharedKey.get(signer)?.onReplaced(toHex(self.key), { signer })
+        this.#webSockets.delete(signer)
         this.#diallers.get(signer)?.onLinkClosed(wasHealthy)
         if (!this.#stopped) this.#handlers?.disconnected(signer)
       },
@@ -85,7 +90,10 @@ export class PeerTransport implements Transport {
     for (const signer of follow) {
       const url = linkUrl(addresses[signer] ?? '', `the address of signer ${signer}`)
       const opened: LinkDiallerOptions['opened'] = (connection) =>
-        this.#links.open(signer, (link) => new WebSocketLink(connection, link))
+        this.#links.open(signer, (link) => {
+          this.#webSockets.set(signer, connection.webSocket)
+          return new WebSocketLink(connection, link)
+        })
       this.#diallers.set(signer, new LinkDialler({ signer, url, context, timing, metrics, problems, headers, opened }))
     }
   }
@@ -98,6 +106,15 @@ export class PeerTransport implements Transport {
 
   send(to: number, frame: Uint8Array): void {
     this.#links.send(to, frame)
+  }
+
+  /** Tells the signers whether the peer is halted (LINK-26). Call this regularly, because new links do not know. */
+  announceHalt(isHalted: boolean): void {
+    if (!isHalted && !this.#hasAnnouncedHalt) return
+    this.#hasAnnouncedHalt = isHalted
+    const payload = isHalted ? PEER_PINGS.halted : PEER_PINGS.executing
+    // A link on which a ping fails closes or times out anyway.
+    for (const webSocket of this.#webSockets.values()) webSocket.ping(payload, undefined, () => {})
   }
 
   /** Returns the indexes of the connected signers, in ascending order. */

@@ -69,6 +69,7 @@ export interface TransportLog {
 /** The link keys of the peers that a signer admits. The list may change at any time. */
 export interface PeerList {
   has(key: Id): boolean
+  nameOf?(key: Id): string | undefined
   /** Returns the epoch in which the signer with this link key was evicted, if it was. */
   evictedIn?(key: Id): number | undefined
 }

@@ -41,6 +41,8 @@ export interface RunningPeerOptions extends Omit<ReplicaOptions, 'clock' | 'netw
   discovered: Discovered
 }
 
+const HALT_ANNOUNCEMENT_MS = 1000
+
 /** The log message for each health state. */
 const HEALTH_MESSAGES: Record<PeerHealth, string> = {
   level: 'caught up with the signers',
@@ -92,7 +94,7 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
       isNeeded: (hasUnknownSigners) =>
         replica.pruningReports.suggestRetention || (hasUnknownSigners && this.#hasTooFewLinks),
     })
-    this.services.push(limits, discovery)
+    this.services.push(limits, discovery, this.#newHaltAnnouncer())
     this.servers = [
       createApiServer(config.url, config.key.linkSecretKey, config.remoteApi?.certificateByHost, [hostOf(config.url)]),
     ]
@@ -132,6 +134,18 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
   get #hasTooFewLinks(): boolean {
     const { manifest, follow, learner, confirm } = this.#status
     return learner.linked.size < Math.min(follow.length || 1, Math.max(byzantineBoundOf(manifest) + 1, confirm))
+  }
+
+  /** Operators ask the signers for the status of a cluster, and often cannot reach the API of a peer. */
+  #newHaltAnnouncer(): { start(): void; stop(): void } {
+    const announce = () => this.network.own.transport.announceHalt(peerHealthOf(this.#status) === 'halted')
+    let timer: NodeJS.Timeout | undefined
+    return {
+      start() {
+        timer = setInterval(announce, HALT_ANNOUNCEMENT_MS).unref()
+      },
+      stop: () => clearInterval(timer),
+    }
   }
 
   #newStatusSource(limits: LimitMonitor): PeerStatusSource {
