@@ -93,7 +93,13 @@ start() {
 update() {
   has_store=$(exists store) || return
   if [ "$has_store" = no ]; then echo "$pod has no store yet"; return; fi
+  # As musig machine install does, ask the node to prepare the upgrade to a version that it did not have.
+  next=
+  for file in "$folder"/config/machines/*.mjs; do
+    if [ -f "$file" ] && [ "$(exists "store/machines/${file##*/}")" = no ]; then next=$(basename "$file" .mjs); fi
+  done
   copy_application store || return
+  if [ -n "$next" ]; then run "echo sha256:$next >store/next-machine" || return; fi
   until is_same "$folder/config/addresses.json" /etc/musig/addresses.json; do
     run true || return
     echo "Waiting until $pod sees the addresses, which takes up to two minutes after: kubectl apply -k $folder"

@@ -4,13 +4,14 @@ import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, folderFlag } from '../../lib/cli/path-flags.js'
 import { installMachineFile } from '../../lib/execution/machine-files.js'
+import { PREPARATION_DAYS, requestPreparation } from '../../lib/execution/versions/preparation-request.js'
 import { databasePath } from '../../lib/storage/store-folder.js'
 
 export default class MachineInstall extends MusigCommand {
   static override summary =
     'Install a state machine file in the store of a signer or peer, before an upgrade or repair.'
   static override description =
-    'Run this command on the machine of the node, as root or as the user who owns the store. The node may keep running. The command does not run the file, and the node runs it only after a quorum of operators has approved an upgrade or repair that names its digest. A node that is waiting for the file resumes execution by itself. For a local cluster, “musig machine upgrade” installs the file at every node.'
+    'Run this command on the machine of the node, as root or as the user who owns the store. The node may keep running. The command does not run the file. If the file is sandboxed, the node prepares its migration in the background, until the upgrade, until another file is installed, or for seven days. The node executes transactions with the file only after a quorum of operators has approved an upgrade or repair that names its digest. A node that is waiting for the file resumes execution by itself. For a local cluster, “musig machine upgrade” installs the file at every node.'
   static override examples = ['<%= config.bin %> machine install dist/machine.js --store /var/lib/musig/bank-0/store']
   static override args = {
     file: fileArg({ description: 'The state machine’s JavaScript module or executable.', required: true }),
@@ -27,7 +28,11 @@ export default class MachineInstall extends MusigCommand {
         `${flags.store} is not a store that you can read; give the folder that the node’s --store names, or start a new node with --machine-file`,
       )
     const installed = await installMachineFile(flags.store, args.file)
+    await requestPreparation(flags.store, installed.digest)
     this.log(`Installed ${installed.digest} as ${installed.path}`)
+    this.log(
+      `If the file has a new migration in the sandbox, the node keeps it prepared for ${PREPARATION_DAYS} days. Follow it with: musig cluster status`,
+    )
     return installed
   }
 }

@@ -6,9 +6,10 @@ import { forceFlag } from '../../lib/cli/flag-to-skip-quorum-check.js'
 import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfiguration.js'
 import { fileArg, fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { executionTimeoutFlag } from '../../lib/cli/upgrade-and-repair-flags.js'
+import { executionTimeoutFlag, skipRehearsalFlag } from '../../lib/cli/upgrade-and-repair-flags.js'
 import { recordSuccessors } from '../../lib/cluster/deployment/register-remote-cluster.js'
 import { awaitMachineStep, haltedAgain } from '../../lib/cluster/reconfiguration/await-machine-step.js'
+import { findUpgradeFile } from '../../lib/cluster/reconfiguration/find-upgrade-file.js'
 import { approvalSubjectOf, readProposal } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { applyProposal, withOperatorAccess } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { manifestToJson } from '../../lib/core/model/manifest.js'
@@ -22,7 +23,7 @@ import { writeDocument } from '../../lib/system/private-files.js'
 export default class ManifestChange extends MusigCommand {
   static override summary = 'Submit a reconfiguration that a quorum of signers has approved.'
   static override description =
-    'The reconfiguration is ordered like any transaction, and the current epoch ends when the reconfiguration is executed. No acknowledged transaction is lost, and running signers move to the new epoch automatically. Anyone who has the approvals and may submit transactions can run this command, and it needs to run only once. It refuses an upgrade or repair while signers lack the new file or run an earlier release, unless --force is given, and afterwards waits until the signers have executed the step.'
+    'The reconfiguration is ordered like any transaction, and the current epoch ends when the reconfiguration is executed. No acknowledged transaction is lost, and running signers move to the new epoch automatically. Anyone who has the approvals and may submit transactions can run this command, and it needs to run only once. It refuses an upgrade or repair while signers lack the new file or run an earlier release, unless --force is given. Before an upgrade, it waits until the signers have prepared it, rehearses it again if too few of them do, and orders nothing if the migration would fail. Afterwards it waits until the signers have executed the step.'
   static override examples = [
     '<%= config.bin %> manifest change evict-bob.json evict-bob.*.json --cluster bank',
     '<%= config.bin %> manifest change admit-eve.json approvals --api http://127.0.0.1:7443 --token-file token',
@@ -40,6 +41,11 @@ export default class ManifestChange extends MusigCommand {
     ...operatorTargetFlags,
     ...forceFlag,
     ...executionTimeoutFlag,
+    machine: fileFlag({
+      description:
+        'The file of an upgrade, in case it must be rehearsed again (default: the one that you proposed, or a sandboxed one beside the proposal).',
+    }),
+    ...skipRehearsalFlag,
     out: fileFlag({ description: 'The output file for the new manifest (default: manifest-EPOCH.json).' }),
   }
 
@@ -51,9 +57,15 @@ export default class ManifestChange extends MusigCommand {
     const paths = argv.slice(1).map((typed) => pathOf(String(typed)))
     const approvals = await readApprovals(paths, approvalSubjectOf(proposal), crypto.bls)
     const target = { home: this.home(flags), cluster, api, tokenFile }
+    const step = proposal.steps.find(isMachineStep)
+    const file =
+      step &&
+      (await findUpgradeFile(step.machine, { given: flags.machine, home: target.home, proposalFile: args.file }))
+    const progress = (line: string) => (this.jsonEnabled() ? undefined : this.note(line))
     const { manifest, txId } = await this.interruptible((signal) =>
       applyProposal(target, { proposal, approvals, crypto }, signal, {
         force: flags.force,
+        upgrade: { file, skipRehearsal: flags['skip-rehearsal'], timeoutMs: flags.timeout, progress },
         warn: (line) => this.warn(line),
       }),
     )
@@ -77,8 +89,7 @@ export default class ManifestChange extends MusigCommand {
       this.log(
         `Then, with the api.json of the new signer’s deployment: musig cluster connect ${cluster} --manifest ${out} --addresses api.json --token-file FILE`,
       )
-    if (proposal.steps.some(isMachineStep)) {
-      const progress = (line: string) => (this.jsonEnabled() ? undefined : this.note(line))
+    if (step) {
       const fatal = await this.interruptible((signal) =>
         withOperatorAccess(target, signal, (access) =>
           awaitMachineStep(access, manifest, { timeoutMs: flags.timeout, signal, progress }),

@@ -4,13 +4,14 @@ import { Flags } from '@oclif/core'
 export const skipRehearsalFlag = {
   'skip-rehearsal': Flags.boolean({
     description:
-      'Do not rehearse the change on a copy of the state. If the new state machine then fails, the cluster halts until it is repaired.',
+      'Do not rehearse the change on a copy of the state. If the new state machine then fails, the cluster halts until it is repaired. An upgrade that fails in the signers’ preparation is still refused, unless --force is given too.',
   }),
 }
 
 export const executionTimeoutFlag = {
   timeout: Flags.integer({
-    description: 'How long to wait until the signers have executed an upgrade or repair, in milliseconds.',
+    description:
+      'How long to wait for a preparation that makes no progress, and then until the signers have executed an upgrade or repair, in milliseconds.',
     default: 600_000,
     min: 1,
     max: 86_400_000,

@@ -52,6 +52,7 @@ test('update installs a version above 1 MiB, names the pods that it missed, and 
   rmSync(cut)
   hasVersions('bank-0', [app.versions[0]])
   hasVersions('bank-1', app.versions)
+  assert.match(textOf(app.volume('bank-1', 'store/next-machine')), /^sha256:[0-9a-f]{64}\n$/)
   assert.not.ok(await app.initialize('bank-2'))
 })
 

@@ -117,7 +117,8 @@ export function updateSteps(target: Target, { folder, signers, added, removed }:
     if (staying.length === 0) return [`kubectl apply -k ${out}`]
     return [[`sh ${out}/pods.sh apply`, ...(isPartial ? staying : [])].join(' ')]
   }
-  const install = `for signer in ${staying.join(' ')}; do for file in ${out}/config/machines/*; do musig machine install "$file" --store ${out}/data/$signer/store; done; done`
+  // A node prepares the file that was installed last, so the earlier versions must not be installed again.
+  const install = `for signer in ${staying.join(' ')}; do for file in ${out}/config/machines/*; do [ -e ${out}/data/$signer/store/machines/"\${file##*/}" ] || musig machine install "$file" --store ${out}/data/$signer/store; done; done`
   const up = `docker compose --file ${out}/compose.yaml up --detach --no-recreate --remove-orphans`
   return [
     ...(listMachineFiles(join(folder, 'config')).length > 0 ? [install] : []),

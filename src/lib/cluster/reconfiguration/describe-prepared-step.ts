@@ -2,29 +2,34 @@
 import { shorten } from '../../base/bytes.js'
 import { reasonOnOneLine } from '../../base/sanitize-output.js'
 import type { TimerExamples, TimerRehearsal } from '../../execution/versions/rehearse-timers.js'
+import { engineIn } from '../../machines/state-machine-versions.js'
 import type { PreparedStep } from './prepare-machine-step.js'
 import type { Rehearsal, StateSummary } from './rehearse-machine-step.js'
 
 const SHOWN_TIMERS = 10
 
 /** Describes the fatal transactions of a step and its rehearsal, one line per item. */
-export function preparationLines({ fatal, rehearsal }: PreparedStep): string[] {
+export function preparationLines({ step, fatal, rehearsal }: PreparedStep): string[] {
   const lines = fatal.map(({ txId, reason }) => `Transaction ${txId} is fatal: ${reasonOnOneLine(reason)}`)
   if (!rehearsal) return lines
   const { before, after, migration, timers, receipts, ms } = rehearsal
   return [
     ...lines,
     `The rehearsal ${timers?.failed.count ? 'ended' : 'succeeded'} in ${ms} ms`,
-    ...(after ? [`  before: ${stateText(before)}`, `  after:  ${stateText(after)}`, ...migrationLines(migration)] : []),
+    ...(after
+      ? [`  before: ${stateText(before)}`, `  after:  ${stateText(after)}`, ...migrationLines(migration, step.machine)]
+      : []),
     ...(timers ? timerLines(timers) : []),
     ...receipts.map(({ txId, receipt }) => `  ${txId.slice(0, 12)} gives ${shorten(JSON.stringify(receipt), 200)}`),
   ]
 }
 
-function migrationLines(migration: Rehearsal['migration']): string[] {
+function migrationLines(migration: Rehearsal['migration'], machine: string): string[] {
   if (!migration) return ['  no migration runs']
   const { ms, changes } = migration
-  const runs = `  two runs of the migration agree, and one takes ${ms} ms`
+  const runs = engineIn(machine)
+    ? `  the migration takes ${ms} ms`
+    : `  two runs of the migration agree, and one takes ${ms} ms`
   if (!changes) return [runs]
   return [
     runs,

@@ -13,9 +13,11 @@ import { limitLines } from './capacity-limit-reports.js'
 import { clockWarnings } from './clock-skew.js'
 import type { ClusterStatus, SignerStatus } from './collect-status.js'
 import type { NodeFaultReport } from './fault-reports.js'
+import { haltedPeerCauses, haltedPeerWarnings } from './halted-peers.js'
 import { orderWarnings } from './order-divergence.js'
 import { overdueBatchLines, overdueLines } from './stall.js'
 import { divergedWarnings, engineWarnings, machineWarnings } from './state-machine-warnings.js'
+import { preparationWarnings } from './upgrade-progress.js'
 import { isMuted, liftAdvice, nonVotingWarnings } from './warn-about-non-participating-nodes.js'
 
 type Tone = 'good' | 'warn' | 'bad'
@@ -95,7 +97,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     const [uptimeMs, storeBytes] = [own?.uptimeMs, own?.storeBytes].map((n) => (Number.isFinite(n) ? n : undefined))
     return { ...signer, condition, tone, links: links.get(signer.index), uptimeMs, storeBytes }
   })
-  const causes = causesOf(signers, status.peers, isRemoteCluster(status))
+  const causes = causesOf(signers, status)
   const voters = current
     .filter(({ state }) => ['ready', 'diverged', 'halted'].includes(state))
     .map(({ index }) => index)
@@ -114,7 +116,12 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     verdict: failure ?? (isDegraded ? 'Degraded' : 'Healthy'),
     tone: isGrave ? 'bad' : isDegraded ? 'warn' : 'good',
     causes,
-    warnings: [...warnings, ...engineWarnings(status), ...accessWarnings(status.signers)],
+    warnings: [
+      ...warnings,
+      ...preparationWarnings(status),
+      ...engineWarnings(status),
+      ...accessWarnings(status.signers),
+    ],
     signers,
     groups,
     voters,
@@ -149,7 +156,9 @@ function namesIfMisleading(nodes: readonly { index: number; name?: string }[]): 
   return isMisleading ? ` (${nodes.map(({ name }) => name).join(', ')})` : ''
 }
 
-function causesOf(signers: readonly SignerHealth[], peers: ClusterStatus['peers'], isRemote: boolean): string {
+function causesOf(signers: readonly SignerHealth[], status: ClusterStatus): string {
+  const { peers } = status
+  const isRemote = isRemoteCluster(status)
   const sentences = (role: string, nodes: readonly { index: number; name?: string; condition: string }[]) =>
     [...new Set(nodes.map(({ condition }) => condition))].map((condition) => {
       const alike = nodes.filter((node) => node.condition === condition)
@@ -174,6 +183,7 @@ function causesOf(signers: readonly SignerHealth[], peers: ClusterStatus['peers'
     ),
     ...sentences('signer', writers(signers)),
     ...sentences('peer', [...stopped, ...writers(peers)]),
+    ...haltedPeerCauses(status),
   ].join('; ')
 }
 
@@ -206,6 +216,7 @@ function warningsOf(
     ...orderWarnings(status.orders),
     ...(lift ? [`The cluster may need the votes of an ignored signer, so ${lift}`] : []),
     ...machineWarnings(status),
+    ...haltedPeerWarnings(status),
     ...overdueLines(status, absent),
     ...overdueBatchLines(
       signers,

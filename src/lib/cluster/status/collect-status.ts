@@ -12,6 +12,7 @@ import type { MachineStatus } from '../../contract/machine-status.js'
 import type {
   Brief,
   ClockStatus,
+  HaltedPeer,
   Health,
   LimitUsage,
   PeerHealth,
@@ -37,11 +38,13 @@ import { isPaused, processesOf } from '../local/process-control.js'
 import { type OrderMode, orderModeOf } from '../order-mode.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { readAccessDigest } from './access-differences.js'
+import { findCancelCommands } from './cancel-upgrade.js'
 import { findLimitWarnings, type NodeLimitWarning, readLimits } from './capacity-limit-reports.js'
 import { medianSkewMs, type SignerClock } from './clock-skew.js'
 import { NO_DIGESTS, type NodeDigests, withDigests } from './collect-digests.js'
 import { type ConnectionProblems, readLinkProblems, reasonOfFailure } from './connection-problems.js'
 import { pollCluster } from './find-current-manifest.js'
+import { readHaltedPeers } from './halted-peers.js'
 import { findMajorityHead } from './majority-head.js'
 import { type Software, softwareOf } from './node-versions.js'
 import { findDivergentOrders } from './order-divergence.js'
@@ -87,6 +90,8 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
   overdueBatch?: AwaitedBatch | null
   /** The signers that this one ignores at present on its operator's order, by index. */
   ignoring?: number[]
+  /** The peers that have told this signer that they are halted. */
+  haltedPeers?: HaltedPeer[]
   /** The attack strategy; null for an honest signer. */
   lie: string | null
   executed: number | null
@@ -111,6 +116,8 @@ interface PeerStatus extends ConnectionProblems, Software, NodeDigests {
   name: string
   url: string
   pid: number | null
+  /** The peer's public link key; null if it does not respond. */
+  key?: string | null
   state: PeerState
   confirm: number
   executed: number | null
@@ -176,6 +183,8 @@ export interface ClusterStatus {
    * machines are not compared.
    */
   machine: { name: string } & Agreement
+  /** The commands that cancel the upgrade at which the signers have halted, if they have. */
+  cancelCommands?: string[]
   /** The injected network faults. */
   network: NetworkState
   /** The limits that nodes are about to reach. */
@@ -259,6 +268,7 @@ async function collectStatus(
         oldestWait: status?.oldestWait ?? null,
         overdueBatch: status?.awaitedBatch ?? null,
         ignoring: mutedIn(status?.backstop),
+        haltedPeers: readHaltedPeers(status?.haltedPeers),
         lie: attackOf(signer.index, record)?.strategy ?? null,
         knowsClusterTime: status?.clock?.confirmed ?? null,
         executed: status?.executed ?? null,
@@ -310,6 +320,7 @@ async function collectStatus(
   const brief = { signers: briefSigners, peers: briefPeers }
   const { signers, peers } = digests === 'none' ? brief : await withDigests(client, brief, digests === 'incremental')
   const agreement = await agreementIn(client, machine, signers, peers)
+  const cancelCommands = await findCancelCommands(folder, record, signers)
   return {
     cluster: record.name,
     id: record.id,
@@ -340,6 +351,7 @@ async function collectStatus(
       !isMachineFile(machine),
     ),
     machine: { name: machine, ...agreement },
+    ...(cancelCommands.length > 0 && { cancelCommands }),
     network: networkOf(folder),
     limitWarnings: findLimitWarnings(signers, peers, Date.now()),
   }
@@ -406,6 +418,7 @@ async function statusOfPeer(
   const status = pid === null || paused ? undefined : await peerStatusOf(client, record, peer, failed)
   return {
     ...{ index, name, url, pid, confirm },
+    key: status?.key ?? null,
     state: pid === null ? 'down' : paused ? 'paused' : (status?.health ?? 'silent'),
     ...softwareOf(status),
     executed: status?.executed ?? null,

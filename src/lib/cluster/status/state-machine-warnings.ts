@@ -26,7 +26,7 @@ interface NodeReport {
   report: MachineStatus
 }
 
-type NodeStates = Pick<ClusterStatus, 'cluster' | 'signers' | 'peers'>
+export type NodeStates = Pick<ClusterStatus, 'cluster' | 'signers' | 'peers' | 'cancelCommands'>
 
 /** Returns the warnings; none if the state machine is healthy. */
 export function machineWarnings(status: NodeStates & Pick<ClusterStatus, 'machine'>): string[] {
@@ -54,7 +54,7 @@ export function engineWarnings(status: NodeStates & Pick<ClusterStatus, 'machine
   ]
 }
 
-function reportsOf({ signers, peers }: NodeStates): NodeReport[] {
+export function reportsOf({ signers, peers }: NodeStates): NodeReport[] {
   return [
     ...signers.map(({ index, machine: report }) => ({ node: { signer: index }, report })),
     ...peers.map(({ index, machine: report }) => ({ node: { peer: index }, report })),
@@ -89,6 +89,9 @@ export function haltWarnings(status: NodeStates): string[] {
   return [
     ...lines,
     `Halted signers keep voting, but accept no transactions. If other signers have executed the transaction, restart the halted nodes. Otherwise fix the state machine and run: ${repair}`,
+    ...(status.cancelCommands
+      ? ['To cancel the upgrade instead, and go on with the old version, run:', ...status.cancelCommands]
+      : []),
   ]
 }
 
@@ -220,7 +223,7 @@ function sinceText({ txId, in: what, isExact }: FirstDifference): string {
 }
 
 /** Groups the nodes that have equal values, keeping their order. */
-function grouped<T>(items: readonly { node: ComparedNode; value: T }[]): { nodes: ComparedNode[]; value: T }[] {
+export function grouped<T>(items: readonly { node: ComparedNode; value: T }[]): { nodes: ComparedNode[]; value: T }[] {
   const groups = new Map<string, { nodes: ComparedNode[]; value: T }>()
   for (const { node, value } of items) {
     const name = JSON.stringify(value)
@@ -232,7 +235,7 @@ function grouped<T>(items: readonly { node: ComparedNode; value: T }[]): { nodes
 }
 
 /** Names nodes by index: “signers 0-1,3 and peer 0”. */
-function describeNodes(nodes: readonly ComparedNode[]): string {
+export function describeNodes(nodes: readonly ComparedNode[]): string {
   const listed = (word: string, indices: readonly number[]) =>
     indices.length === 0 ? [] : [`${word}${indices.length > 1 ? 's' : ''} ${formatSignerRanges(indices)}`]
   return [
