@@ -67,8 +67,8 @@ test('an event is stored as it was when it was appended, or not at all', async (
 })
 
 test('operations and timers can fill rows with the largest events, and a larger one fails', async () => {
-  const fields = Object.fromEntries(Array.from({ length: 105 }, (_, i) => [`f${100 + i}`, 1]))
-  for (const details of ['', fields, Array(480).fill(1)]) {
+  const fields = Object.fromEntries(Array.from({ length: 47 }, (_, i) => [`f${100 + i}`, {}]))
+  for (const details of ['', fields, Array(47).fill([])]) {
     const { kit, staff } = await openBank()
     const ref = 'x'.repeat(1024 - JSON.stringify({ to: ALFA, ref: '', details }).length)
     const event = { to: ALFA, ref, details } as const
@@ -76,6 +76,8 @@ test('operations and timers can fill rows with the largest events, and a larger 
       codeOf(staff.submit('change', { steps: [event, { ...event, ref: `é${ref.slice(1)}` }] })),
       'EVENT_TOO_LARGE',
     )
+    const many = { to: ALFA, ref: '', details: Array(48).fill(1) } as const
+    assert.is(codeOf(staff.submit('change', { steps: [many] })), 'EVENT_TOO_LARGE')
     for (let i = 0; i < 21; i++) assert.is(codeOf(staff.submit('change', { steps: Array(3).fill(event) })), 'ok')
     staff.submit('later', { ref: 'last' })
     kit.advance(1000)

@@ -55,9 +55,9 @@ test('a timer with large rows has enough steps to lose a race', async () => {
   }
 })
 
-test('an index has enough steps for a field with 450 objects, wherever it changes', async () => {
+test('an index has enough steps for a field with 480 objects, wherever it changes', async () => {
   const { kit, staff } = await open()
-  const lines = Array.from({ length: 450 }, (_, i) => ({ sku: `s${i}`, count: 1, cents: 100 }))
+  const lines = Array.from({ length: 480 }, (_, i) => ({ sku: `s${i}`, count: 1, cents: 100 }))
   const other = { sku: 'other', count: 2, cents: 100 }
   for (const changed of [lines, lines, lines.with(-1, other), lines.with(0, other)])
     assert.is(codeOf(staff.submit('putOrder', { id: 1, lines: changed })), 'ok')

@@ -5,14 +5,15 @@
 import type { Json } from '../base/canonical-json.js'
 import { type CallState, fail, read, runningCall, write } from './call.js'
 import { encodeKey, type Key } from './keys.js'
-
-export type Fields = Record<string, unknown>
+import { asStored, copyOf, type Fields, isStoredAs } from './stored-form.js'
 
 export interface Index {
   /** `TABLE.INDEX` */
   name: string
   fields: readonly string[]
   keysOf(entry: Fields): readonly Key[]
+  /** Does what `pickFields` does, with fewer steps. */
+  pick?: (row: Fields, scratch: Scratch | undefined) => Fields
 }
 
 /** The value that an index stores for a row, under each of these keys. */
@@ -114,22 +115,9 @@ function changesOf(indexes: readonly Index[], key: string, old?: Fields, row?: F
   return changes
 }
 
-/** Returns the row as it will be read. A getter of its class, for example, is not stored. */
-export function asStored(row: Fields): Fields {
-  const isPlain = Object.getPrototypeOf(row) === Object.prototype && row['toJSON'] === undefined
-  return isPlain ? row : JSON.parse(JSON.stringify(row))
-}
-
 /** An index sees only its fields, so that no other change to a row can move its entries. */
 export function entriesIn(index: Index, row: Fields, scratch?: Scratch): Entries {
-  const { fields } = index
-  const value: Fields = {}
-  for (let i = 0; i < fields.length; i++) {
-    const field = fields[i] as string
-    const part = row[field]
-    value[field] =
-      typeof part === 'object' && part !== null ? (scratch ? copyThrough(scratch, part) : copyOf(part)) : part
-  }
+  const value = index.pick ? index.pick(row, scratch) : pickFields(index, row, scratch)
   const given = index.keysOf(value)
   if (given.length === 1) return { keys: [encodeKey(index.name, given[0] as Key)], value }
   const keys: string[] = []
@@ -140,38 +128,28 @@ export function entriesIn(index: Index, row: Fields, scratch?: Scratch): Entries
   return { keys, value }
 }
 
-/**
- * An index gets a copy, or sorting a list in place would change what the next index sees. The node
- * makes it with a tenth of the steps of `copyOf`.
- */
-function copyThrough({ state, key }: Scratch, part: object): unknown {
-  state.set(key, part as Json)
-  return state.get(key) ?? null
+function pickFields({ fields }: Index, row: Fields, scratch: Scratch | undefined): Fields {
+  return Object.fromEntries(fields.map((field) => [field, copyField(row[field], scratch)]))
 }
 
-/** Makes the same copy outside a call. It has sorted fields, because storing an object changes their order. */
-function copyOf(part: object): unknown {
-  if (typeof (part as Fields)['toJSON'] === 'function') {
-    const stored = JSON.parse(JSON.stringify(part))
-    return typeof stored === 'object' && stored !== null ? copyOf(stored) : stored
-  }
-  if (Array.isArray(part)) {
-    const items = part.slice()
-    for (let i = 0; i < items.length; i++) {
-      const item = items[i]
-      if (typeof item === 'object' && item !== null) items[i] = copyOf(item)
-    }
-    return items
-  }
-  const names = Object.keys(part).sort()
-  // Assigning this name would set the prototype, unless the object has such a field already.
-  const copy: Fields = names.includes('__proto__') ? { ['__proto__']: undefined } : {}
-  for (let i = 0; i < names.length; i++) {
-    const name = names[i] as string
-    const field = (part as Fields)[name]
-    if (field !== undefined) copy[name] = typeof field === 'object' && field !== null ? copyOf(field) : field
-  }
-  return copy
+/** Generates code that names each field. Only `defineApp` calls this, because a page may forbid `new Function`. */
+export function compileIndex(index: Index): void {
+  if (!index.fields.every((field) => /^[a-z]\w*$/i.test(field))) return
+  const fields = index.fields.map(
+    (name) => `${name}: typeof row.${name} === 'object' ? copy(row.${name}, scratch) : row.${name}`,
+  )
+  index.pick = new Function('copy', `return (row, scratch) => ({ ${fields.join(', ')} })`)(copyField)
+}
+
+/**
+ * An index gets a copy, or sorting a list in place would change what the next index sees. In a call,
+ * the node makes it, with a fifth of the steps of `copyOf`.
+ */
+function copyField(part: unknown, scratch: Scratch | undefined): unknown {
+  if (typeof part !== 'object' || part === null) return part
+  if (!scratch) return copyOf(part)
+  scratch.state.set(scratch.key, part as Json)
+  return scratch.state.get(scratch.key) ?? null
 }
 
 function haveSameFields(fields: readonly string[], old: Fields, row: Fields): boolean {
@@ -180,28 +158,4 @@ function haveSameFields(fields: readonly string[], old: Fields, row: Fields): bo
     if (old[field] !== row[field] && !isStoredAs(old[field], row[field])) return false
   }
   return true
-}
-
-/** Compares two values that are not identical. `JSON.stringify` would cost twice the steps, and never end early. */
-function isStoredAs(stored: unknown, given: unknown): boolean {
-  if (typeof given !== 'object' || given === null) return false
-  if (typeof (given as Fields)['toJSON'] === 'function') return JSON.stringify(stored) === JSON.stringify(given)
-  if (typeof stored !== 'object' || stored === null) return false
-  if (!Array.isArray(given)) return !Array.isArray(stored) && isObjectStoredAs(stored as Fields, given as Fields)
-  if (!Array.isArray(stored) || stored.length !== given.length) return false
-  for (let i = 0; i < given.length; i++) if (stored[i] !== given[i] && !isStoredAs(stored[i], given[i])) return false
-  return true
-}
-
-function isObjectStoredAs(stored: Fields, given: Fields): boolean {
-  const names = Object.keys(given)
-  let count = names.length
-  for (let i = 0; i < names.length; i++) {
-    const name = names[i] as string
-    const part = given[name]
-    if (part === undefined) count--
-    // `stored` inherits `__proto__`, which would pass for an empty object.
-    else if (part !== stored[name] && !(Object.hasOwn(stored, name) && isStoredAs(stored[name], part))) return false
-  }
-  return count === Object.keys(stored).length
 }
