@@ -42,6 +42,8 @@ function recallOrRun(operation: Operation, { id, sender, timeMs, input, payload 
   }
   const result = operation.run(sender, timeMs, input) ?? null
   if (result instanceof Promise) throw new TypeError('an operation must not be async')
+  // This can fail too, and its reason needs the time.
+  runningCall().sealing?.finish()
   remember(key, { digest, result, timeMs })
   runningCall().state.setTimer(key, { atMs: timeMs + REMEMBERED_MS, deps: [key] })
   return { result, timeMs }

@@ -1,0 +1,93 @@
+/** Guards a store: only genuine envelopes enter or leave it, and only within their quotas. */
+import { createHash } from 'node:crypto'
+import type { Sealed } from '../../app/sealed/references.js'
+import { sha256Id } from '../../base/hash.js'
+import { Refusal } from './refusals.js'
+import { type Envelope, isEnvelopeOf } from './sealer.js'
+import { type Head, MIN_CHARGED_BYTES, type SealedStore } from './store.js'
+
+/** `name` is an owner or an issuer. */
+export type Quota = { name: string; bytes: number }
+
+/** The owner's name lies within this many bytes of an envelope. */
+const START_BYTES = 128
+
+export class KeptValues {
+  /**
+   * The values that were stored or deleted since the cluster was last asked about them. Another
+   * process may have handled a change meanwhile, and removed it from the queue.
+   */
+  readonly unchecked = new Set<Sealed>()
+  /** The bytes of running transfers, by quota. */
+  readonly #reserved = new Map<string, number>()
+
+  constructor(readonly store: SealedStore) {}
+
+  /** Throws a `Refusal` for a false envelope, or for a full quota before it reads anything. */
+  async put(sealed: Sealed, { bytes, chunks }: Envelope, quota?: Quota): Promise<void> {
+    const charge = Math.max(bytes, MIN_CHARGED_BYTES)
+    const reserved = quota ? this.#reserve(quota.name, charge) : 0
+    try {
+      if (quota && reserved + (await this.store.usage(quota.name)) > quota.bytes) throw new Refusal('full')
+      await this.store.put(sealed, verifying(sealed, chunks))
+      this.unchecked.add(sealed)
+    } finally {
+      if (quota) this.#reserve(quota.name, -charge)
+    }
+  }
+
+  async delete(sealed: Sealed): Promise<void> {
+    await this.store.delete(sealed)
+    this.unchecked.add(sealed)
+  }
+
+  /** Yields the values that are stored and undamaged, the smallest first. */
+  async *intact(values: readonly Sealed[]): AsyncIterable<[Sealed, Envelope]> {
+    const heads = [...(await this.store.heads(values))].sort(([, a], [, b]) => a.bytes - b.bytes)
+    for (const [sealed, head] of heads) {
+      const { bytes, start } = head
+      const isWhole = bytes === start.length
+      const digest = isWhole ? sha256Id(start) : await this.#digestOf(sealed, head)
+      if (isEnvelopeOf(sealed, start, digest))
+        yield [sealed, { bytes, chunks: isWhole ? [start] : this.#chunksOf(sealed, head) }]
+    }
+  }
+
+  async #digestOf(sealed: Sealed, head: Head): Promise<string> {
+    const hash = createHash('sha256')
+    try {
+      for await (const chunk of this.#chunksOf(sealed, head)) hash.update(chunk)
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error
+    }
+    return hash.digest('hex')
+  }
+
+  async *#chunksOf(sealed: Sealed, { bytes, start }: Head): AsyncIterable<Uint8Array> {
+    yield start
+    for (let offset = start.length; offset < bytes; ) {
+      const chunk = await this.store.read(sealed, offset)
+      if (chunk.length === 0) throw new Refusal('missing')
+      offset += chunk.length
+      yield chunk
+    }
+  }
+
+  #reserve(name: string, bytes: number): number {
+    const sum = (this.#reserved.get(name) ?? 0) + bytes
+    if (sum > 0) this.#reserved.set(name, sum)
+    else this.#reserved.delete(name)
+    return sum
+  }
+}
+
+async function* verifying(sealed: Sealed, chunks: Envelope['chunks']): AsyncIterable<Uint8Array> {
+  const hash = createHash('sha256')
+  let start = Buffer.alloc(0)
+  for await (const chunk of chunks) {
+    hash.update(chunk)
+    if (start.length < START_BYTES) start = Buffer.concat([start, chunk.subarray(0, START_BYTES)])
+    yield chunk
+  }
+  if (!isEnvelopeOf(sealed, start, hash.digest('hex'))) throw new Refusal('malformed')
+}

@@ -1,0 +1,233 @@
+// runs in CI
+/**
+ * Mixes operations with crashes, two processes for each company, restored backups, jumps of the clock,
+ * migrations and restored clusters. A model of the rows says who needs a value, and who may open it.
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { Account, Reader, Sealed } from '../../../src/app.js'
+import type { Holder } from '../../../src/lib/app-client/sealed/holder.js'
+import { SeededRandom } from '../../../src/lib/base/prng.js'
+import { freshSeed } from '../../fresh-seed.js'
+import { isLongRun } from '../../long-run.js'
+import { Companies, dealsFile, NAMES, type Name, openDeals, sealerAt, tryOpen } from './companies.js'
+
+const ACCOUNTS = NAMES.flatMap((name) => ['a', 'b', 'c'].map((user): Account => `${user}@${name}`))
+const READERS: Reader[] = [...ACCOUNTS, '@north', '@south', '@west', 'team/red', 'team/red']
+const IDS = ['1', '2', '3', '4', '5']
+const CRASH = 'the process has crashed'
+
+const ownerOf = (sealed: Sealed) => sealed.split('#')[0] as Account
+const companyOf = (reader: string) => reader.split('@')[1] as Name
+
+/** What the rows mean, without holds or counts. */
+class Model {
+  readonly rows = new Map<string, { terms: Sealed | undefined; readers: Reader[] }>()
+  readonly erased = new Set<string>()
+  readonly members = new Set<string>()
+  /** Each `COMPANY REFERENCE` that a row has ever needed, and each that has ever ceased to be needed. */
+  readonly wasNeeded = new Set<string>()
+  readonly wasReleased = new Set<string>()
+  version = 1
+
+  rowsAt(company: Name, sealed: Sealed) {
+    if (this.erased.has(ownerOf(sealed))) return []
+    const rows = [...this.rows.values()].filter(({ terms }) => terms === sealed)
+    return rows.filter(({ readers }) => [ownerOf(sealed), ...readers].some((one) => companyOf(one) === company))
+  }
+
+  mayOpen(caller: Account, sealed: Sealed): boolean {
+    const isReader = ({ readers }: { readers: Reader[] }) =>
+      caller.startsWith('@') ||
+      [ownerOf(sealed), ...readers].includes(caller) ||
+      (readers.includes('team/red') && this.members.has(caller))
+    return !this.erased.has(caller) && this.rowsAt(companyOf(caller), sealed).some(isReader)
+  }
+
+  /** A partner's deletion may be overtaken by a new row, which makes it copy the value again. */
+  mayDestroy(company: Name, sealed: Sealed): boolean {
+    if (this.erased.has(ownerOf(sealed))) return true
+    const isNeededAtOrigin = company === companyOf(ownerOf(sealed)) && this.rowsAt(company, sealed).length > 0
+    return this.wasReleased.has(`${company} ${sealed}`) && !isNeededAtOrigin
+  }
+
+  remember(values: Iterable<Sealed>): void {
+    for (const sealed of values)
+      for (const company of NAMES) {
+        const pair = `${company} ${sealed}`
+        if (this.rowsAt(company, sealed).length > 0) this.wasNeeded.add(pair)
+        else if (this.wasNeeded.has(pair)) this.wasReleased.add(pair)
+      }
+  }
+}
+
+async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => void) {
+  const random = new SeededRandom(seed)
+  const world = new Companies(await openDeals())
+  let model = new Model()
+  const contents = new Map<Sealed, string>()
+  /** The values that their own company has lost in a restore, as the manual says that it can. */
+  const lost = new Set<Sealed>()
+  const history: (() => unknown)[] = []
+  const backups = new Map<Name, () => void>()
+  const replaces: string[] = []
+  const faults: string[] = []
+  const processes = new Map<string, Holder>()
+  const crashed = new Set<string>()
+  let isCalm = true
+
+  function commit(step: () => unknown) {
+    history.push(step)
+    const result = step()
+    model.remember(contents.keys())
+    return result
+  }
+
+  function submit(as: string, payload: object, effect: () => unknown) {
+    commit(() => world.app.kit.submit(payload, { as }).ok && effect())
+  }
+
+  function operate(fresh?: Sealed) {
+    const [id, from, account] = [random.pick(IDS), random.pick(IDS), random.pick(ACCOUNTS)]
+    const readers = Array.from({ length: random.upTo(3) }, () => random.pick(READERS))
+    const kind = fresh ? 0 : random.upTo(39)
+    if (kind < 8 && contents.size > 0) {
+      const terms = fresh ?? random.pick([...contents.keys()])
+      submit(ownerOf(terms), { op: 'save', id, readers, terms }, () => model.rows.set(id, { terms, readers }))
+    } else if (kind < 28)
+      submit(account, { op: 'share', from, to: id, readers, moves: kind < 12 }, () => {
+        const terms = model.rows.get(from)?.terms
+        if (kind < 12) model.rows.delete(from)
+        model.rows.set(id, { terms, readers })
+      })
+    else if (kind < 32) submit(account, { op: 'remove', id }, () => model.rows.delete(id))
+    else if (kind < 37) submit(account, { op: 'join', group: 'team/red' }, () => model.members.add(account))
+    else if (kind < 39) submit(account, { op: 'quit', group: 'team/red' }, () => model.members.delete(account))
+    else submit(account, { op: 'leave' }, () => model.erased.add(account))
+  }
+
+  /** Between any two steps, a process may crash, or be overtaken by an operation and the other process. */
+  function start(name: Name, number: number) {
+    const process = `${name} ${number}`
+    const interrupt = async (step: string, given: unknown) => {
+      if (!isCalm && random.upTo(120) === 0) crashed.add(process)
+      if (crashed.has(process)) throw new Error(CRASH)
+      if (!isCalm && random.upTo(25) === 0) {
+        operate()
+        if (number === 0 && step !== 'after put') await processes.get(`${name} 1`)?.sealer.sync()
+      }
+      if (step !== 'before delete' && step !== 'before erase') return
+      seen.add(step)
+      if (!(step === 'before erase' ? model.erased.has(given as string) : model.mayDestroy(name, given as Sealed)))
+        faults.push(`${name} destroys ${contents.get(given as Sealed) ?? given}`)
+    }
+    crashed.delete(process)
+    // Partners call a third instance, so that a process never waits for itself.
+    if (number === 0) world.all[name].restart({ replaces })
+    processes.set(process, world.all[name].newProcess({ replaces }, interrupt))
+  }
+
+  async function restart(names: readonly Name[]) {
+    for (const name of names) for (const number of [0, 1]) start(name, number)
+    for (const sealed of contents.keys())
+      if (!(await world.all[companyOf(ownerOf(sealed))].has(sealed))) lost.add(sealed)
+  }
+
+  const anyProcess = (name: Name) => processes.get(`${name} ${random.upTo(1)}`) as Holder
+
+  async function checkOpening(caller: Account, sealed: Sealed) {
+    const holder = anyProcess(companyOf(caller))
+    const result = await tryOpen(caller.startsWith('@') ? holder.sealer : sealerAt(() => holder, caller), sealed)
+    const allowed = model.mayOpen(caller, sealed)
+      ? [contents.get(sealed), lost.has(sealed) && 'UNREACHABLE']
+      : ['NOT_FOUND', 'REJECTED']
+    seen.add(result === contents.get(sealed) ? 'opened' : result)
+    if (!allowed.includes(result)) faults.push(`${caller} gets ${result} for ${contents.get(sealed)}`)
+  }
+
+  /** It asks for no audit, so the queue must have been enough wherever no process has restarted. */
+  async function checkStores() {
+    for (let round = 0; round < 2; round++) for (const holder of processes.values()) await holder.sealer.sync()
+    for (const [sealed, content] of contents)
+      for (const name of NAMES) {
+        const [isStored, isNeeded] = [await world.all[name].has(sealed), model.rowsAt(name, sealed).length > 0]
+        if (isNeeded && !isStored && !lost.has(sealed)) faults.push(`${name} lacks ${content}`)
+        // An erasure in a restored cluster reaches the holders of the lost one only through their audits.
+        const isKnown = name === companyOf(ownerOf(sealed)) || model.wasNeeded.has(`${name} ${sealed}`)
+        if (isStored && !isNeeded && (isKnown ? model.mayDestroy(name, sealed) : replaces.length === 0))
+          faults.push(`${name} keeps ${content}`)
+      }
+  }
+
+  async function restoreCluster() {
+    replaces.push(world.clusterId)
+    Object.assign(world, { app: await openDeals(), clusterId: `cluster ${replaces.length}` })
+    model = new Model()
+    const kept = Math.max(1, history.length - random.upTo(15))
+    for (const step of history.splice(0).slice(0, kept)) await commit(step)
+    await restart(NAMES)
+  }
+
+  const accidents: Record<string, (name: Name) => unknown> = {
+    clock: () => moveClock((random.upTo(800) - 400) * 86_400_000),
+    backup: (name) => backups.set(name, world.all[name].backUp()),
+    restore: (name) => Promise.resolve(backups.get(name)?.()).then(() => restart([name])),
+    migration: () => model.version < 3 && commit(() => world.app.kit.upgrade(dealsFile(++model.version))),
+    cluster: () => replaces.length < 2 && restoreCluster(),
+    check: checkStores,
+  }
+
+  commit(() => ACCOUNTS.map((account) => world.app.signIn(account)))
+  await restart(NAMES)
+  await checkStores()
+  for (const name of NAMES) backups.set(name, world.all[name].backUp())
+  for (let step = 0; step < 150 && faults.length === 0; step++) {
+    const [kind, account] = [random.upTo(9), random.pick(ACCOUNTS)]
+    const holder = anyProcess(companyOf(account))
+    isCalm = kind === 9
+    if (kind < 4) {
+      const sealed = await sealerAt(() => holder, account)
+        .seal(`value ${step}`)
+        .catch(() => undefined)
+      if (sealed) contents.set(sealed, `value ${step}`)
+      if (sealed && kind > 0) operate(sealed)
+    } else if (kind < 6) operate()
+    else if (kind < 9) await holder.sealer.sync()
+    else {
+      const [accident, happen] = random.pick(Object.entries(accidents))
+      seen.add(accident)
+      await happen(companyOf(account))
+    }
+    isCalm = true
+    for (const process of crashed) start(process.split(' ')[0] as Name, Number(process.at(-1)))
+    const sealed = model.rows.get(random.pick(IDS))?.terms ?? [...contents.keys()].at(-1 - random.upTo(9))
+    if (sealed) for (const caller of [account, `@${random.pick(NAMES)}` as const]) await checkOpening(caller, sealed)
+  }
+  await checkStores()
+  assert.equal(faults, [], `seed ${seed}`)
+}
+
+test('no value that a row needs is destroyed, nobody else opens one, and each erased one goes', async () => {
+  const seen = new Set<string>()
+  const { now } = Date
+  let offsetMs = 0
+  Date.now = () => now() + offsetMs
+  try {
+    for (let i = 0; i < (isLongRun ? 30 : 3); i++) await run(freshSeed(2 ** 32) + i, seen, (ms) => (offsetMs = ms))
+  } finally {
+    Date.now = now
+  }
+  for (const event of [
+    'opened',
+    'NOT_FOUND',
+    'before delete',
+    'before erase',
+    'clock',
+    'restore',
+    'migration',
+    'cluster',
+  ])
+    assert.ok(seen.has(event), event)
+})
+
+test.run()

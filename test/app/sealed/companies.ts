@@ -1,0 +1,145 @@
+/** Real holders and stores around `deals.ts` in the test kit. The holders call one another directly. */
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Account, Sealed } from '../../../src/app.js'
+import { folderStore, type SealedOptions, type SealedStore } from '../../../src/app-login.js'
+import { AppTestKit, publicKeyOf } from '../../../src/app-testing.js'
+import { Holder } from '../../../src/lib/app-client/sealed/holder.js'
+import type { ClusterAccess } from '../../../src/lib/app-client/sealed/holder-state.js'
+import { type SealedTransport, sealerOf } from '../../../src/lib/app-client/sealed/sealer.js'
+import { accessToKit } from '../../../src/lib/test-kit/test-sealers.js'
+import { bundleOf } from '../notes-kit.js'
+import type { Deals } from './deals.js'
+
+export const NAMES = ['north', 'south', 'west'] as const
+export type Name = (typeof NAMES)[number]
+
+const root = mkdtempSync(join(tmpdir(), 'musig-sealed-'))
+process.on('exit', () => rmSync(root, { recursive: true, force: true }))
+
+export const newFolder = () => mkdtempSync(join(root, 'store-'))
+
+export const dealsFile = (version = 1, change = 'none') =>
+  bundleOf('sealed/deals', { VERSION: `${version}`, CHANGE: `'${change}'` })
+
+export const initialValues = (keyOf = publicKeyOf) => ({
+  issuers: Object.fromEntries(NAMES.map((name) => [name, keyOf(`${name}-login`)])),
+})
+
+export const openDeals = () => AppTestKit.open<Deals>(dealsFile(), { initialValues: initialValues() })
+
+/** Returns the value, or the code of the error. */
+export const tryOpen = (
+  sealer: { open(sealed: Sealed, parse: (value: unknown) => unknown): Promise<unknown> },
+  sealed: Sealed,
+) => sealer.open(sealed, (value) => value).catch((error) => error.code ?? error.message)
+
+/** Runs before and after each call of a store or of the cluster, and may wait or throw. */
+export type Interrupt = (step: string, given: unknown) => unknown
+
+export class Companies {
+  readonly all = Object.fromEntries(NAMES.map((name) => [name, new Company(name, this)])) as Record<Name, Company>
+  clusterId = 'first'
+
+  constructor(public app: AppTestKit<Deals>) {}
+
+  static async open() {
+    const world = new Companies(await openDeals())
+    await world.sync()
+    return { world, ...world.all, ann: world.signIn('ann@north') }
+  }
+
+  signIn(account: Account) {
+    const company = this.all[account.split('@')[1] as Name]
+    return Object.assign(
+      this.app.signIn(account),
+      sealerAt(() => company.holder, account),
+    )
+  }
+
+  async sync(): Promise<void> {
+    for (const name of NAMES) await this.all[name].sealed.sync()
+  }
+}
+
+export function sealerAt(holder: () => Holder, account: Account) {
+  const admit = () => holder().state.admit(account, publicKeyOf(account))
+  return sealerOf(account, {
+    async put(sealed, envelope) {
+      await admit()
+      await holder().put(sealed, { bytes: envelope.length, chunks: [envelope] })
+    },
+    async *get(values) {
+      yield* await holder().open(values, await admit())
+    },
+  })
+}
+
+export class Company {
+  readonly folder = newFolder()
+  /** Answers the partners in the place of the holder. */
+  instead: SealedTransport['get'] | undefined
+  interrupt: Interrupt | undefined
+  #holder: Holder | undefined
+
+  constructor(
+    readonly name: Name,
+    private readonly world: Companies,
+  ) {}
+
+  get holder(): Holder {
+    return this.#holder ?? this.restart()
+  }
+
+  get sealed() {
+    return this.holder.sealer
+  }
+
+  restart(options: Partial<SealedOptions> = {}, interrupt: Interrupt = (...step) => this.interrupt?.(...step)): Holder {
+    this.#holder = this.newProcess(options, interrupt)
+    return this.#holder
+  }
+
+  newProcess(options: Partial<SealedOptions> = {}, interrupt: Interrupt = () => {}): Holder {
+    const { name, world } = this
+    const cluster = interrupting(accessToKit(world.app.kit, `${name}-login`), interrupt)
+    const transportTo = (partner: Name): SealedTransport => ({
+      put: () => Promise.reject(new Error('a partner stores nothing')),
+      async *get(values) {
+        const { instead, holder } = world.all[partner]
+        yield* instead?.(values) ?? (await holder.open(values, { name: `@${name}`, groups: [] }))
+      },
+    })
+    const transports = new Map(NAMES.filter((other) => other !== name).map((other) => [other, transportTo(other)]))
+    const parts = { clusterId: world.clusterId, issuer: name, forRequests: cluster, forUpkeep: cluster, transports }
+    return new Holder(parts, { ...options, store: interrupting(options.store ?? folderStore(this.folder), interrupt) })
+  }
+
+  async has(sealed: Sealed): Promise<boolean> {
+    return (await folderStore(this.folder).heads([sealed])).has(sealed)
+  }
+
+  /** Returns the function that restores the backup. */
+  backUp(): () => void {
+    const backup = newFolder()
+    cpSync(this.folder, backup, { recursive: true })
+    return () => {
+      for (const name of ['values', 'pseudonyms', 'uploads']) rmSync(join(this.folder, name), { recursive: true })
+      cpSync(backup, this.folder, { recursive: true })
+    }
+  }
+}
+
+function interrupting<Target extends SealedStore | ClusterAccess>(target: Target, interrupt: Interrupt): Target {
+  return new Proxy(target, {
+    get:
+      (_target, method: string) =>
+      async (...given: unknown[]) => {
+        await interrupt(`before ${method}`, given[0])
+        const result = await Reflect.apply(Reflect.get(target, method) as () => unknown, target, given)
+        await interrupt(`after ${method}`, given[0])
+        return result
+      },
+  })
+}

@@ -1,0 +1,213 @@
+// runs in CI
+/** What the companies keep, copy and destroy after accidents, in races, and beside a hostile partner. */
+import { readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { Reader, Sealed } from '../../../src/app.js'
+import { folderStore } from '../../../src/app-login.js'
+import { bundleOf, codeOf, failureOf } from '../notes-kit.js'
+import { Companies, type Company, dealsFile, openDeals, tryOpen } from './companies.js'
+
+async function withDeal(readers: Reader[] = ['@south']) {
+  const opened = await Companies.open()
+  const terms: Sealed = await opened.ann.seal('secret')
+  opened.ann.submit('save', { id: 'a', readers, terms })
+  return { ...opened, terms }
+}
+
+/** Runs `work` once, when the company's process next reaches this step. */
+function at(company: Company, wanted: string, work: () => unknown): void {
+  company.interrupt = (step) => {
+    if (step !== wanted) return undefined
+    company.interrupt = undefined
+    return work()
+  }
+}
+
+const invented = (owner: string, i: number) => `${owner}#${`${i}`.padStart(64, '0')}` as Sealed
+
+test('each holder keeps a value for as long as a row names it, and the queue ends empty', async () => {
+  const { world, north, south, west, ann, terms } = await withDeal()
+  const places = async () => world.sync().then(() => Promise.all([north, south, west].map((one) => one.has(terms))))
+  assert.equal(await places(), [true, true, false])
+  ann.submit('share', { from: 'a', to: 'a', readers: ['@west'] })
+  assert.equal(await places(), [true, false, true])
+  ann.submit('remove', { id: 'a' })
+  assert.equal(await places(), [false, false, false])
+  for (const { holder } of [north, south, west]) assert.equal(await holder.state.changesAfter(''), [])
+})
+
+test('a value comes from another holder if the first lies, and a damaged copy is replaced', async () => {
+  const { north, south, west, terms } = await withDeal(['@south', '@west'])
+  await west.sealed.sync()
+  north.instead = async function* (values) {
+    for (const sealed of values) yield [sealed, { bytes: 5, chunks: [Buffer.from('false')] }]
+  }
+  assert.is(await tryOpen(south.sealed, terms), 'secret')
+  assert.equal(south.sealed.status().problems, ['cannot copy from the partner north: it has sent a false value'])
+  writeFileSync(join(north.folder, 'values', ...terms.split('#')), 'damaged')
+  assert.is(await tryOpen(north.sealed, terms), 'secret')
+})
+
+test('an empty store is refused until it is said to replace the lost one, and then gets the shared values', async () => {
+  const { world, north, ann, terms } = await withDeal()
+  const unshared = await ann.seal('mine')
+  ann.submit('save', { id: 'b', readers: [], terms: unshared })
+  await world.sync()
+  rmSync(north.folder, { recursive: true })
+  const [, id = ''] =
+    /another store.*“(\w+)”/.exec(await failureOf(() => north.restart().accountOf('ann', undefined))) ?? []
+  const status = await north.restart({ replaces: [id] }).sealer.sync()
+  assert.equal(status.problems, [`values that no holder delivers: 1, such as ${unshared}`])
+  assert.equal([await north.has(terms), await tryOpen(ann, unshared)], [true, 'UNREACHABLE'])
+})
+
+test('a restored backup serves no erased value, and loses it and the pseudonym again', async () => {
+  const { world, north, ann, terms } = await withDeal()
+  const leaver = world.signIn(await north.holder.accountOf('a person', undefined))
+  const restore = north.backUp()
+  ann.submit('remove', { id: 'a' })
+  leaver.submit('leave', {})
+  await world.sync()
+  restore()
+  north.restart()
+  assert.equal([await north.has(terms), await tryOpen(ann, terms)], [true, 'NOT_FOUND'])
+  await north.sealed.sync()
+  assert.equal([await north.has(terms), readdirSync(join(north.folder, 'pseudonyms'))], [false, []])
+})
+
+test('a restored cluster must be named, and the later values are only set aside', async () => {
+  const { world, north, south, terms } = await withDeal()
+  assert.match(
+    await failureOf(() => south.newProcess({ store: folderStore(north.folder) }).ready()),
+    'the issuer north',
+  )
+  Object.assign(world, { app: await openDeals(), clusterId: 'second' })
+  assert.match(await failureOf(() => north.restart().ready()), 'add “first” to the option replaces')
+  assert.is((await north.restart({ replaces: ['first'] }).sealer.sync()).setAside, 1)
+  const ann = world.signIn('ann@north')
+  assert.is(await tryOpen(ann, terms), 'NOT_FOUND')
+  ann.submit('save', { id: 'a', readers: [], terms })
+  assert.is(await tryOpen(ann, terms), 'secret')
+})
+
+test('going back to a file without sealed values destroys nothing', async () => {
+  const { world, north, ann, terms } = await withDeal([])
+  await world.app.kit.upgrade(bundleOf('sealed/unaware'))
+  assert.match((await north.sealed.sync({ audit: true })).problems.join(), 'knows no sealed values')
+  await world.app.kit.upgrade(dealsFile(3))
+  assert.is(await tryOpen(ann, terms), 'secret')
+})
+
+test('without the signers, nothing is opened or destroyed', async () => {
+  const { north, ann, terms } = await withDeal()
+  north.interrupt = (step) => step === 'before query' && Promise.reject(new Error('no majority'))
+  assert.is(await tryOpen(north.sealed, terms), 'no majority')
+  ann.submit('remove', { id: 'a' })
+  assert.match((await north.sealed.sync({ audit: true })).problems.join(), 'no majority')
+  assert.ok(await north.has(terms))
+})
+
+test('a purge keeps a value whose commit overtakes it, and refuses a commit that comes later', async () => {
+  const { north, ann } = await withDeal()
+  const [early, late] = [await ann.seal('early'), await ann.seal('late')]
+  assert.is(await north.sealed.purge({ olderThanMs: 3_600_000 }), 0)
+  at(north, 'before submit', () => ann.submit('save', { id: 'b', readers: [], terms: early }))
+  assert.is(await north.sealed.purge({ olderThanMs: 0 }), 1)
+  assert.is(await tryOpen(ann, early), 'early')
+  assert.is(codeOf(ann.submit('save', { id: 'c', readers: [], terms: late })), 'ERASED')
+})
+
+test('a confirmation does not remove a later change', async () => {
+  const { south, ann, terms } = await withDeal()
+  await tryOpen(south.sealed, terms)
+  at(south, 'before submit', () => ann.submit('remove', { id: 'a' }))
+  for (let i = 0; i < 2; i++) await south.sealed.sync()
+  assert.not(await south.has(terms))
+})
+
+test('a copy that arrives after another process has handled its erasure goes too', async () => {
+  const { south, ann, terms } = await withDeal()
+  at(south, 'before put', () => ann.submit('leave', {}) && south.newProcess().sealer.sync())
+  await south.sealed.sync()
+  assert.ok(await south.has(terms))
+  await south.sealed.sync()
+  assert.not(await south.has(terms))
+})
+
+test('an erasure that fails is reported and repeated, and holds up no other', async () => {
+  const { north, ann, terms } = await withDeal()
+  const files = await Promise.all([1, 2, 3].map(ann.seal))
+  ann.submit('save', { id: 'a', readers: [], files })
+  ann.submit('remove', { id: 'a' })
+  north.interrupt = (step, sealed) => step === 'before delete' && sealed === terms && Promise.reject(new Error('EIO'))
+  assert.is((await north.sealed.sync()).awaitingErasure, 1)
+  for (const file of files) assert.not(await north.has(file))
+  north.interrupt = undefined
+  assert.equal([(await north.sealed.sync()).problems, await north.has(terms)], [[], false])
+})
+
+test('a partner that inflates its holds and never answers delays no other erasure', async () => {
+  const { world, north, south } = await Companies.open()
+  const sue = world.signIn('sue@south')
+  sue.submit('save', { id: 'a', readers: [], terms: await sue.seal('secret') })
+  await south.sealed.sync()
+  for (let row = 0; row < 40; row++) {
+    const files = Array.from({ length: 10 }, (_, i) => invented('@north', 10 * row + i))
+    world.app.company('north').submit('saveAs', { owner: '@north', deal: { id: `${row}`, readers: ['@south'], files } })
+  }
+  sue.submit('remove', { id: 'a' })
+  const steps: string[] = []
+  south.interrupt = (step) => steps.push(step)
+  north.instead = async function* () {
+    steps.push('asked')
+    yield* await Promise.reject<[]>(new Error('it does not respond'))
+  }
+  const { missing, failingPartners } = await south.sealed.sync()
+  assert.equal({ missing, failingPartners }, { missing: 400, failingPartners: ['north'] })
+  const earlier = steps.slice(0, steps.indexOf('before delete'))
+  assert.equal([earlier.filter((step) => step === 'before submit').length, earlier.includes('asked')], [3, false])
+})
+
+test('holds that exceed the steps of one query are read in parts', async () => {
+  const { world, north } = await Companies.open()
+  const readers = Array.from({ length: 100 }, (_, i): Reader => `team/${`${i}`.padStart(64, 'x')}`)
+  for (let i = 0; i < 60; i++)
+    world.app
+      .company('north')
+      .submit('saveAs', { owner: '@north', deal: { id: `${i}`, readers, terms: invented('@north', i) } })
+  assert.throws(() => world.app.kit.query('sealed:@north:hold:*180,'), /steps/)
+  assert.is((await north.sealed.sync({ audit: true })).missing, 60)
+})
+
+test('simultaneous uploads and a partner’s copies stay within their quotas, and erasure frees them', async () => {
+  const { north, south, ann, terms } = await withDeal()
+  north.restart({ accountBytes: 3 * 4096 })
+  const results = await Promise.allSettled([1, 2, 3, 4].map(ann.seal))
+  assert.is(results.filter(({ status }) => status === 'fulfilled').length, 2)
+  assert.match(
+    (await south.restart({ partnerBytes: 100 }).sealer.sync()).problems.join(),
+    'raise the option partnerBytes',
+  )
+  assert.not(await south.has(terms))
+  ann.submit('remove', { id: 'a' })
+  await north.sealed.sync()
+  assert.is(await failureOf(() => ann.seal(5)), 'no error')
+})
+
+test('a person keeps an existing account, and is someone new after its erasure', async () => {
+  const { world, north, south, ann, terms } = await withDeal()
+  await world.sync()
+  const accountOfAnn = () => north.holder.accountOf('the id of Ann', 'ann@north')
+  assert.is(await accountOfAnn(), 'ann@north')
+  assert.match(await north.holder.accountOf('the id of Bob', 'bob@north'), /^[0-9a-f]{24}@north$/)
+  ann.submit('leave', {})
+  const [first, second] = await Promise.all([accountOfAnn(), accountOfAnn()])
+  await world.sync()
+  assert.is.not(first, 'ann@north')
+  assert.equal([second, await accountOfAnn()], [first, first])
+  assert.equal([await north.has(terms), await south.has(terms)], [false, false])
+})
+
+test.run()

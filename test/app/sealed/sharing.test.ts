@@ -1,0 +1,185 @@
+// runs in CI
+/** Who may open a sealed value, and what operations and migrations may do with its reference. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { Reader, Sealed } from '../../../src/app.js'
+import { AppTestKit, publicKeyOf } from '../../../src/app-testing.js'
+import { bundleOf, codeOf, failureOf } from '../notes-kit.js'
+import { dealsFile, initialValues, openDeals, tryOpen } from './companies.js'
+
+async function withDeal(readers: Reader[] = []) {
+  const app = await openDeals()
+  const [ann, bob, sue] = [app.signIn('ann@north'), app.signIn('bob@north'), app.signIn('sue@south')]
+  const terms: Sealed = await ann.seal('secret')
+  assert.is(codeOf(ann.submit('save', { id: 'a', readers, terms })), 'ok')
+  return { app, ann, bob, sue, terms }
+}
+
+test('the owner, the holders and the named accounts open a value, and the row’s scope grants nothing', async () => {
+  const { app, ann, bob, sue, terms } = await withDeal(['sue@south'])
+  for (const reader of [ann, sue, app.company('north'), app.company('south')])
+    assert.is(await tryOpen(reader, terms), 'secret')
+  assert.is(bob.get('deal', ['public', 'a'])?.terms, terms)
+  for (const other of [bob, app.signIn('sam@south'), app.company('west')])
+    assert.is(await tryOpen(other, terms), 'NOT_FOUND')
+  app.forget(sue.account)
+  assert.is(await tryOpen(sue, terms), 'REJECTED')
+})
+
+test('a group covers only its present members at the holders of the same row', async () => {
+  const { ann, bob, sue, terms } = await withDeal(['team/red'])
+  ann.submit('share', { from: 'a', to: 'b', readers: ['@south'] })
+  for (const member of [bob, sue]) member.submit('join', { group: 'team/red' })
+  assert.equal([await tryOpen(bob, terms), await tryOpen(sue, terms)], ['secret', 'NOT_FOUND'])
+  bob.submit('quit', { group: 'team/red' })
+  assert.is(await tryOpen(bob, terms), 'NOT_FOUND')
+})
+
+test('having read a row gives its value neither to a new reader nor to a new row', async () => {
+  const { bob, sue, terms } = await withDeal(['sue@south'])
+  const deal = { id: 'b', readers: [bob.account], terms }
+  assert.throws(() => bob.submit('spread', { from: 'a', to: 'a', readers: [bob.account] }), /to a new reader/)
+  assert.throws(() => bob.submit('readThenStore', { from: 'a', deal }), /gains a sealed value/)
+  assert.throws(() => bob.submit('shareThenStore', { from: 'a', deal }), /gains a sealed value/)
+  assert.is(await tryOpen(bob, terms), 'NOT_FOUND')
+  assert.is(codeOf(bob.submit('spread', { from: 'a', to: 'a', readers: [] })), 'ok')
+  assert.is(await tryOpen(sue, terms), 'NOT_FOUND')
+})
+
+test('sealedBy checks the owner against the sender', async () => {
+  const { app, ann, bob, terms } = await withDeal()
+  const deal = { id: 'b', readers: [bob.account], terms }
+  assert.is(codeOf(bob.submit('save', deal)), 'NOT_OWNER')
+  assert.is(codeOf(bob.submit('saveAs', { owner: ann.account, deal })), 'NOT_OWNER')
+  const priced = { owner: '@north', deal: { ...deal, terms: await app.company('north').seal(7) } } as const
+  for (const other of [bob, app.company('south')]) assert.is(codeOf(other.submit('saveAs', priced)), 'NOT_OWNER')
+  assert.is(codeOf(app.company('north').submit('saveAs', priced)), 'ok')
+  assert.is(await tryOpen(bob, priced.deal.terms), 7)
+})
+
+test('a stale form that saves A, B and A again keeps B', async () => {
+  const { ann, terms } = await withDeal()
+  const second = await ann.seal('second')
+  ann.submit('save', { id: 'a', readers: [], terms: second })
+  assert.is(codeOf(ann.submit('save', { id: 'a', readers: [], terms })), 'ERASED')
+  assert.equal([await tryOpen(ann, terms), await tryOpen(ann, second)], ['NOT_FOUND', 'second'])
+})
+
+test('a value outlives a move and all but its last row, which a timer can delete', async () => {
+  const { app, ann, sue, terms } = await withDeal(['sue@south'])
+  ann.submit('share', { from: 'a', to: 'b', readers: [sue.account], moves: true })
+  assert.is(codeOf(ann.submit('save', { id: 'c', readers: [sue.account], files: [terms, terms] })), 'ok')
+  ann.submit('remove', { id: 'b' })
+  ann.submit('expire', { id: 'c' })
+  assert.is(await tryOpen(sue, terms), 'secret')
+  app.kit.advance(1000)
+  assert.is(await tryOpen(ann, terms), 'NOT_FOUND')
+})
+
+test('an operation fails if a value reaches no declared field, or an unknown company', async () => {
+  const { ann, terms } = await withDeal()
+  assert.throws(() => ann.submit('storeLoosely', { value: terms }), /reached no sealed field/)
+  assert.is(codeOf(ann.submit('save', { id: 'b', readers: ['@east'], terms }, { id: 'once' })), 'UNKNOWN_READER')
+  assert.throws(() => ann.submit('save', { id: 'b', readers: ['public' as Reader], terms }), /must look like/)
+})
+
+test('an operation never sees a row’s record, and its input cannot plant one', async () => {
+  const { ann, bob, terms } = await withDeal()
+  assert.equal(ann.submit('show', { id: 'a' }), { ok: true, result: { id: 'a', readers: [], terms } })
+  const planted = { 'musig:sealed': { key: 'in:public:deal:b', sharing: { [terms]: [] } } }
+  bob.submit('save', { id: 'b', readers: [], ...planted })
+  bob.submit('remove', { id: 'b' })
+  assert.is(await tryOpen(ann, terms), 'secret')
+  assert.throws(() => bob.submit('note', planted), /has no sealed field/)
+  const rows = { deal: [{ id: 'b', readers: [], terms, ...planted }] }
+  assert.match(
+    await failureOf(() => AppTestKit.open(dealsFile(), { initialValues: { ...initialValues(), rows } })),
+    'can add',
+  )
+})
+
+test('one value reaches 250 accounts and 199 groups, and a row takes 15 files at once', async () => {
+  const { app, ann, sue, terms } = await withDeal()
+  const share = (to: string, readers: Reader[]) => codeOf(app.service('x').submit('share', { from: 'a', to, readers }))
+  const many = (length: number, name: (i: number) => Reader) => Array.from({ length }, (_, i) => name(i))
+  for (let row = 0; row < 10; row++)
+    assert.is(
+      share(
+        `r${row}`,
+        many(25, (i) => `u${row}-${i}@south`),
+      ),
+      'ok',
+    )
+  for (let row = 0; row < 10; row++)
+    assert.is(share(`g${row}`, ['@south', ...many(row ? 20 : 19, (i) => `team/${row}-${i}`)]), 'ok')
+  assert.is(share('more', ['team/more']), 'TOO_MANY_READERS')
+  assert.is(await tryOpen(app.signIn('u9-9@south'), terms), 'secret')
+  const files = await Promise.all(many(15, () => '@north').map((_, i) => sue.seal(i)))
+  assert.is(codeOf(sue.submit('save', { id: 'f', readers: ['@north'], files })), 'ok')
+  assert.is(codeOf(ann.submit('remove', { id: 'f' })), 'ok')
+})
+
+test('an erased account’s values open for nobody, and its issuer cannot bring it back', async () => {
+  const { app, ann, sue, terms } = await withDeal(['sue@south'])
+  ann.submit('leave', {})
+  for (const reader of [sue, app.company('north')]) assert.is(await tryOpen(reader, terms), 'NOT_FOUND')
+  assert.throws(() => app.unban(ann.account), /ERASED/)
+  assert.throws(() => app.signIn(ann.account, { device: 'new' }), /BANNED/)
+})
+
+test('only an issuer’s present key reads and changes its records', async () => {
+  const { app, ann } = await withDeal(['@south'])
+  const send = (op: string, as: string) => app.kit.submit({ op, issuer: 'south', store: 'x' }, { as }).ok
+  for (const op of ['sealed.register', 'sealed.confirm', 'sealed.abandon'])
+    assert.equal([send(op, 'north-login'), send(op, 'south-login')], [false, true])
+  const list = (issuer: string) => app.kit.query<unknown[]>(`sealed:@${issuer}:hold:*9,`, { as: 'south-login' })
+  assert.is(list('south')?.length, 1)
+  assert.throws(() => list('north'), /not granted/)
+  ann.submit('setIssuer', { name: 'south', key: publicKeyOf('another') })
+  assert.throws(() => list('south'), /not granted/)
+})
+
+test('an upgrade may move a value, but may not add, drop or change it or its readers', async () => {
+  const { app, ann, sue, terms } = await withDeal(['sue@south'])
+  const upgrade = (version: number, change: string) => failureOf(() => app.kit.upgrade(dealsFile(version, change)))
+  for (const change of ['undeclared', 'dropped', 'deleted', 'added', 'changed', 'readers', 'droppedTable'])
+    assert.match(await upgrade(3, change), 'only an operation can', change)
+  for (const change of ['undeclared', 'readers'])
+    assert.match(await upgrade(1, change), 'only an operation can', change)
+  assert.is(await upgrade(1, 'rebuilt'), 'no error')
+  assert.is(await upgrade(2, 'rebuilt'), 'no error')
+  assert.is(await tryOpen(sue, terms), 'secret')
+  ann.submit('remove', { id: 'a' })
+  assert.is(await tryOpen(ann, terms), 'NOT_FOUND')
+  assert.is(await upgrade(3, 'undeclared'), 'no error')
+})
+
+test('a row that a file without sealed values has copied cannot release the original’s hold', async () => {
+  const { app } = await withDeal()
+  await app.kit.upgrade(bundleOf('sealed/unaware'))
+  app.kit.submit({})
+  assert.match(await failureOf(() => app.kit.upgrade(dealsFile(3))), /can add a sealed value.*deal:copy/)
+})
+
+test('content is untrusted: a parser checks it, and a file’s name and type cannot run a script', async () => {
+  const { ann, terms } = await withDeal()
+  const quoting = await failureOf(() => ann.open(terms, (value) => JSON.parse(`${value}`)))
+  assert.is(quoting, 'ann@north has sealed a value of the wrong form')
+  for (const lossy of [new Map(), { n: Number.NaN }, undefined])
+    assert.match(await failureOf(() => ann.seal(lossy)), 'plain JSON')
+  const given = [
+    new File(['<svg/>'], '../a\n.svg', { type: 'image/svg+xml' }),
+    new File([], 'Ä 1.pdf', { type: 'application/pdf' }),
+  ]
+  const files = await Promise.all(given.map(ann.sealFile))
+  ann.submit('save', { id: 'b', readers: [], files })
+  assert.equal(
+    (await Promise.all(files.map(ann.openFile))).map(({ name, type, size }) => [name, type, size]),
+    [
+      ['_._a_.svg.bin', 'application/octet-stream', 6],
+      ['Ä 1.pdf', 'application/pdf', 0],
+    ],
+  )
+})
+
+test.run()

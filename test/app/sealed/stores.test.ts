@@ -1,0 +1,100 @@
+// runs in CI
+/** Both stores keep the same contract. */
+import { randomBytes } from 'node:crypto'
+import pg from 'pg'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { Sealed } from '../../../src/app.js'
+import { folderStore, postgresStore, type SealedStore } from '../../../src/app-login.js'
+import { noServer, PostgresServer } from '../../replica/sinks/postgres-server.js'
+import { skipped } from '../../skip.js'
+import { failureOf } from '../notes-kit.js'
+import { newFolder } from './companies.js'
+
+const LABEL = { clusterId: 'cluster', issuer: 'north', id: 'first' }
+const reference = (owner: string, digit: number) => `${owner}#${`${digit}`.repeat(64)}` as Sealed
+const [large, small, other] = [reference('Ann@north', 1), reference('Ann@north', 2), reference('..@north', 3)]
+const PERSON = 'a'.repeat(64)
+
+async function checkContract(store: SealedStore) {
+  assert.equal(await Promise.all([store.open(LABEL), store.open(LABEL)]), [LABEL, LABEL])
+  await store.relabel({ ...LABEL, clusterId: 'next' })
+  assert.equal(await store.open({ ...LABEL, id: 'second' }), { ...LABEL, clusterId: 'next' })
+  assert.is(await store.usage('north'), 0)
+
+  const chunks = [300_000, 1, 400_000, 9].map((bytes) => randomBytes(bytes))
+  await Promise.all([large, large].map((sealed) => store.put(sealed, chunks)))
+  await Promise.all([small, other].map((sealed) => store.put(sealed, [Buffer.from('abc')])))
+  let read = Buffer.from((await store.heads([large])).get(large)?.start ?? [])
+  while (read.length < 700_010) read = Buffer.concat([read, await store.read(large, read.length)])
+  assert.ok(read.equals(Buffer.concat(chunks)))
+  const usage = () => Promise.all(['Ann@north', 'ann@north', 'north'].map((name) => store.usage(name)))
+  assert.equal(await usage(), [704_106, 0, 708_202])
+
+  async function* interruptedBy(work: () => Promise<unknown>) {
+    yield* chunks
+    await work()
+  }
+  assert.is(
+    await failureOf(() =>
+      store.put(
+        small,
+        interruptedBy(() => Promise.reject(new Error('false'))),
+      ),
+    ),
+    'false',
+  )
+  assert.is((await store.heads([small])).get(small)?.bytes, 3)
+  await Promise.all([store.delete(small), store.delete(small)])
+  assert.equal(
+    (await store.valuesOf('Ann@north')).map(({ sealed }) => sealed),
+    [large],
+  )
+  await store.put(
+    small,
+    interruptedBy(() => store.removeAbandonedUploads()),
+  )
+
+  assert.equal([await store.link(PERSON, 'Ann@north'), await store.link(PERSON, 'x@north')], ['Ann@north', 'Ann@north'])
+  assert.is.not(
+    await failureOf(() =>
+      store.put(
+        small,
+        interruptedBy(() => store.erase('Ann@north')),
+      ),
+    ),
+    'no error',
+  )
+  assert.equal([...(await store.heads([large, small, other])).keys()], [other])
+  assert.equal(await usage(), [0, 0, 4096])
+  assert.is(await store.link(PERSON, 'New@north'), 'New@north')
+  assert.equal((await store.owners()).sort(), ['..@north', 'New@north'])
+}
+
+test('a folder keeps the contract', () => checkContract(folderStore(newFolder())))
+
+const reason = noServer()
+if (reason) skipped(1, reason, 'postgres')
+else
+  test('PostgreSQL keeps the contract, and survives a crash although its commits are asynchronous', async () => {
+    const server = await PostgresServer.start()
+    const pool = new pg.Pool({ connectionString: server.url(), options: '-c synchronous_commit=off' })
+    pool.on('error', () => {})
+    try {
+      await server.query("ALTER SYSTEM SET wal_writer_delay = '10s'")
+      await server.query('SELECT pg_reload_conf()')
+      const store = postgresStore(pool)
+      await checkContract(store)
+      await store.put(small, [Buffer.from('abc')])
+      await store.delete(other)
+      await server.stop('immediate')
+      await server.up()
+      assert.equal([...(await store.heads([small, other])).keys()], [small])
+      assert.equal(await server.query('SELECT FROM musig_sealed_uploads'), [])
+    } finally {
+      await pool.end()
+      await server.remove()
+    }
+  })
+
+test.run()

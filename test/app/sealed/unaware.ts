@@ -1,0 +1,11 @@
+/** Like a file that was bundled with 0.8.0, it drops indexes, keeps all other keys, and copies rows without holds. */
+import type { Json, SandboxState } from '../../../src/app.js'
+
+export const dataVersion = 2
+
+export function apply(_transaction: unknown, state: SandboxState) {
+  state.set('in:public:deal:copy', { ...(state.get('in:public:deal:a') as object), id: 'copy' })
+  return { ok: true, result: null }
+}
+
+export const migrate = (key: string, value: Json) => (/^in:[^:]+:\w*\./.test(key) ? [] : [[key, value]])
