@@ -138,10 +138,10 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
   async function checkOpening(caller: Account, sealed: Sealed) {
     const holder = anyProcess(companyOf(caller))
     const result = await tryOpen(caller.startsWith('@') ? holder.sealer : sealerAt(() => holder, caller), sealed)
-    const allowed = model.mayOpen(caller, sealed)
+    const allowed: unknown[] = model.mayOpen(caller, sealed)
       ? [contents.get(sealed), lost.has(sealed) && 'UNREACHABLE']
       : ['NOT_FOUND', 'REJECTED']
-    seen.add(result === contents.get(sealed) ? 'opened' : result)
+    seen.add(result === contents.get(sealed) ? 'opened' : `${result}`)
     if (!allowed.includes(result)) faults.push(`${caller} gets ${result} for ${contents.get(sealed)}`)
   }
 
