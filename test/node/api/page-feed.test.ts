@@ -6,6 +6,7 @@ import * as assert from 'uvu/assert'
 import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
 import { type PageEntry, type PageUpdate, withChanges } from '../../../src/lib/contract/watched-page.js'
 import { isIn } from '../../../src/lib/execution/keyed/read-consistent-entries.js'
+import { MAX_WAITING } from '../../../src/lib/execution/waiting-calls.js'
 import { mayRead } from '../../../src/lib/machines/grants.js'
 import type { KeyRange } from '../../../src/lib/machines/keyed-state-machine.js'
 import { PLAIN_PAGES_PATH } from '../../../src/lib/machines/plain-pages.js'
@@ -58,7 +59,7 @@ test.after.each(() => {
 /** Keys that contain `sealed` are hidden. A user has the grant `*` unless the state has another one. */
 function startNode() {
   const stored = new Map<string, string>()
-  const node = { loads: 0, hasPlainPages: true, sandbox: Promise.resolve(), errors: [] as unknown[] }
+  const node = { loads: 0, calls: 0, hasPlainPages: true, sandbox: Promise.resolve(), errors: [] as unknown[] }
   const listeners = new Set<(...values: unknown[]) => void>()
   const entriesIn = (range: KeyRange) =>
     [...stored]
@@ -69,14 +70,19 @@ function startNode() {
     node.loads++
     return {
       async *entries(range: KeyRange) {
-        yield entriesIn(range)
+        const entries = entriesIn(range)
+        await yieldToEventLoop()
+        yield entries
       },
       close() {},
     }
   }
   const runtime = {
     name: 'first version',
-    isDefaultPath: (path: string) => node.sandbox.then(() => !path.includes('sealed')),
+    isDefaultPath(path: string) {
+      node.calls++
+      return node.sandbox.then(() => !path.includes('sealed'))
+    },
     query: async () => node.hasPlainPages,
     async keysOf(path: string) {
       const [prefix, limit, after] = path.split(/[*,]/)
@@ -143,6 +149,11 @@ function startNode() {
 
 const sees = ({ shown }: Channel, page: string) =>
   until(`“${page.slice(0, 20)}” arrives`, () => shown.at(-1) === page, 10_000, 1)
+
+/** Lets the node do all work that waits for no timer. */
+async function passTurns(): Promise<void> {
+  for (let turn = 0; turn < 100; turn++) await yieldToEventLoop()
+}
 
 test('a page follows random batches, shows only their states, and is shared by its watchers', async () => {
   const node = startNode()
@@ -295,6 +306,47 @@ test('a node refuses large pages, and all pages after an upgrade to an applicati
   const later = await node.watch('ann', 'z:*5')
   await until('both are refused', () => small.refusals + later.refusals === 2)
   assert.equal([small.shown, later.shown], [[''], []])
+})
+
+test('a guest’s many watchers of a popular page do not go before a customer', async () => {
+  const node = startNode()
+  const guests = await Promise.all(Array.from({ length: 1_000 }, () => node.watch('guest', 'x:*5')))
+  const ann = await node.watch('ann', 'x:*5')
+  for (const watcher of [...guests, ann]) await sees(watcher, '')
+  let earlier = 0
+  const { send } = ann
+  ann.send = (...message) => {
+    earlier = guests.filter(({ shown }) => shown.includes('1')).length
+    send(...message)
+  }
+  node.commit({ 'x:a': '1' })
+  for (const watcher of [ann, ...guests]) await sees(watcher, '1')
+  assert.ok(earlier < 500, `${earlier} of the guest’s watchers came first`)
+})
+
+test('a guest’s large pages cannot add up to one long pause for everybody', async () => {
+  // The first pause then outlasts the test.
+  Object.assign(API_LIMITS, { pageMessagesPerSecond: 0.01 })
+  const node = startNode()
+  node.commit({ 'x:a': '1'.repeat(140_000) })
+  await node.watch('guest', ...Array.from({ length: 60 }, (_, i) => `x:*1,${i}`))
+  await passTurns()
+  assert.ok(node.loads > 0 && node.loads <= 20, `${node.loads} pages were read before the first pause ended`)
+})
+
+test('customers who arrive together do not overfill the queue of the application’s calls', async () => {
+  const node = startNode()
+  const names = Array.from({ length: 40 }, (_, i) => `user${i}`)
+  for (const name of names) for (let row = 0; row < 100; row++) node.commit({ [`${name}:${row}`]: '1' })
+  let resume = () => {}
+  node.sandbox = new Promise((resolve) => {
+    resume = resolve
+  })
+  const watchers = await Promise.all(names.map((name) => node.watch(name, `${name}:*100`)))
+  await passTurns()
+  assert.ok(node.calls > 0 && node.calls <= MAX_WAITING.reads / 2, `${node.calls} calls wait`)
+  resume()
+  for (const watcher of watchers) await sees(watcher, new Array(100).fill('1').join())
 })
 
 test.run()

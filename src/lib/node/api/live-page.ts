@@ -6,7 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import { API_LIMITS } from '../../contract/api-constants.js'
 import { lengthOfEntries, PAGE_LIMITS, type PageChange, type PageUpdate } from '../../contract/watched-page.js'
-import type { Caller, CallerSignal } from '../../system/caller.js'
+import { type Caller, type CallerSignal, VISITOR_LEVELS } from '../../system/caller.js'
+import { Tally } from '../../system/tally.js'
 import type { NodeStatusSource } from './node-status.js'
 import type { PageClaim, PageShares } from './page-shares.js'
 import { type PageRange, PageWindow } from './page-window.js'
@@ -53,6 +54,7 @@ export class LivePage {
   readonly #watchers = new Set<PageWatcher>()
   /** The watchers that need the whole page, because they are new or have missed a step. */
   readonly #behind = new Set<PageWatcher>()
+  readonly #callers = new Tally()
   readonly #version: string | undefined
   #window: PageWindow | undefined
   /** The commit whose state the window shows, and the later ones that have changed its prefix. */
@@ -68,6 +70,7 @@ export class LivePage {
   #isRunning = false
 
   constructor(
+    readonly id: string,
     readonly path: string,
     private readonly context: PageContext,
   ) {
@@ -78,7 +81,13 @@ export class LivePage {
     return this.#watchers.size > 0
   }
 
+  /** Returns the number of its watchers with a user's account or address. */
+  countWatchersOf({ names }: Caller): number {
+    return this.#callers.along(names)[VISITOR_LEVELS - 1]?.own ?? 0
+  }
+
   add(watcher: PageWatcher): void {
+    this.#callers.add(watcher.caller.names, 1)
     this.#watchers.add(watcher)
     this.#behind.add(watcher)
     if (this.#payer || this.#pay()) void this.#run()
@@ -86,6 +95,7 @@ export class LivePage {
 
   remove(watcher: PageWatcher): void {
     if (!this.#watchers.delete(watcher)) return
+    this.#callers.add(watcher.caller.names, -1)
     this.#behind.delete(watcher)
     if (this.#payer?.watcher === watcher) {
       this.#payer.claim.end()
@@ -167,13 +177,18 @@ export class LivePage {
 
   /** Returns whether a watcher needed a message. Throws if the page cannot be pushed. */
   async #update(): Promise<boolean> {
-    const { shares, state } = this.context
+    const { shares } = this.context
     const signal = this.#signal
     this.#window ??= new PageWindow(await this.context.follow(this, signal))
     const window = this.#window
     const [from, checked] = [this.#at, new Set(window.shown.map(([key]) => key))]
     const all = await shares.inTurn(signal, () => this.#applyPending(window, signal))
-    if (window.needsLoad) all.push(await shares.loads.run(signal, () => this.#load(window, signal)))
+    if (window.needsLoad)
+      await shares.loads.run(signal, async () => {
+        all.push(await this.#load(window, signal))
+        // Outside the seat, the keys of many new pages would overfill the queue of the application's calls.
+        await this.#checkKeys(window, window.shown, checked, signal)
+      })
     const changes = all.filter((step) => step.length > 0)
     const stepsLength = lengthOfEntries(changes.flat())
     const fit = changes.length <= PAGE_LIMITS.steps && stepsLength <= PAGE_LIMITS.characters
@@ -181,13 +196,24 @@ export class LivePage {
     const steps = fit ? changes : []
     this.#sendingLength = window.length + (fit ? 2 * stepsLength : 0)
     if (!this.#pay()) return false
-    const keys = new Set([...steps.flat(), ...window.shown].flatMap(([key]) => (checked.has(key) ? [] : [key])))
-    if (await findHidden(state.executor.runtime, this.#version, [listingOf(window), ...keys], signal))
-      throw new MusigError('UNSUPPORTED', 'the application hides a value of the page')
+    await this.#checkKeys(window, [...steps.flat(), ...window.shown], checked, signal)
     const wasNeeded = await this.#sendToAll(window, { from, to: this.#at, steps }, signal)
     this.#sendingLength = 0
     this.#payer?.claim.resize(this.#length)
     return wasNeeded
+  }
+
+  /** Throws if the application hides one of these keys, and otherwise adds them to `checked`. */
+  async #checkKeys(
+    window: PageWindow,
+    changes: readonly PageChange[],
+    checked: Set<string>,
+    signal: CallerSignal,
+  ): Promise<void> {
+    const keys = new Set(changes.flatMap(([key]) => (checked.has(key) ? [] : [key])))
+    if (await findHidden(this.context.state.executor.runtime, this.#version, [listingOf(window), ...keys], signal))
+      throw new MusigError('UNSUPPORTED', 'the application hides a value of the page')
+    for (const key of keys) checked.add(key)
   }
 
   #takePending(): Commit[] {
@@ -207,7 +233,7 @@ export class LivePage {
   }
 
   /** Reads the committed state. The batches that commit meanwhile are applied in the next update. */
-  async #load(window: PageWindow, { caller }: CallerSignal): Promise<PageChange[]> {
+  async #load(window: PageWindow, signal: CallerSignal): Promise<PageChange[]> {
     if (!this.isWatched) return []
     const { executor, results } = this.context.state
     const isReadable = results.values.isReadable(window.range.prefix, executor.executedBatches)
@@ -218,8 +244,12 @@ export class LivePage {
     try {
       return await window.load((range) => view.entries(range))
     } finally {
-      this.context.shares.spend(caller, window.needsLoad ? PAGE_LIMITS.characters : window.length)
       await view.close()
+      // Outside a turn, many loads would add up to one long pause, which would count for another caller.
+      const { shares } = this.context
+      await shares.inTurn(signal, () =>
+        shares.spend(signal.caller, window.needsLoad ? PAGE_LIMITS.characters : window.length),
+      )
     }
   }
 

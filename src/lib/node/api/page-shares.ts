@@ -20,7 +20,8 @@ const MIN_PAGE_LENGTH = 16 * 1024
 const LENGTH_OF_MESSAGE = 4 * 1024
 /** After this many messages, the node's other work gets a turn. */
 const MESSAGES_PER_TURN = 64
-const LOADS_AT_ONCE = 4
+/** Each has up to 64 calls waiting for the application, so together they fill half of its queue. */
+const LOADS_AT_ONCE = 8
 
 /** The memory of one page, which counts for one of its watchers. */
 export interface PageClaim {
@@ -30,7 +31,7 @@ export interface PageClaim {
 }
 
 export class PageShares {
-  /** The seats for reading pages from the disk. */
+  /** The seats for reading pages from the disk, and for checking their keys. */
   readonly loads = new FairSeats(LOADS_AT_ONCE)
   readonly #memory = new FairPool('bytes of pages', () => Math.min(API_LIMITS.pageBytes, sharesOf().queryBytes))
   readonly #pages = new Tally()
