@@ -11,7 +11,8 @@ import { platform } from '../platform/node.js'
 import type { Timer } from '../platform/platform.js'
 import { LatestCalls } from './latest-calls.js'
 import type { Entries } from './page-history.js'
-import { type Departure, PushedPage } from './pushed-page.js'
+import { PageSigners } from './page-signers.js'
+import { PushedPage } from './pushed-page.js'
 import { Watch, type WatchContext, type WatchOptions } from './watch.js'
 import { WatchedQuery } from './watched-query.js'
 
@@ -39,7 +40,7 @@ export class LiveList {
   #pushing: { page: PushedPage; since: number; isRetry: boolean } | undefined
   #hints: Watch | undefined
   #held: { value: unknown; timer: Timer } | undefined
-  readonly #departures = new Map<Endpoint, Departure>()
+  readonly #signers: PageSigners
   readonly #calls = new LatestCalls()
   #senders: Set<Endpoint> | undefined
   #text: string | undefined
@@ -56,6 +57,7 @@ export class LiveList {
       const timer = setTimeout(() => this.#useHints(), this.#timeoutMs / 2)
       this.#starting = { at: performance.now(), resolve, reject, timer }
     })
+    this.#signers = new PageSigners(context)
     this.#push()
   }
 
@@ -72,7 +74,7 @@ export class LiveList {
   }
 
   #push(): void {
-    const page = new PushedPage(this.context, this.options.path, this.#departures, {
+    const page = new PushedPage(this.context, this.options.path, this.#signers, {
       confirmed: (entries, senders) => this.#onPushed(entries, senders),
       stalled: () => this.#useHints(),
       ended: () => this.#fallBack(),

@@ -7,6 +7,7 @@ import { API_LIMITS } from '../../contract/api-constants.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { Timer } from '../platform/platform.js'
 import { type Agreement, areEqual, type Entries, findAgreements, PageHistory } from './page-history.js'
+import { type Departure, type PageSigners, RETRY_MS } from './page-signers.js'
 import { multiplexerOf, type WatchContext } from './watch.js'
 import { mayBeAboutKeys, type WatchUpdate } from './watch-connection.js'
 
@@ -15,14 +16,13 @@ const [LATE_MS, STALLED_MS, HOPELESS_MS] = [700, 1_200, 10_000]
 /** A new connection has this much longer for its first page. */
 const CONNECT_MS = 500
 const SILENT_MS = 2 * API_LIMITS.watchHeartbeatMs
-/** The pause before a signer that was left is asked again. */
-const RETRY_MS = 4_000
-
-/** When and why a list has last left a signer. One that is `surplus` was only slower than the others. */
-export interface Departure {
-  at: number
-  reason: 'surplus' | 'failed' | 'refused'
-}
+/**
+ * Replaces `STALLED_MS` while too few signers have sent a first page. Hints need new connections too,
+ * and their queries would only add to the load when all lists replace a lost signer at once.
+ */
+const OPENING_MS = 5_000
+/** An honest signer sends four messages a second, but a frozen tab receives many of them together. */
+const FLOOD = { messages: 200, periodMs: 5_000 }
 
 export interface PushedPageEvents {
   /** May repeat the previous page. */
@@ -36,20 +36,27 @@ export interface PushedPageEvents {
 interface Source {
   history: PageHistory
   heardAt: number
+  /** When it first helped to confirm a page. */
+  servesSince?: number
+  recent: { messages: number; since: number }
   remove(): void
 }
 
 export class PushedPage {
   readonly #sources = new Map<Endpoint, Source>()
   #confirmed: Entries | undefined
+  /** While the list can wait, the time at which it replaces the missing signers. */
+  #replaceAt: number | undefined
+  /** When it last could wait. The time before that does not count as a stall. */
+  #couldWaitAt = 0
   #timer: Timer | undefined
   #isClosed = false
 
-  /** `departures` outlasts this object, so that the next one begins with the better signers. */
+  /** `signers` outlasts this object, so that the next one begins with the better signers. */
   constructor(
     private readonly context: WatchContext,
     private readonly path: string,
-    private readonly departures: Map<Endpoint, Departure>,
+    private readonly signers: PageSigners,
     private readonly events: PushedPageEvents,
   ) {
     const start = () => this.#adjust()
@@ -75,35 +82,68 @@ export class PushedPage {
     return Math.min(...this.#histories.map(({ waitingSince }) => waitingSince))
   }
 
-  #adjust(): void {
+  get #byzantineBound(): number {
+    return this.context.verifier?.manifest.syncByzantineBound ?? 0
+  }
+
+  /** Whether too few signers have sent a page on their present connections. */
+  get #isShort(): boolean {
+    return this.#histories.filter(({ pages }) => pages.length > 0).length < this.#needed
+  }
+
+  /**
+   * Whether the list can wait for new connections as long as they take. One of the signers that have
+   * sent no change is honest, which is all that hints would guarantee.
+   */
+  get #canWait(): boolean {
+    const unchanged = this.#histories.filter(({ waitingSince }) => waitingSince === Number.POSITIVE_INFINITY)
+    return this.#isShort && unchanged.length > this.#byzantineBound
+  }
+
+  #silentAt({ history, heardAt }: Source): number {
+    return Math.max(heardAt, history.pages.length === 0 ? this.#couldWaitAt : 0) + SILENT_MS
+  }
+
+  /** `sender` is the signer whose page has just arrived. */
+  #adjust(sender?: Endpoint): void {
     if (this.#isClosed) return
-    const { verifier, nodes } = this.context
-    const [candidates, now] = [verifier?.signers.list() ?? nodes.order(), performance.now()]
-    for (const [endpoint, { heardAt }] of this.#sources)
-      if (!candidates.includes(endpoint) || now - heardAt >= SILENT_MS) this.#leave(endpoint, 'failed')
-    for (let next = this.#findProgress(now); next; next = this.#findProgress(now)) this.#confirm(next)
+    const [candidates, now] = [this.signers.list(), performance.now()]
+    if (this.#replaceAt !== undefined) this.#couldWaitAt = now
+    for (const [endpoint, source] of this.#sources)
+      if (!candidates.includes(endpoint) || now >= this.#silentAt(source)) this.#leave(endpoint, 'failed')
+    this.#confirmAll(now, sender)
     if (this.#isClosed) return
+    this.#replaceAt = this.#canWait ? (this.#replaceAt ?? now + this.signers.delayMs) : undefined
+    if (this.#replaceAt !== undefined && now < this.#replaceAt) return this.#schedule()
     // Either one signer lies, or another one withholds a change. Further signers will show which.
-    const further = now - this.#waitingSince >= LATE_MS ? Math.max(1, verifier?.manifest.syncByzantineBound ?? 0) : 0
-    const departedAt = (endpoint: Endpoint) => this.departures.get(endpoint)?.at ?? -RETRY_MS
-    for (const endpoint of candidates.toSorted((a, b) => departedAt(a) - departedAt(b))) {
-      const isNeeded = this.#sources.size < this.#needed && this.departures.get(endpoint)?.reason === 'surplus'
-      const isUsable = !this.#sources.has(endpoint) && (isNeeded || now - departedAt(endpoint) >= RETRY_MS)
-      if (isUsable && this.#sources.size < this.#needed + further) this.#connect(endpoint)
-    }
-    const waitedMs = now - this.#waitingSince
+    const isLate = !this.#canWait && now - this.#waitingSince >= LATE_MS
+    const wanted = this.#needed + (isLate ? Math.max(1, this.#byzantineBound) : 0)
+    for (const endpoint of this.#sources.size < wanted ? this.signers.usable(this.#isShort) : [])
+      if (!this.#sources.has(endpoint) && this.#sources.size < wanted) this.#connect(endpoint)
+    const waitedMs = this.#canWait ? 0 : now - Math.max(this.#waitingSince, this.#couldWaitAt)
     if (this.#sources.size < this.#needed || waitedMs >= HOPELESS_MS) {
       this.close()
       return this.events.ended()
     }
     this.#schedule()
-    if (waitedMs >= STALLED_MS) this.events.stalled()
+    if (waitedMs >= (this.#isShort ? OPENING_MS : STALLED_MS)) this.events.stalled()
+  }
+
+  #confirmAll(now: number, sender: Endpoint | undefined): void {
+    const hasServed = sender !== undefined && this.#sources.get(sender)?.servesSince !== undefined
+    const isLate = hasServed && this.#sources.size > this.#needed
+    for (let next = this.#findProgress(now); next; next = this.#findProgress(now)) {
+      this.#confirm(next, now)
+      // If it stayed, it could make every list connect to a further signer for every change.
+      if (isLate) this.#leave(sender, 'replaced')
+    }
   }
 
   #schedule(): void {
     const [now, since] = [performance.now(), this.#waitingSince]
-    const silentAt = Math.min(...Array.from(this.#sources.values(), ({ heardAt }) => heardAt + SILENT_MS))
-    const dueAt = [since + LATE_MS, since + STALLED_MS].find((at) => at > now - 1) ?? now + LATE_MS
+    const silentAt = Math.min(...Array.from(this.#sources.values(), (source) => this.#silentAt(source)))
+    const times = [this.#replaceAt ?? 0, since + LATE_MS, since + STALLED_MS].filter((at) => at > now - 1)
+    const dueAt = times.length > 0 ? Math.min(...times) : now + LATE_MS
     clearTimeout(this.#timer)
     this.#timer = setTimeout(() => this.#adjust(), Math.min(silentAt, dueAt) - now + 1)
   }
@@ -123,11 +163,14 @@ export class PushedPage {
   }
 
   /** Leaves all other signers, because what they send next may be older than this page. */
-  #confirm({ entries, places }: Agreement): void {
-    for (const [endpoint, { history }] of this.#sources) {
-      const place = places.get(history)
-      if (place === undefined) this.#leave(endpoint, 'surplus')
-      else history.confirm(place)
+  #confirm({ entries, places }: Agreement, now: number): void {
+    for (const [endpoint, source] of this.#sources) {
+      const place = places.get(source.history)
+      if (place === undefined) this.#leave(endpoint, source.history.pages.length === 0 ? 'unheard' : 'replaced')
+      else {
+        source.history.confirm(place)
+        source.servesSince ??= now
+      }
     }
     this.#confirmed = entries
     this.events.confirmed(entries, new Set(this.#sources.keys()))
@@ -138,7 +181,7 @@ export class PushedPage {
     const remove = multiplexerOf(this.context, 'page', endpoint).add({
       parameter: 'page',
       keys: [this.path],
-      wasRefused: this.departures.get(endpoint)?.reason === 'refused',
+      wasRefused: this.signers.hasRefused(endpoint),
       receive: (update) => this.#receive(endpoint, source, update),
       interrupt: () => {
         // A signer must not win time by closing its connection again and again.
@@ -148,27 +191,35 @@ export class PushedPage {
         this.#schedule()
       },
       fail: (error) => {
-        this.#leave(endpoint, mayBeAboutKeys(error) || error.code === 'UNSUPPORTED' ? 'refused' : 'failed')
+        this.#leave(endpoint, mayBeAboutKeys(error) ? 'refused' : departureAfterEnd(source))
         this.#adjust()
       },
     })
-    const source: Source = { ...begin(), remove }
+    const source: Source = { ...begin(), recent: { messages: 0, since: 0 }, remove }
     this.#sources.set(endpoint, source)
   }
 
   #receive(endpoint: Endpoint, source: Source, update: WatchUpdate | undefined): void {
     source.heardAt = performance.now()
     if (!update || update.proof) return
-    if (update.steps === null) this.#leave(endpoint, 'refused')
+    if (source.heardAt - source.recent.since > FLOOD.periodMs) source.recent = { messages: 0, since: source.heardAt }
+    // A short message can cause the work for a whole page, so a flood of them would freeze a tab.
+    if (++source.recent.messages > FLOOD.messages) this.#leave(endpoint, 'failed')
+    else if (update.steps === null) this.#leave(endpoint, departureAfterEnd(source))
     else if (!source.history.add(update.steps, update.isWhole === true, source.heardAt)) {
       this.context.nodes.culprits.report(endpoint, 'it is no change of a watched page')
       this.#leave(endpoint, 'failed')
     }
-    this.#adjust()
+    this.#adjust(endpoint)
   }
 
-  #leave(endpoint: Endpoint, reason: Departure['reason']): void {
+  #leave(endpoint: Endpoint, reason: Departure): void {
     this.#sources.get(endpoint)?.remove()
-    if (this.#sources.delete(endpoint)) this.departures.set(endpoint, { at: performance.now(), reason })
+    if (this.#sources.delete(endpoint)) this.signers.recordDeparture(endpoint, reason)
   }
+}
+
+/** A reconfiguration ends all pages at all signers. Without a second try, all lists would query at once. */
+function departureAfterEnd({ servesSince }: Source): Departure {
+  return servesSince !== undefined && performance.now() - servesSince >= RETRY_MS ? 'replaced' : 'failed'
 }
