@@ -1,51 +1,89 @@
-/** Starts the shop on four signers as a deployment does: with TLS, and a token for users. */
+/** Starts a shop on four signers as a deployment does: with TLS, and a token for users. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { present } from '../../../src/lib/base/errors.js'
 import { Client, type ClientOptions } from '../../../src/lib/client/client.js'
 import { ignoreFailure } from '../../../src/lib/client/connections/retry-policy.js'
 import { freePorts } from '../../../src/lib/cluster/local/find-free-ports.js'
 import { readManifest } from '../../../src/lib/core/model/manifest.js'
 import { SINGLE_SIGNER_FLAGS } from '../../../src/lib/system/node-flags.js'
 import { packageFolder } from '../../../src/lib/system/package-folder.js'
-import { shopClusterFlags } from './shop-flags.js'
 
-const BIN = join(packageFolder, 'bin', 'run.js')
-const NAMES = ['a', 'b', 'c', 'd']
-const START_MS = 60_000
+export const SIGNER_NAMES = ['a', 'b', 'c', 'd']
+const START_MS = 120_000
 const START =
   'signer start --manifest manifest.json --addresses addresses.json --machine-file shop.mjs --genesis genesis.jsonl --token-file operator.token --access access.json --listed-peers-only'
 
-/** Calls `use` with the options that a customer's page would have, and removes the signers afterwards. */
-export async function withDeployedShop<T>(entry: string, use: (page: ClientOptions) => Promise<T>): Promise<T> {
+export interface Deployment {
+  folder: string
+  /** The options that the client of a customer's page would have, and those of a service. */
+  page: ClientOptions & { token: string }
+  service: ClientOptions
+  /** Runs a command of this clone in the folder. */
+  musig(words: string, ...others: string[]): Promise<unknown>
+  pids(): number[]
+  /** Ends a signer, starts it again, and waits until all are ready. */
+  restart(index: number, how: { signal?: NodeJS.Signals; release?: string }): Promise<void>
+}
+
+interface DeploymentOptions {
+  /** Writes `shop.mjs` into the folder, and returns its flags for `manifest create`. */
+  prepare(folder: string): Promise<string[]>
+  /** The built folder of the release that creates the cluster, by default this clone. */
+  release?: string
+}
+
+const binOf = (release: string): string => join(release, 'bin', 'run.js')
+
+/** Removes the signers after `use`. */
+export async function withDeployedShop<T>(
+  { prepare, release = packageFolder }: DeploymentOptions,
+  use: (deployment: Deployment) => Promise<T>,
+): Promise<T> {
   const cwd = mkdtempSync(join(tmpdir(), 'musig-shop-'))
   const options = { cwd, env: { ...process.env, MUSIG_HOME: cwd } }
-  const musig = (words: string, ...others: string[]) =>
-    promisify(execFile)(process.execPath, [BIN, ...words.split(' '), ...others], options)
-  const read = (file: string) => readFileSync(join(cwd, file), 'utf8')
+  const musigOf =
+    (folder: string): Deployment['musig'] =>
+    (words, ...others) =>
+      promisify(execFile)(process.execPath, [binOf(folder), ...words.split(' '), ...others], options)
+  const read = (file: string) => readFileSync(join(cwd, file), 'utf8').trim()
   const signers: { child: ChildProcess; ended: Promise<unknown> }[] = []
   try {
-    const ports = await freePorts(2 * NAMES.length, new Set(), 'shop')
-    const addresses = ports.slice(NAMES.length).map((port) => `https://127.0.0.1:${port}`)
-    writeFileSync(join(cwd, 'operator.token'), randomBytes(32).toString('hex'), { mode: 0o600 })
-    await Promise.all(NAMES.map((name) => musig(`keys gen --name ${name} --out ${name} --insecure`)))
-    await musig('access add customers --role user --per-second 0')
-    const links = NAMES.map((name, i) => `${name}/${name}.pub.json=wss://127.0.0.1:${ports[i]}`).join(' ')
-    const shop = await shopClusterFlags(entry, cwd, { hasUsers: true })
-    await musig(`manifest create shop ${links} --tolerance 1/3 --retention 1d`, ...shop)
+    const addresses = await writeClusterFiles(cwd, musigOf(release), await prepare(cwd))
     const manifest = readManifest(JSON.parse(read('manifest.json')))
-    for (const [index, { name }] of manifest.signers.entries()) {
+    const start = (index: number, folder = release) => {
+      const { name } = present(manifest.signers[index], 'a signer')
       const words = `${START} --key ${name}/${name}.json --store store-${name} --api ${addresses[index]}`.split(' ')
-      const child = spawn(process.execPath, [...SINGLE_SIGNER_FLAGS, BIN, ...words], { ...options, stdio: 'ignore' })
-      signers.push({ child, ended: once(child, 'exit') })
+      const log = openSync(join(cwd, `${index}.log`), 'a')
+      const child = spawn(process.execPath, [...SINGLE_SIGNER_FLAGS, binOf(folder), ...words], {
+        ...options,
+        stdio: ['ignore', 'ignore', log],
+      })
+      closeSync(log)
+      signers[index] = { child, ended: once(child, 'exit') }
     }
-    await awaitReady(new Client({ addresses, manifest }))
-    return await use({ addresses, manifest, token: read('customers.token') })
+    for (const index of SIGNER_NAMES.keys()) start(index)
+    await awaitReady(new Client({ addresses, manifest }), cwd)
+    return await use({
+      folder: cwd,
+      page: { addresses, manifest, token: read('customers.token') },
+      service: { addresses, manifest, token: read('service.token') },
+      musig: musigOf(packageFolder),
+      pids: () => signers.map(({ child }) => present(child.pid, 'a process id')),
+      async restart(index, how) {
+        const { child, ended } = present(signers[index], 'a signer')
+        child.kill(how.signal)
+        await ended
+        start(index, how.release)
+        await awaitReady(new Client({ addresses, manifest }), cwd)
+      },
+    })
   } finally {
     for (const { child } of signers) child.kill()
     await Promise.all(signers.map(({ ended }) => ended))
@@ -53,12 +91,29 @@ export async function withDeployedShop<T>(entry: string, use: (page: ClientOptio
   }
 }
 
-async function awaitReady(client: Client): Promise<void> {
+/** Returns the addresses of the APIs. */
+async function writeClusterFiles(folder: string, musig: Deployment['musig'], flags: string[]): Promise<string[]> {
+  const ports = await freePorts(2 * SIGNER_NAMES.length, new Set(), folder)
+  const addresses = ports.slice(SIGNER_NAMES.length).map((port) => `https://127.0.0.1:${port}`)
+  writeFileSync(join(folder, 'api.json'), JSON.stringify(addresses.map((url, index) => ({ index, url }))))
+  writeFileSync(join(folder, 'operator.token'), randomBytes(32).toString('hex'), { mode: 0o600 })
+  await Promise.all(SIGNER_NAMES.map((name) => musig(`keys gen --name ${name} --out ${name} --insecure`)))
+  await musig('access add customers --role user --per-second 0')
+  await musig('access add service --role submit')
+  const links = SIGNER_NAMES.map((name, i) => `${name}/${name}.pub.json=wss://127.0.0.1:${ports[i]}`).join(' ')
+  await musig(`manifest create shop ${links} --tolerance 1/3 --retention 1d`, ...flags)
+  return addresses
+}
+
+async function awaitReady(client: Client, folder: string): Promise<void> {
   const deadline = performance.now() + START_MS
   try {
-    for (const from of NAMES.keys())
+    for (const from of SIGNER_NAMES.keys())
       while ((await client.health({ from }).catch(ignoreFailure))?.status !== 'ready') {
-        if (performance.now() > deadline) throw new Error(`signer ${from} is not ready after ${START_MS} ms`)
+        if (performance.now() > deadline) {
+          const log = readFileSync(join(folder, `${from}.log`), 'utf8').slice(-2000)
+          throw new Error(`signer ${from} is not ready after ${START_MS} ms; its log ends with:\n${log}`)
+        }
         await sleep(200)
       }
   } finally {

@@ -2,7 +2,8 @@
 
 export const METHOD = {
   turns: 3,
-  application: { callers: 200, coldSeconds: 10, warmUpSeconds: 1, seconds: 6 },
+  /** All runs share one cluster, because a signer needs thousands of orders to warm up. */
+  application: { callers: 100, preheatSeconds: 45, warmUpSeconds: 2, seconds: 8 },
   customers: { callers: 100, warmUpSeconds: 15, seconds: 10 },
   etcd: {
     callers: 1000,
@@ -18,7 +19,7 @@ export type Method = typeof METHOD
 
 export const TRIAL_METHOD: Method = {
   turns: 1,
-  application: { callers: 20, coldSeconds: 0.5, warmUpSeconds: 0, seconds: 0.5 },
+  application: { callers: 5, preheatSeconds: 0.5, warmUpSeconds: 0.5, seconds: 0.5 },
   customers: { callers: 10, warmUpSeconds: 0.5, seconds: 0.5 },
   etcd: { callers: 50, warmUpSeconds: 0.5, seconds: 0.5, latencySeconds: 0.5 },
 }
@@ -30,7 +31,7 @@ export type Operation = 'order' | 'read'
 
 /** One row of a table. `shop` is the file in `shop/` that the cluster runs. */
 export type Side = { label: string } & (
-  | { type: 'shop'; shop: string }
+  | { type: 'library'; pagesPerCaller: number; perSecond?: number; takesStock?: true }
   | { type: 'customers'; shop: string; operation: Operation }
   | { type: 'append' }
   | { type: 'etcd' }
@@ -45,8 +46,10 @@ export const LOADS: readonly { name: LoadName; sides: readonly Side[] }[] = [
   {
     name: 'application',
     sides: [
-      { label: 'by hand', type: 'shop', shop: 'by-hand.ts' },
-      { label: 'with zod', type: 'shop', shop: 'with-zod.ts' },
+      { label: 'No page is open', type: 'library', pagesPerCaller: 0 },
+      { label: 'Each customer has its page open', type: 'library', pagesPerCaller: 1 },
+      { label: 'The same, and orders change the stock', type: 'library', pagesPerCaller: 1, takesStock: true },
+      { label: 'Five orders a second, with 300 open pages', type: 'library', pagesPerCaller: 3, perSecond: 5 },
     ],
   },
   {

@@ -32,7 +32,7 @@ export function describeSetups({ turns, application, customers, etcd }: Method):
   const machine = `${type()} with ${availableParallelism()} cores (${cpus()[0]?.model.trim()}) and ${Math.round(totalmem() / 2 ** 30)} GiB of memory`
   const start = `Measured in ${turns} turns with ${describeCode()} and Node ${process.versions.node}, on ${machine}.`
   return {
-    application: `${start} A run has ${application.callers} callers. *Cold* is its first ${application.coldSeconds} s. A new client then warms up for ${application.warmUpSeconds} s, and the other columns cover the next ${application.seconds} s.`,
+    application: `${start} All runs share one cluster, which first warms up for ${application.preheatSeconds} s. In a run, ${application.callers} customers order for ${application.warmUpSeconds} s, and the figures cover the next ${application.seconds} s.`,
     customers: `${start} A run has ${customers.callers} customers, who warm up for ${customers.warmUpSeconds} s. The figures cover the next ${customers.seconds} s.`,
     etcd: `${start} The version of etcd is ${etcdVersion()}. A run warms up for ${etcd.warmUpSeconds} s, and then measures ${etcd.callers.toLocaleString('en-US')} callers for ${etcd.seconds} s, or the lone caller for ${etcd.latencySeconds} s.`,
   }

@@ -10,8 +10,6 @@ import { ARTICLES, PRICE, secretKeys } from './shop/workload.mjs'
 
 const pathOf = (name: string) => fileURLToPath(new URL(`shop/${name}`, import.meta.url))
 
-export const SHOP_BENCH_FLAGS = ['--workload', pathOf('workload.mjs')]
-
 /** Writes the bundle and the initial values into a folder, and returns the flags of `cluster up`. */
 export async function shopClusterFlags(entry: string, folder: string, { hasUsers = false } = {}): Promise<string[]> {
   const [machine, values] = [join(folder, 'shop.mjs'), join(folder, 'values.json')]

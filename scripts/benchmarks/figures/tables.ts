@@ -13,21 +13,19 @@ interface Column {
 
 const rate = (head: string): Column => ({ head, value: (run) => run.perSecond, hasRange: true })
 
-const PROCESSOR_TIME: Column[] = [
-  { head: "Nodes' CPU, µs", value: ({ nodesCpuMs }) => nodesCpuMs && 1000 * nodesCpuMs },
-  { head: "Client's CPU, µs", value: ({ clientCpuMs }) => clientCpuMs && 1000 * clientCpuMs },
-]
+const NODES_CPU: Column = { head: "Nodes' CPU, µs", value: ({ nodesCpuMs }) => nodesCpuMs && 1000 * nodesCpuMs }
 
 const MEMORY: Column = { head: 'MiB per signer', value: ({ memoryBytes }) => memoryBytes && memoryBytes / 2 ** 20 }
 
 /** The heads of the columns that name a row, and the columns with its figures. */
 const TABLES: Record<LoadName, { heads: string[]; columns: Column[] }> = {
   application: {
-    heads: ['Validation'],
+    heads: ['Load'],
     columns: [
-      { head: 'Orders per second, cold', value: (run) => run.coldPerSecond, hasRange: true },
-      rate('Orders per second, warm'),
-      ...PROCESSOR_TIME,
+      rate('Orders per second'),
+      { head: 'Until the receipt, ms', value: (run) => run.latencyMs },
+      { head: 'Until the list shows it, ms', value: (run) => run.shownMs },
+      NODES_CPU,
       MEMORY,
     ],
   },
@@ -39,7 +37,8 @@ const TABLES: Record<LoadName, { heads: string[]; columns: Column[] }> = {
     heads: ['System'],
     columns: [
       rate('Writes per second'),
-      ...PROCESSOR_TIME,
+      NODES_CPU,
+      { head: "Client's CPU, µs", value: ({ clientCpuMs }) => clientCpuMs && 1000 * clientCpuMs },
       MEMORY,
       { head: 'Latency of a lone caller, ms', value: (run) => run.latencyMs, hasRange: true },
     ],

@@ -1,12 +1,14 @@
 /** Measures the rows of one table, which take turns. */
-import { unreachable } from '../../../src/lib/base/errors.js'
+import { present, unreachable } from '../../../src/lib/base/errors.js'
 import { BENCH_DEFAULTS } from '../../../src/lib/bench/benchmark-settings.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import { measureCustomers } from './customers.js'
 import { withDeployedShop } from './deployed-shop.js'
 import { etcd } from './etcd.js'
+import { measureOrders } from './library-shop/measure-orders.js'
+import { type RunningShop, withLibraryShop } from './library-shop/running-shop.js'
 import { CLUSTER_FLAGS, type Method, type Side } from './loads.js'
-import { SHOP_BENCH_FLAGS, shopClusterFlags } from './shop-flags.js'
+import { shopClusterFlags } from './shop-flags.js'
 
 export interface Run {
   perSecond: number
@@ -19,8 +21,8 @@ export interface Run {
   memoryBytes?: number | undefined
   /** The number of transactions that were refused or ended with an error. */
   unsuccessful?: number
-  /** The transactions per second of the application directly after the start. */
-  coldPerSecond?: number
+  /** The median time from sending an order until the customer's list shows it. */
+  shownMs?: number | undefined
 }
 
 /** The runs of one side, by turn. A side takes no more turns after a failure. */
@@ -35,12 +37,9 @@ export type Result = Series[]
 /** The number of callers, and the seconds of the warm-up and of the measurement. */
 type Phase = { clients: number; warmUp: number; seconds: number }
 
-async function bench(cluster: TemporaryCluster, phase: Phase, flags: readonly string[] = []): Promise<Run> {
+async function bench(cluster: TemporaryCluster, phase: Phase): Promise<Run> {
   const { clients, warmUp, seconds } = phase
-  const result = await cluster.bench([
-    ...flags,
-    ...`--clients ${clients} --warm-up ${warmUp} --seconds ${seconds}`.split(' '),
-  ])
+  const result = await cluster.bench(`--clients ${clients} --warm-up ${warmUp} --seconds ${seconds}`.split(' '))
   if (result.executed === 0) throw new Error(`no transaction was executed: ${JSON.stringify(result.errors)}`)
   if (result.down.length > 0) throw new Error(`these signers were down: ${result.down.join(', ')}`)
   return {
@@ -53,12 +52,11 @@ async function bench(cluster: TemporaryCluster, phase: Phase, flags: readonly st
   }
 }
 
-/** Measures a new local cluster, which runs a file of the shop or else `append`, and removes it. */
-async function withCluster(shop: string | undefined, use: (cluster: TemporaryCluster) => Promise<Run>): Promise<Run> {
+/** Measures a new local cluster, which runs `append`, and removes it. */
+async function withCluster(use: (cluster: TemporaryCluster) => Promise<Run>): Promise<Run> {
   const cluster = new TemporaryCluster()
   try {
-    const machine = shop === undefined ? ['--machine', 'append'] : await shopClusterFlags(shop, cluster.home)
-    await cluster.up([...CLUSTER_FLAGS.split(' '), ...machine])
+    await cluster.up([...CLUSTER_FLAGS.split(' '), '--machine', 'append'])
     return await use(cluster)
   } finally {
     await cluster.end(false)
@@ -67,11 +65,15 @@ async function withCluster(shop: string | undefined, use: (cluster: TemporaryClu
 
 const unsuccessfulIn = (...runs: Run[]): number => runs.reduce((sum, run) => sum + (run.unsuccessful ?? 0), 0)
 
-async function benchShop(cluster: TemporaryCluster, method: Method['application']): Promise<Run> {
-  const { callers: clients, coldSeconds, warmUpSeconds, seconds } = method
-  const cold = await bench(cluster, { clients, warmUp: 0, seconds: coldSeconds }, SHOP_BENCH_FLAGS)
-  const warm = await bench(cluster, { clients, warmUp: warmUpSeconds, seconds }, SHOP_BENCH_FLAGS)
-  return { ...warm, coldPerSecond: cold.perSecond, unsuccessful: unsuccessfulIn(cold, warm) }
+async function measureShop(
+  shop: RunningShop,
+  side: Side & { type: 'library' },
+  method: Method['application'],
+): Promise<Run> {
+  const load = { ...side, callers: method.callers }
+  await shop.keepPagesOpen(side.pagesPerCaller * method.callers)
+  await measureOrders(shop, load, method.warmUpSeconds)
+  return measureOrders(shop, load, method.seconds)
 }
 
 /** Returns the figures of many callers, with the latency of a lone one. */
@@ -82,17 +84,19 @@ async function measureWrites(method: Method['etcd'], measure: (phase: Phase) => 
   return { ...loaded, latencyMs: lone.latencyMs, unsuccessful: unsuccessfulIn(loaded, lone) }
 }
 
-/** Starts new nodes, measures them and removes them, so that no other side runs meanwhile. */
-function runOnce(side: Side, method: Method, signal: AbortSignal): Promise<Run> {
+/** Except for the library's shop, this starts new nodes and removes them, so that no other side runs meanwhile. */
+function runOnce(side: Side, method: Method, signal: AbortSignal, shop?: RunningShop): Promise<Run> {
   switch (side.type) {
-    case 'shop':
-      return withCluster(side.shop, (cluster) => benchShop(cluster, method.application))
-    case 'customers':
-      return withDeployedShop(side.shop, (page) => measureCustomers(page, side.operation, method.customers))
+    case 'library':
+      return measureShop(present(shop, 'the running shop'), side, method.application)
+    case 'customers': {
+      const prepare = (folder: string) => shopClusterFlags(side.shop, folder, { hasUsers: true })
+      return withDeployedShop({ prepare }, ({ page }) => measureCustomers(page, side.operation, method.customers))
+    }
     case 'append':
       return measureWrites(method.etcd, (phase) => {
         signal.throwIfAborted()
-        return withCluster(undefined, (cluster) => bench(cluster, phase))
+        return withCluster((cluster) => bench(cluster, phase))
       })
     case 'etcd':
       return measureWrites(method.etcd, async (phase) => {
@@ -105,14 +109,30 @@ function runOnce(side: Side, method: Method, signal: AbortSignal): Promise<Run> 
 }
 
 /** Prints each run. After an abort, it returns the runs so far. */
-export async function measureInTurns(sides: readonly Side[], method: Method, signal: AbortSignal): Promise<Result> {
+export function measureInTurns(sides: readonly Side[], method: Method, signal: AbortSignal): Promise<Result> {
+  const pagesPerCaller = sides.flatMap((side) => (side.type === 'library' ? [side.pagesPerCaller] : []))
+  if (pagesPerCaller.length === 0) return takeTurns(sides, method, signal)
+  const { callers, preheatSeconds } = method.application
+  return withLibraryShop({ customers: callers * Math.max(1, ...pagesPerCaller) }, async (shop) => {
+    console.log(`  warming up for ${preheatSeconds} s`)
+    await measureOrders(shop, { callers }, preheatSeconds)
+    return takeTurns(sides, method, signal, shop)
+  })
+}
+
+async function takeTurns(
+  sides: readonly Side[],
+  method: Method,
+  signal: AbortSignal,
+  shop?: RunningShop,
+): Promise<Result> {
   const rows = sides.map((side): [Side, Series] => [side, { label: side.label, runs: [], hasFailed: false }])
   for (let turn = 0; turn < method.turns; turn++) {
     // The order alternates, so that a machine whose speed drifts favours no side.
     for (const [side, series] of turn % 2 === 0 ? rows : rows.toReversed()) {
       if (series.hasFailed || signal.aborted) continue
       try {
-        const run = await runOnce(side, method, signal)
+        const run = await runOnce(side, method, signal, shop)
         series.runs.push(run)
         console.log(`  ${side.label}: ${run.perSecond.toFixed(1)} per second`)
       } catch (error) {
