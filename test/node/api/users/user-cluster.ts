@@ -35,21 +35,32 @@ export const publicKeyOf = (name: string): string => toHex(nodeEd25519.publicKey
 /** The call that grants a user all keys that begin with its name. */
 export const grantOwn = (name: string) => ['grant', publicKeyOf(name), `${name}:`, { prefix: true }]
 
+interface UserClusterOptions extends Partial<SignerConfig> {
+  isRemote?: true
+  code?: string
+  tolerance?: { a: number; b: number }
+  origin?: string
+}
+
 export type UserCluster = Awaited<ReturnType<typeof startUserCluster>>
 
 export async function startUserCluster(
   n: number,
-  { isRemote, code = APPLICATION, ...settings }: Partial<SignerConfig> & { isRemote?: true; code?: string } = {},
+  { isRemote, code = APPLICATION, tolerance, origin = ORIGIN, ...settings }: UserClusterOptions = {},
   rules?: number,
 ) {
   const machine = keyedName(`sha256:${createHash('sha256').update(code).digest('hex')}`, DEFAULT_BUDGETS, rules)
-  const files = await clusterFiles(n, 'users', isRemote && '127.0.0.1', 0, { machine, timeBoundMs: 60_000 })
+  const files = await clusterFiles(n, 'users', isRemote && '127.0.0.1', 0, {
+    machine,
+    timeBoundMs: 60_000,
+    ...(tolerance && { tolerance }),
+  })
   const { manifest } = files
   const addresses = files.addresses.map((address) => (isRemote ? address.replace('http:', 'https:') : address))
   const [access, machineFile] = [join(files.folder, 'access.json'), join(files.folder, 'application.mjs')]
   writeFileSync(machineFile, code)
   const tokens = {
-    page: await addToken(access, { name: 'page', role: 'user', origins: [ORIGIN] }),
+    page: await addToken(access, { name: 'page', role: 'user', origins: [origin] }),
     limited: await addToken(access, { name: 'limited', role: 'user', perSecond: 200 }),
   }
   const configs = files.configs.map((config, i) => ({
