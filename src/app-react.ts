@@ -1,0 +1,6 @@
+/** `musig-paxos/app/react`: hooks for a page in React (docs/react.md). */
+
+export type { SubmitStatus } from './lib/app-react/submitter.js'
+export { type Connection, useConnection } from './lib/app-react/use-connection.js'
+export { type LiveStatus, useList, useRow } from './lib/app-react/use-live.js'
+export { useSubmit } from './lib/app-react/use-submit.js'

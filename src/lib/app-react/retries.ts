@@ -1,0 +1,33 @@
+/** Tries again after a failure, so that a page recovers from an outage without a reload. */
+
+const PAUSE_MS = { first: 1_000, max: 30_000 }
+
+/** The pause is partly random, so that the pages of all customers do not return at the same moment. */
+export function pauseAfter(failures: number): Promise<void> {
+  const pauseMs = Math.min(PAUSE_MS.max, PAUSE_MS.first * 2 ** (failures - 1)) * (0.5 + Math.random() / 2)
+  return new Promise((resolve) => setTimeout(resolve, pauseMs))
+}
+
+/** Calls `start` until it succeeds, and calls the function that it returns when the signal aborts. Never rejects. */
+export async function keepOpen(
+  start: () => Promise<() => void>,
+  onError: (error: Error) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let failures = 1; !signal.aborted; failures++) {
+    try {
+      const stop = await start()
+      // The component may have gone during the start, when there was nothing to stop yet.
+      if (signal.aborted) stop()
+      else signal.addEventListener('abort', () => stop())
+      return
+    } catch (error) {
+      onError(toError(error))
+      await pauseAfter(failures)
+    }
+  }
+}
+
+export function toError(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown))
+}

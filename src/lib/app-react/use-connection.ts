@@ -1,0 +1,46 @@
+/** The hook that connects a page (react.md, *Connecting*). */
+import { useState } from 'react'
+import type { App } from '../app/define-app.js'
+import { type ConnectPageOptions, connectPage, type PageClient } from '../app-client/connect-page.js'
+import { ExternalState, useExternalState } from './external-state.js'
+import { deletePendingSubmits } from './pending-submits.js'
+import { keepOpen } from './retries.js'
+
+/** The result of `useConnection`. `error` says why the latest attempt to connect has failed. */
+export type Connection<A extends App> =
+  | { status: 'loading'; app?: undefined; error?: Error }
+  | { status: 'signed-out'; app?: undefined; error?: undefined }
+  | { status: 'signed-in'; app: PageClient<A>; error?: undefined }
+
+/**
+ * Calls `connectPage` until it gets an answer, and closes the client when the component unmounts or the
+ * device is signed out. Call it once, near the root of the page. Only the first options count.
+ *
+ * @example
+ * const { status, app } = useConnection<Shop>()
+ */
+export function useConnection<A extends App>(options: ConnectPageOptions = {}): Connection<A> {
+  // Unlike a memo, state survives a hot reload, and with it the client and all components below.
+  const [connection] = useState(() => connectionState<A>(options))
+  return useExternalState(connection)
+}
+
+function connectionState<A extends App>(options: ConnectPageOptions): ExternalState<Connection<A>> {
+  return new ExternalState<Connection<A>>({ status: 'loading' }, (publish, signal) => {
+    async function connect(): Promise<() => void> {
+      const app = await connectPage<A>({
+        ...options,
+        onSignedOut() {
+          publish({ status: 'signed-out' })
+          app?.close()
+          // Whoever has this device now must not find what the user has typed.
+          if (app) deletePendingSubmits(app.publicKey)
+          options.onSignedOut?.()
+        },
+      })
+      publish(app ? { status: 'signed-in', app } : { status: 'signed-out' })
+      return () => app?.close()
+    }
+    void keepOpen(connect, (error) => publish({ status: 'loading', error }), signal)
+  })
+}
