@@ -13,12 +13,12 @@ import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
 import { hasOpenssl } from '../replica/sinks/own-authority.js'
 import { skipped } from '../skip.js'
+import { bookingOn, CONFIRMED, enterPassword, itemOn, ONLY_LOOPBACK, signInAt } from './booking-browser.js'
 import { BookingProject } from './booking-project.js'
 import { BookingService, type Shop, secretKeyOf } from './booking-service.js'
 import { codeOf, failureOf } from './notes-kit.js'
 
-/** The provider's forms ask for a font from the internet. */
-const FLAGS = ['--ignore-certificate-errors', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost']
+const FLAGS = ['--ignore-certificate-errors', ONLY_LOOPBACK]
 const patient = { timeoutMs: 60_000 }
 const errors: string[] = []
 const signerUrls = new Set<string>()
@@ -31,15 +31,6 @@ const EXPORT_KEY = `new Promise((resolve) => {
   }
 }).then(({ privateKey }) => crypto.subtle.exportKey('pkcs8', privateKey)).then(String, String)`
 
-async function enterPassword(page: Page, name: string): Promise<void> {
-  await page.locator('[name=login]').fill(name)
-  await page.locator('[name=password]').fill('any')
-  await page.getByRole('button', { name: 'Sign-in' }).click()
-  const consent = page.getByRole('button', { name: 'Continue' })
-  await consent.or(page.getByRole('heading', { name: 'Library of things' })).waitFor()
-  if (await consent.isVisible()) await consent.click()
-}
-
 async function accountOn(page: Page): Promise<Account> {
   return (await page.locator('#account:not(:empty)').textContent()) as Account
 }
@@ -49,19 +40,15 @@ async function newDevice(browser: Browser, { origin }: Shop, name: string): Prom
   page.setDefaultTimeout(90_000)
   page.on('pageerror', (error) => errors.push(String(error)))
   page.on('websocket', (socket) => signerUrls.add(socket.url()))
-  await page.goto(origin)
-  await page.getByRole('link', { name: 'Sign in' }).click()
-  await enterPassword(page, name)
-  await accountOn(page)
+  await signInAt(page, origin, name)
   return page
 }
 
 async function book(page: Page, title: string, outcome: string): Promise<void> {
-  await page.locator('#items tr', { hasText: title }).getByRole('button').click()
+  await itemOn(page, title).getByRole('button').click()
   await page.getByText(outcome).waitFor()
 }
 
-const bookingOn = (page: Page, text: string) => page.locator('#bookings tr', { hasText: text })
 const signedOut = (page: Page) => page.getByText('to borrow a tool').waitFor()
 const userOf = (account: Account) => account.slice(0, account.indexOf('@'))
 
@@ -99,14 +86,14 @@ async function serveCustomers(browser: Browser, service: BookingService): Promis
   assert.match(await accountOn(bob), /@south$/)
   assert.match(await laptop.evaluate<string>(EXPORT_KEY), 'not extractable')
 
-  await book(phone, 'Hammer drill', 'Done.')
+  await book(phone, 'Hammer drill', CONFIRMED)
   await bookingOn(laptop, 'Hammer drill').waitFor()
   await book(bob, 'Hammer drill', 'Refused: the item is taken in that period.')
-  await book(bob, 'Folding ladder', 'Done.')
+  await book(bob, 'Folding ladder', CONFIRMED)
   await bookingOn(bob, 'Folding ladder').waitFor()
-  for (const page of [laptop, bob]) assert.is(await page.locator('#bookings tr').count(), 1)
+  for (const page of [laptop, bob]) assert.is(await bookingOn(page).count(), 1)
   await bob.getByLabel('Search').fill('Dri')
-  await bob.locator('#items tr', { hasText: 'Folding ladder' }).waitFor({ state: 'detached' })
+  await itemOn(bob, 'Folding ladder').waitFor({ state: 'detached' })
   const press = { id: 'press', shop: 'north', title: '<b>Drill</b> press', lateFee: 1 }
   await new AppClient(service.client()).submit('addItem', press, { ...patient, secretKey: secretKeyOf('north-staff') })
   await bob.getByText(press.title).waitFor()
@@ -121,8 +108,8 @@ async function serveCustomers(browser: Browser, service: BookingService): Promis
   await enterPassword(laptop, 'ann')
   await bookingOn(laptop, 'booked').waitFor()
   await signedOut(phone)
-  assert.is(await phone.locator('#bookings tr').count(), 0)
-  await book(laptop, 'Drill</b> press', 'Done.')
+  assert.is(await bookingOn(phone).count(), 0)
+  await book(laptop, 'Drill</b> press', CONFIRMED)
   await bookingOn(laptop, 'press').waitFor()
   assert.is(await bookingOn(laptop, 'booked').count(), 2)
   assert.is(await bookingOn(phone, 'press').count(), 0)
@@ -134,7 +121,7 @@ async function serveCustomers(browser: Browser, service: BookingService): Promis
   await laptop.getByRole('link', { name: 'Sign in' }).click()
   await enterPassword(laptop, 'ann')
   await signedOut(laptop)
-  await bookingOn(bob, 'booked').getByRole('button').click()
+  await bookingOn(bob, 'booked').getByRole('button', { name: 'Cancel' }).click()
   await bookingOn(bob, 'cancelled').waitFor()
   await bob.getByRole('button', { name: 'Sign out' }).click()
   await signedOut(bob)

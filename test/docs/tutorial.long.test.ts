@@ -9,6 +9,7 @@ import type { Browser, Page } from 'playwright-core'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../src/lib/base/errors.js'
+import { cardOn, ONLY_LOOPBACK, signInAt } from '../app/booking-browser.js'
 import { BookingProject } from '../app/booking-project.js'
 import { endProcess } from '../app/booking-service.js'
 import { freePorts } from '../free-ports.js'
@@ -19,13 +20,11 @@ import { until } from '../until.js'
 import { blocksOf, pageText, runShell } from './shell-examples.js'
 
 const PATIENCE_MS = 120_000
-/** The provider's forms ask for a font from the internet. */
-const FLAGS = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1']
 const MUSIG = 'musig() { node node_modules/musig-paxos/bin/run.js "$@"; }\n'
-const LISTING = /^(?:\/\/|<!--|--) (\S+?)(?:, above “(.*)”)?(?: -->)?\n/
+const LISTING = /^(?:\/\/|--) (\S+?)(?:, above “(.*)”)?\n/
 
 const tutorial = pageText('tutorial.md')
-const blocks = [...tutorial.matchAll(/^```(ts|html|sql|diff|sh)\n(.*?)^```$/gms)].map(([, language, code = '']) => ({
+const blocks = [...tutorial.matchAll(/^```(ts|tsx|sql|diff|sh)\n(.*?)^```$/gms)].map(([, language, code = '']) => ({
   language,
   code,
 }))
@@ -106,13 +105,7 @@ async function signIn(browser: Browser, origin: string, name: string): Promise<P
   await until(`${origin} responds`, async () => (await fetch(origin)).ok, PATIENCE_MS, 200)
   const page = await (await browser.newContext()).newPage()
   page.setDefaultTimeout(PATIENCE_MS)
-  await page.goto(origin)
-  await page.getByRole('link', { name: 'Sign in' }).click()
-  await page.locator('[name=login]').fill(name)
-  await page.locator('[name=password]').fill('any')
-  await page.getByRole('button', { name: 'Sign-in' }).click()
-  await page.getByRole('button', { name: 'Continue' }).click()
-  await page.locator('#account:not(:empty)').waitFor()
+  await signInAt(page, origin, name)
   return page
 }
 
@@ -133,17 +126,12 @@ async function extendPage(reader: Reader, browser: Browser, port: number): Promi
   const south = `http://localhost:${port + 1}`
   const [ann, bob] = await Promise.all([signIn(browser, north, 'ann'), signIn(browser, south, 'bob')])
   assert.match(reader.run(), /account:north:.*account:south:/s)
-  reader.edit(3)
-  const isBuilt = async () => (await (await fetch(`${north}/page.js`)).text()).includes('Send review')
-  await until('the page is built', isBuilt, PATIENCE_MS, 200)
-  await Promise.all([ann.reload(), bob.reload()])
+  reader.edit(2)
   await ann.getByLabel('Stars').fill('4')
   await ann.getByLabel('Comment').fill('Does the job')
   await ann.getByRole('button', { name: 'Send review' }).click()
-  const outcome = ann.locator('#status', { hasText: /^(Done|Refused|Error)/ })
-  assert.is(await outcome.textContent(), 'Done.')
-  await bob.locator('#reviews tr', { hasText: 'Does the job' }).waitFor()
-  assert.equal(await bob.locator('#reviews td').allTextContents(), ['drill', '★★★★', 'Does the job'])
+  await ann.getByText('Thank you.').waitFor()
+  assert.is(await cardOn(bob, 'Reviews').locator('li').textContent(), '★★★★ Does the job')
   await ann.getByRole('button', { name: 'Send review' }).click()
   await ann.getByText('Refused: you have already reviewed this item.').waitFor()
 }
@@ -186,7 +174,7 @@ else
       await addOperations(reader, port)
       await withChromium((context) => extendPage(reader, present(context.browser(), 'the browser'), port), {
         offline: false,
-        flags: FLAGS,
+        flags: [ONLY_LOOPBACK],
       })
       await reportAndImport(reader, database)
       await migrate(reader)

@@ -48,7 +48,7 @@ const NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/
 const SPEC = /^[\x21-\x7e]{1,200}$/
 /** Reserved names: npm does not install a dependency into a package of the same name. */
 const RESERVED_NAMES = ['musig-paxos', 'typescript', 'node_modules']
-const RESERVED_APP_NAMES = ['esbuild', 'hono', 'oidc-provider', 'openid-client', 'zod']
+const RESERVED_APP_NAMES = ['esbuild', 'hono', 'oidc-provider', 'openid-client', 'react', 'react-dom', 'vite', 'zod']
 /** The files that the template `app` takes from another one. */
 const BORROWED_BY_APP = { 'src/machine/sandbox.d.ts': 'ts/src/sandbox.d.ts' }
 

@@ -1,6 +1,11 @@
 /** Bundles the state machine, the page, and the programs for Node into dist/. */
+import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { build as buildPage } from 'vite'
+
+export const MACHINE = 'dist/machine.js'
 
 /** @type {Record<string, import('esbuild').BuildOptions>} */
 export const bundles = {
@@ -16,20 +21,25 @@ export const bundles = {
     // With this map, exceptions name the lines of the TypeScript files.
     sourcemap: 'inline',
     sourcesContent: false,
+    // The bundle names its source files. The real path of a linked package would make the digest
+    // depend on the project's folder, and operators could not compare their builds.
+    preserveSymlinks: true,
   },
-  page: { entryPoints: ['src/page/page.ts'], platform: 'browser', minify: true },
-  node: {
-    entryPoints: ['src/server/main.ts', 'src/tests/*.test.ts'],
-    platform: 'node',
-    packages: 'external',
-    sourcemap: 'inline',
-  },
+  server: { entryPoints: ['src/server/main.ts'], platform: 'node', packages: 'external', sourcemap: 'inline' },
+  tests: { entryPoints: ['src/tests/*.test.ts'], platform: 'node', packages: 'external', sourcemap: 'inline' },
 }
 
 /** @type {import('esbuild').BuildOptions} */
 export const shared = { bundle: true, format: 'esm', target: 'es2023', outdir: 'dist', entryNames: '[name]' }
 
-if (process.argv[1] === fileURLToPath(import.meta.url))
-  await Promise.all(Object.values(bundles).map((bundle) => build({ ...shared, ...bundle }))).catch(() =>
-    process.exit(1),
-  )
+/** Returns the name by which a cluster's manifest refers to the built state machine. */
+export function machineDigest() {
+  return `sha256:${createHash('sha256').update(readFileSync(MACHINE)).digest('hex')}`
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  // esbuild prints its errors itself.
+  for (const bundle of Object.values(bundles)) await build({ ...shared, ...bundle }).catch(() => process.exit(1))
+  await buildPage({ logLevel: 'warn' })
+  console.log(`${MACHINE} has the digest ${machineDigest()}`)
+}

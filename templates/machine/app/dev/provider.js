@@ -18,8 +18,11 @@ export async function startProvider(port, shops) {
       client_secret: secret,
       redirect_uris: [`${origin}/callback`],
     })),
+    claims: { openid: ['sub'], profile: ['name'] },
+    // This puts the name into the ID token, as most providers do.
+    conformIdTokenClaims: false,
     cookies: { keys: [secret] },
-    findAccount: (_context, accountId) => ({ accountId, claims: () => ({ sub: accountId }) }),
+    findAccount: (_context, accountId) => ({ accountId, claims: () => ({ sub: accountId, name: accountId }) }),
     ttl: { AccessToken: 600, Grant: 86_400, IdToken: 600, Interaction: 600, Session: 86_400 },
   })
   const server = provider.listen(port, '127.0.0.1')

@@ -19,6 +19,9 @@ export type Provider = Awaited<ReturnType<typeof connectProvider>>
 /** How long a customer has for a sign-in. */
 export const SIGN_IN_SECONDS = 600
 
+/** A customer's name must fit into the session's cookie. */
+const MAX_NAME_LENGTH = 100
+
 export function newChallenge(): Challenge {
   return { verifier: oidc.randomPKCECodeVerifier(), state: oidc.randomState() }
 }
@@ -50,7 +53,7 @@ export async function connectProvider({ url, clientId, clientSecret, callbackUrl
     async signInUrl({ verifier, state }: Challenge): Promise<URL> {
       return oidc.buildAuthorizationUrl(usual, {
         redirect_uri: callbackUrl,
-        scope: 'openid',
+        scope: 'openid profile',
         state,
         code_challenge: await oidc.calculatePKCECodeChallenge(verifier),
         code_challenge_method: 'S256',
@@ -68,7 +71,8 @@ export async function connectProvider({ url, clientId, clientSecret, callbackUrl
         // The visitor can remove `prompt` from the URL, so only the provider knows when they typed the
         // password. Its time has whole seconds.
         const typedAtMs = ignoresAuthTime ? Date.now() : 1000 * Number(claims.auth_time) + 999
-        return { issuer: claims.iss, id: claims.sub, signedInAtMs: Math.min(Date.now(), typedAtMs) }
+        const name = String(claims['name'] ?? claims['preferred_username'] ?? '').slice(0, MAX_NAME_LENGTH)
+        return { issuer: claims.iss, id: claims.sub, name, signedInAtMs: Math.min(Date.now(), typedAtMs) }
       } catch (error) {
         console.warn(`A sign-in has failed: ${describe(error)}`)
         return undefined
