@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from 'preact'
 import { useContext } from 'preact/hooks'
+import { recordedTimeOf } from '../base/timed-receipt.js'
 import { Badge, Card, Diagram, Facts, Preformatted, Table, type Tone } from '../design/components.js'
 import { ARRIVALS_CHECKED, arrivalsFacts, arrivalsTable } from '../inspect/arrivals/arrival-times-layout.js'
 import { drawArrivalLinesSvg } from '../inspect/arrivals/arrival-times-svg.js'
@@ -47,10 +48,16 @@ function firingStatusOf(data: TransactionData): { tone: Tone; word: string; mean
   return { tone: 'info', word: 'Fired', meaning: 'The node no longer knows whether the timer only set itself again.' }
 }
 
+/** Whether the library only returned the result of an earlier operation with the same id. */
+function isRepeat({ json, receipt }: TransactionData): boolean {
+  return receipt?.ok === true && recordedTimeOf(json, receipt) !== undefined && Object(receipt.result).isRepeat === true
+}
+
 /** Whether a transaction succeeded. */
 export function Status({ of }: { of: TransactionData }) {
   const firing = firingStatusOf(of)
   if (firing) return <Badge tone={firing.tone}>{firing.word}</Badge>
+  if (isRepeat(of)) return <Badge tone="faint">Repeat</Badge>
   const [tone, word] = STATUSES.get(displayStatusOf(of)) ?? ['info', 'Pending']
   return <Badge tone={tone}>{word}</Badge>
 }

@@ -57,6 +57,11 @@ test('the pages of a table have exactly its rows, whatever lies between them', a
   await fc.assert(property, { seed: freshSeed(), numRuns: 100 })
 })
 
+test('a read that ends at a row without further parts does not jump over that table’s index', async () => {
+  const { entries } = storeOf([...keysOf(99, (i) => `a:${i}`), 'member', 'member.byName:ann'])
+  assert.is((await entries({ part: 1, equals: 'member.byName' })).entries.length, 1)
+})
+
 test('finding and opening a table of 50,000 rows, and the table behind it, reads a few hundred entries', async () => {
   const { data, read } = storeOf([...keysOf(50_000, (i) => `in:public:item:${i}`), 'in:public:shop:north'])
   assert.equal(await data.tables(), { names: ['item', 'shop'], isComplete: true })
