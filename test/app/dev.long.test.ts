@@ -98,7 +98,7 @@ else
 test('npm run bench books and cancels without a failure', async () => {
   await endProcess(dev)
   const report = await project.run('npm run --silent bench -- --warm-up 0 --seconds 15')
-  console.log(report)
+  assert.match(report, 'executed')
   assert.not.match(report, 'first failure')
 })
 
