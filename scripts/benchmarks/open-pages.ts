@@ -2,12 +2,13 @@
  * Keeps 100 and then 1,000 pages of the library's shop open on four signers, at five orders a second,
  * and then kills and restarts one signer. For each phase, it prints how long after sending an order
  * the customer's list showed it, the queries of lists that used hints, and the memory of each signer.
- * With `--stock`, 15 % of the orders also change a list on every page.
+ * With `--stock`, 15 % of the orders also change a list on every page. With `--outage`, all signers are
+ * killed at the end, so that all pages must connect again together.
  *
  * It fails if a list is wrong, goes back or stays stale. It needs Linux, and a limit of 10,000 open
  * files. Build the project first.
  *
- *   node --import tsx scripts/benchmarks/open-pages.ts [--pages 1000] [--seconds 15] [--stock]
+ *   node --import tsx scripts/benchmarks/open-pages.ts [--pages 1000] [--seconds 15] [--stock] [--outage]
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -19,6 +20,7 @@ const { values: flags } = parseArgs({
   options: {
     pages: { type: 'string', default: '1000' },
     seconds: { type: 'string', default: '15' },
+    outage: { type: 'boolean', default: false },
     stock: { type: 'boolean', default: false },
   },
 })
@@ -57,6 +59,10 @@ await withLibraryShop({ customers: pages }, async (shop) => {
     deployment.restart(0, { signal: 'SIGKILL' }).then(pause),
   )
   await measure('Afterwards', pause)
+  if (flags.outage) {
+    await Promise.all(deployment.pids().map((_, index) => deployment.restart(index, { signal: 'SIGKILL' })))
+    await measure('After all signers have restarted', pause)
+  }
   // A page without changes would look right even if it had stopped following.
   const changedAt = performance.now()
   seen.orders = 0

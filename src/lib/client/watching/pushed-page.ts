@@ -21,6 +21,8 @@ const SILENT_MS = 2 * API_LIMITS.watchHeartbeatMs
  * and their queries would only add to the load when all lists replace a lost signer at once.
  */
 const OPENING_MS = 5_000
+/** A first page is awaited for this long. Starting again would waste the work of an overloaded signer. */
+const FIRST_PAGE_MS = 30_000
 /** An honest signer sends four messages a second, but a frozen tab receives many of them together. */
 const FLOOD = { messages: 200, periodMs: 5_000 }
 
@@ -101,7 +103,7 @@ export class PushedPage {
   }
 
   #silentAt({ history, heardAt }: Source): number {
-    return Math.max(heardAt, history.pages.length === 0 ? this.#couldWaitAt : 0) + SILENT_MS
+    return history.pages.length > 0 ? heardAt + SILENT_MS : Math.max(heardAt, this.#couldWaitAt) + FIRST_PAGE_MS
   }
 
   /** `sender` is the signer whose page has just arrived. */
@@ -121,7 +123,7 @@ export class PushedPage {
     for (const endpoint of this.#sources.size < wanted ? this.signers.usable(this.#isShort) : [])
       if (!this.#sources.has(endpoint) && this.#sources.size < wanted) this.#connect(endpoint)
     const waitedMs = this.#canWait ? 0 : now - Math.max(this.#waitingSince, this.#couldWaitAt)
-    if (this.#sources.size < this.#needed || waitedMs >= HOPELESS_MS) {
+    if (this.#sources.size < this.#needed || waitedMs >= (this.#isShort ? FIRST_PAGE_MS : HOPELESS_MS)) {
       this.close()
       return this.events.ended()
     }
