@@ -37,6 +37,22 @@ export type Side = { label: string } & (
   | { type: 'etcd' }
 )
 
+/** The figures of one row in one turn. */
+export interface Run {
+  perSecond: number
+  /** The median latency. */
+  latencyMs: number
+  /** The processor time per transaction, summed over the nodes. */
+  nodesCpuMs?: number | undefined
+  clientCpuMs?: number
+  /** The resident memory per signer. */
+  memoryBytes?: number | undefined
+  /** The number of transactions that were refused or ended with an error. */
+  unsuccessful?: number
+  /** The median time from sending an order until the customer's list shows it. */
+  shownMs?: number | undefined
+}
+
 /** The name of a table's markers in the page, and its name for `--only`. */
 export type LoadName = 'application' | 'customers' | 'etcd'
 

@@ -1,8 +1,8 @@
 /** Formats the results as the tables of docs/performance.md. */
 import { quantile } from '../../../src/lib/simulator/quantile.js'
 import { sectionOf, withSection } from '../markdown.js'
-import type { LoadName } from './loads.js'
-import type { Result, Run, Series } from './turns.js'
+import type { LoadName, Run } from './loads.js'
+import type { Result, Series } from './turns.js'
 
 interface Column {
   head: string

@@ -7,23 +7,8 @@ import { withDeployedShop } from './deployed-shop.js'
 import { etcd } from './etcd.js'
 import { measureOrders } from './library-shop/measure-orders.js'
 import { type RunningShop, withLibraryShop } from './library-shop/running-shop.js'
-import { CLUSTER_FLAGS, type Method, type Side } from './loads.js'
+import { CLUSTER_FLAGS, type Method, type Run, type Side } from './loads.js'
 import { shopClusterFlags } from './shop-flags.js'
-
-export interface Run {
-  perSecond: number
-  /** The median latency. */
-  latencyMs: number
-  /** The processor time per transaction, summed over the nodes. */
-  nodesCpuMs?: number | undefined
-  clientCpuMs?: number
-  /** The resident memory per signer. */
-  memoryBytes?: number | undefined
-  /** The number of transactions that were refused or ended with an error. */
-  unsuccessful?: number
-  /** The median time from sending an order until the customer's list shows it. */
-  shownMs?: number | undefined
-}
 
 /** The runs of one side, by turn. A side takes no more turns after a failure. */
 export interface Series {

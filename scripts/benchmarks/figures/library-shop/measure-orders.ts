@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { quantile } from '../../../../src/lib/simulator/quantile.js'
-import type { Run } from '../turns.js'
+import type { Run } from '../loads.js'
 import type { Customer } from './customer.js'
 import type { RunningShop } from './running-shop.js'
 
