@@ -13,6 +13,11 @@ import { mayBeAboutKeys, type WatchUpdate } from './watch-connection.js'
 
 /** How long a page may stay unconfirmed until further signers are asked, hints are used, and pushing ends. */
 const [LATE_MS, STALLED_MS, HOPELESS_MS] = [700, 1_200, 10_000]
+/**
+ * After a list has replaced a late signer, it gives the others more time for a while. In a busy cluster,
+ * each signer is late now and then, and the new connections would make them later still.
+ */
+const GRACE = { extraMs: 1_000, periodMs: 60_000 }
 /** A new connection has this much longer for its first page. */
 const CONNECT_MS = 500
 const SILENT_MS = 2 * API_LIMITS.watchHeartbeatMs
@@ -51,6 +56,7 @@ export class PushedPage {
   #replaceAt: number | undefined
   /** When it last could wait. The time before that does not count as a stall. */
   #couldWaitAt = 0
+  #graceUntil = 0
   #timer: Timer | undefined
   #isClosed = false
 
@@ -80,8 +86,12 @@ export class PushedPage {
     return Array.from(this.#sources.values(), ({ history }) => history)
   }
 
+  get #graceMs(): number {
+    return performance.now() < this.#graceUntil ? GRACE.extraMs : 0
+  }
+
   get #waitingSince(): number {
-    return Math.min(...this.#histories.map(({ waitingSince }) => waitingSince))
+    return this.#graceMs + Math.min(...this.#histories.map(({ waitingSince }) => waitingSince))
   }
 
   get #byzantineBound(): number {
@@ -133,11 +143,12 @@ export class PushedPage {
 
   #confirmAll(now: number, sender: Endpoint | undefined): void {
     const hasServed = sender !== undefined && this.#sources.get(sender)?.servesSince !== undefined
-    const isLate = hasServed && this.#sources.size > this.#needed
+    const isLate = this.#confirmed !== undefined && this.#sources.size > this.#needed && this.#graceMs === 0
     for (let next = this.#findProgress(now); next; next = this.#findProgress(now)) {
       this.#confirm(next, now)
+      if (isLate) this.#graceUntil = now + GRACE.periodMs
       // If it stayed, it could make every list connect to a further signer for every change.
-      if (isLate) this.#leave(sender, 'replaced')
+      if (isLate && hasServed) this.#leave(sender, 'replaced')
     }
   }
 
@@ -155,7 +166,7 @@ export class PushedPage {
     if (this.#waitingSince === Number.POSITIVE_INFINITY) return undefined
     // A signer that trails would otherwise keep the list old: each old page that it confirms would
     // end the attempt to replace it, and the attempt to use hints.
-    const maxAgeMs = histories.some(({ pages }) => pages.length === 0) ? LATE_MS : STALLED_MS
+    const maxAgeMs = this.#graceMs + (histories.some(({ pages }) => pages.length === 0) ? LATE_MS : STALLED_MS)
     for (const agreement of findAgreements(histories, this.#needed)) {
       const replacedAt = Math.min(...Array.from(agreement.places, ([history, place]) => history.replacedAt(place)))
       const isPresent = replacedAt === Number.POSITIVE_INFINITY
@@ -168,7 +179,8 @@ export class PushedPage {
   #confirm({ entries, places }: Agreement, now: number): void {
     for (const [endpoint, source] of this.#sources) {
       const place = places.get(source.history)
-      if (place === undefined) this.#leave(endpoint, source.history.pages.length === 0 ? 'unheard' : 'replaced')
+      const isUnheard = source.history.pages.length === 0 && this.#graceMs === 0
+      if (place === undefined) this.#leave(endpoint, isUnheard ? 'unheard' : 'replaced')
       else {
         source.history.confirm(place)
         source.servesSince ??= now
