@@ -5,7 +5,7 @@
  */
 // time limit: 300 s
 import { spawnSync } from 'node:child_process'
-import { appendFileSync, cpSync, existsSync, readFileSync } from 'node:fs'
+import { appendFileSync, cpSync, existsSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
@@ -160,16 +160,22 @@ test('both entries load with the packages that are named as dependencies, and gi
 test('Node gets every entry from bundles, which share MusigError with the separate modules', async () => {
   const { exports } = JSON.parse(readFileSync(join(project.installed, 'package.json'), 'utf8'))
   const entries = Object.keys(exports).filter((entry) => !entry.endsWith('.json'))
-  const script = `
+  const script = (some: string[]) => `
     import { MusigError } from ${JSON.stringify(join(project.installed, 'dist/index.js'))}
-    for (const entry of ${JSON.stringify(entries)}) {
+    for (const entry of ${JSON.stringify(some)}) {
       const name = 'musig-paxos' + entry.slice(1)
       if (!import.meta.resolve(name).includes('/dist/node/')) console.log(name, 'is not bundled')
       const bundled = await import(name)
       if ((bundled.MusigError ?? MusigError) !== MusigError) console.log(name, 'has another MusigError')
     }`
-  const { stdout, stderr } = await project.node(['--input-type=module', '--eval', script])
-  assert.is(stdout + stderr, '')
+  async function load(some: string[]): Promise<void> {
+    const { stdout, stderr } = await project.node(['--input-type=module', '--eval', script(some)])
+    assert.is(stdout + stderr, '')
+  }
+  // React is an optional peer dependency, so only the hooks may need it.
+  await load(entries.filter((entry) => entry !== './app/react'))
+  symlinkSync(fileURLToPath(new URL('../../node_modules/react', import.meta.url)), join(project.installed, '../react'))
+  await load(['./app/react'])
 })
 
 test('the Node files of a new project have Node’s globals, and not those of the sandbox', async () => {
