@@ -21,9 +21,9 @@ import { decodeBatch, transactionCodec, transactionId } from '../../src/lib/core
 import { recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { Liars } from '../core/model/evidence-samples.js'
 import { FAKE } from '../core/small-cluster.js'
+import { conflict } from '../design/conflict.js'
 import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
-import { conflict } from '../seed/conflict.js'
 import { Mutator } from './mutator.js'
 
 const seed = String(freshSeed())

@@ -46,8 +46,8 @@ import { readConfigs } from '../../src/lib/node/signer/signer-config.js'
 import { HeadFile, readHead } from '../../src/lib/storage/head-file.js'
 import { Liars } from '../core/model/evidence-samples.js'
 import { FAKE } from '../core/small-cluster.js'
+import { conflict } from '../design/conflict.js'
 import { testCluster } from '../node/links/mesh.js'
-import { conflict } from '../seed/conflict.js'
 import { type Form, goodJson } from './mutator.js'
 
 /** One decoder. */

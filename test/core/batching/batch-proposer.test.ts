@@ -6,8 +6,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { isReconfiguration } from '../../../src/lib/core/model/dependency-keys.js'
+import { conflict } from '../../design/conflict.js'
 import { longTest } from '../../long-run.js'
-import { conflict } from '../../seed/conflict.js'
 import { change as approved, eviction } from '../membership/eviction.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 

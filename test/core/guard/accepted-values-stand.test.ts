@@ -1,5 +1,4 @@
 // runs in CI
-// not a unit test: it runs adversarial cases
 /**
  * One of five signers is Byzantine, which is more than f_a, so recovery need not repeat the value of
  * a certificate that it hides. The four honest signers must still decide every batch (GUARD-43).

@@ -1,4 +1,3 @@
-// not a unit test: it runs adversarial cases
 /** A fast certificate in which too few votes give the highest height (GUARD-40). */
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'

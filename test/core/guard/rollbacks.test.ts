@@ -1,4 +1,3 @@
-// not a unit test: it runs adversarial cases
 /**
  * Signer 0 executes a batch, and the others decide it again while signer 0 is down, cut off or
  * frozen. Signer 4 is Byzantine, so at most f_s of the five signers are faulty at any moment.

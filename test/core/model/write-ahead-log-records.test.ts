@@ -14,8 +14,8 @@ import {
   encodeRecord,
   recordCodec,
 } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import { conflict } from '../../design/conflict.js'
 import { freshSeed } from '../../fresh-seed.js'
-import { conflict } from '../../seed/conflict.js'
 import { isCode } from '../refusal.js'
 import type { SmallCluster } from '../small-cluster.js'
 import { hex } from './independent-decoder.js'

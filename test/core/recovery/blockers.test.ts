@@ -1,5 +1,4 @@
 // runs in CI
-// not a unit test: it runs adversarial cases with large messages
 /**
  * A signer uses and forwards a blocker only if it has verified the blocker's justification, and no
  * justification is too large, and no blockers are too many, to be shown.

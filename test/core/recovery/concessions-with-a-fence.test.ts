@@ -1,5 +1,4 @@
 // runs in CI
-// not a unit test: it runs adversarial cases
 /**
  * The fence F cannot be accepted before batch B is decided (EPOCH-43). Signer 0 refuses B because of
  * its outdated accept for C, and C because of its outdated accept for F (NACK-5).

@@ -1,5 +1,4 @@
 // runs in CI
-// not a unit test: it runs adversarial cases
 /**
  * A Byzantine root signer makes most signers accept three batches in a cycle, and the others the
  * opposite cycle. It then stays silent, so every ballot needs one of the others (NACK-5 to NACK-7).

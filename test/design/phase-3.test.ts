@@ -1,6 +1,6 @@
 /**
- * Tests, with real signers, the statements of the original design (the seed) on phase 3. A failed
- * phase 3 is retried, which supersedes the seed.
+ * Tests, with real signers, the statements of the original design on phase 3. A failed
+ * phase 3 is retried, which supersedes that design.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,5 +1,5 @@
 /**
- * Tests, with real signers, the statements of the original design (the seed) on phases 1a and 1b.
+ * Tests, with real signers, the statements of the original design on phases 1a and 1b.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,5 +1,5 @@
 /**
- * Tests, with real signers, the statements of the original design (the seed) on phase 2 and on the
+ * Tests, with real signers, the statements of the original design on phase 2 and on the
  * multi-signature.
  */
 import { test } from 'uvu'

@@ -1,5 +1,5 @@
 /**
- * Tests, with real signers, the statements of the original design (the seed) on ordering
+ * Tests, with real signers, the statements of the original design on ordering
  * transactions. “Votes are sorted” is superseded: pairs are compared one by one.
  */
 import { test } from 'uvu'

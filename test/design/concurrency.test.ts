@@ -1,5 +1,5 @@
 /**
- * Tests, with real signers, the statements of the original design (the seed) on state machines,
+ * Tests, with real signers, the statements of the original design on state machines,
  * dependencies, concurrency and nodes that go offline.
  */
 import { test } from 'uvu'
