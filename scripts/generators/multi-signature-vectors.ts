@@ -14,11 +14,11 @@ import type { Bls } from '../../src/lib/bls/backend.js'
 import {
   type MultiSignature,
   mergeMultiSignatures,
-  multiSignatureCodec,
   singleSignature,
   validateMultiSignatureForm,
 } from '../../src/lib/bls/multi-signature.js'
 import { noble } from '../../src/lib/bls/noble-backend.js'
+import { multiSignatureCodec } from '../../test/bls/multi-signature-codec.js'
 
 const N = 11
 

@@ -2,8 +2,10 @@
  * Generates the test vectors for less frequent messages between signers: the link handshake,
  * reconfigurations, and every kind of evidence. They are part of test/vectors/protocol.json.
  */
+
+import { encode as encodeCbor } from 'cborg'
 import { fromHex, type Id, toHex, utf8 } from '../../src/lib/base/bytes.js'
-import { encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import type { Plain } from '../../src/lib/base/cbor.js'
 import { toCbor, toJson } from '../../src/lib/base/codec.js'
 import { statementDigest } from '../../src/lib/base/hash.js'
 import { SetDigest } from '../../src/lib/base/set-digest.js'

@@ -3,11 +3,13 @@
  * Tests deterministic CBOR. Every encodable value round-trips. Every other byte string is rejected
  * with one typed error, in bounded time, and accepted bytes encode to the same bytes again.
  */
+
+import { encode as encodeCbor } from 'cborg'
 import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { concat, fromHex, toHex, utf8 } from '../../src/lib/base/bytes.js'
-import { decodeCbor, encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import { decodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { countSteps } from '../count-steps.js'
 import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'

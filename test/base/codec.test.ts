@@ -4,10 +4,12 @@
  * rejected with the field path, and a decoder accepts nothing that its encoder could not have
  * produced.
  */
+
+import { encode as encodeCbor } from 'cborg'
 import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import type { Plain } from '../../src/lib/base/cbor.js'
 import {
   bool,
   bytes,

@@ -18,7 +18,6 @@ import {
   findBadShares,
   type MultiSignature,
   mergeMultiSignatures,
-  multiSignatureCodec,
   type Share,
   signersOf,
   singleSignature,
@@ -30,6 +29,7 @@ import { blst } from '../../src/lib/crypto/blst-backend.js'
 import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
 import { flipped, messageOf, secretKeys } from './compliance.js'
+import { multiSignatureCodec } from './multi-signature-codec.js'
 
 const N = 13
 const BACKENDS = isLongRun ? [fake, blst, noble] : [fake, blst]

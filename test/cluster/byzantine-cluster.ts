@@ -17,7 +17,7 @@ import type { PeerStatusResponse } from '../../src/lib/contract/status.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { readCertificateFile, verifyCertificate } from '../../src/lib/inspect/verification/verify-certificate.js'
-import { verifyEvidenceFile } from '../../src/lib/inspect/verification/verify-evidence.js'
+import { judgeEvidence } from '../../src/lib/inspect/verification/verify-evidence.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { freePorts } from '../free-ports.js'
 import { until } from '../until.js'
@@ -217,7 +217,12 @@ export class LyingCluster extends LiveCluster {
     return this.honest.flatMap((index) => {
       const folder = join(this.files.resolve(record.signers[index]?.store ?? ''), 'evidence')
       return (existsSync(folder) ? readdirSync(folder) : []).map((name) => {
-        const verdict = verifyEvidenceFile(crypto, manifest, JSON.parse(readFileSync(join(folder, name), 'utf8')), name)
+        const { verdict } = judgeEvidence(
+          crypto,
+          [manifest],
+          JSON.parse(readFileSync(join(folder, name), 'utf8')),
+          name,
+        )
         assert.ok(verdict.valid, `${name} of signer ${index}: ${verdict.reason}`)
         assert.ok(
           verdict.signers.every((guilty) => this.liars.has(guilty)),

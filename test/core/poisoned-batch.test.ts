@@ -3,9 +3,11 @@
  * batch with a corrupt signature under the id of the valid batch. The corrupt copy must not keep
  * the valid batch out.
  */
+
+import { encode as encodeCbor } from 'cborg'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { decodeCbor, encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import { decodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import { type Batch, decodeBatch } from '../../src/lib/core/model/transaction.js'
 import { HOP_MS, SmallCluster } from './small-cluster.js'

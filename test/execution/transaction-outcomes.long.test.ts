@@ -9,13 +9,13 @@ import { toHex } from '../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import {
   entryOf,
-  fullHistoryEntries,
   type HistoryEntry,
   KEYLESS,
   receiptsIn,
 } from '../../src/lib/core/journal/execution-history-entries.js'
 import { BLOCK, type Outcome, Outcomes } from '../../src/lib/execution/transaction-outcomes.js'
 import { Indexes } from '../../src/lib/storage/indexes/indexes.js'
+import { fullHistoryEntries } from '../core/journal/full-history-entries.js'
 import { freshSeed } from '../fresh-seed.js'
 import { TinyDisk } from '../storage/indexes/tiny-disk.js'
 

@@ -6,8 +6,9 @@
 
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { encode as encodeCbor } from 'cborg'
 import { WebSocket } from 'ws'
-import { decodeCbor, encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import { decodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { LINK_HEADERS } from '../../src/lib/contract/capabilities.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'

@@ -6,11 +6,12 @@
  * security hole.
  */
 import { readFileSync } from 'node:fs'
+import { encode as encodeCbor } from 'cborg'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ProtocolVectors } from '../../scripts/generators/protocol-vectors.js'
 import { fromHex, toHex } from '../../src/lib/base/bytes.js'
-import { decodeCbor, encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import { decodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { CborReader } from '../../src/lib/base/cbor-reader.js'
 import { type Codec, fromCbor, toCbor } from '../../src/lib/base/codec.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'

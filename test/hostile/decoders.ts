@@ -23,7 +23,7 @@ import { decodeRecord, encodeRecord, recordCodec } from '../../src/lib/core/mode
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { deriveFromVotes } from '../../src/lib/inspect/order/votes-file.js'
 import { readCertificateFile, verifyCertificate } from '../../src/lib/inspect/verification/verify-certificate.js'
-import { verifyEvidenceFile } from '../../src/lib/inspect/verification/verify-evidence.js'
+import { judgeEvidence } from '../../src/lib/inspect/verification/verify-evidence.js'
 import { readClaim, readDocuments } from '../../src/lib/inspect/verification/verify-signature.js'
 import { readJson } from '../../src/lib/machines/deterministic-json.js'
 import { createPayload, Documents, deletePayload, putPayload } from '../../src/lib/machines/json-document-store.js'
@@ -368,7 +368,7 @@ async function documents(): Promise<Decoder[]> {
       liars
         .samples()
         .map(({ evidence }) => ({ schema: 1, evidence: toJson(evidenceCodec(liars.manifest.clusterId), evidence) })),
-      (plain) => verifyEvidenceFile(FAKE, liars.manifest, plain, 'file'),
+      (plain) => judgeEvidence(FAKE, [liars.manifest], plain, 'file').verdict,
     ),
     text('signature files', [claim, [claim, claim]], (input) =>
       readDocuments(input, 'file').documents.map((document) => readClaim(document, 'file')),

@@ -2,10 +2,11 @@
  * Both digests of a table equal their definitions, however the work on them is interleaved with
  * changes, and a change costs the hash tree only one path.
  */
+
+import { encode as encodeCbor } from 'cborg'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { concat, toHex, utf8 } from '../../src/lib/base/bytes.js'
-import { encodeCbor } from '../../src/lib/base/cbor.js'
 import { object, text, uint } from '../../src/lib/base/codec.js'
 import { sha256 } from '../../src/lib/base/hash.js'
 import { finishSteps } from '../../src/lib/base/interruptible-computation.js'

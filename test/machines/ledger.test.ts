@@ -1,7 +1,9 @@
 // runs in CI
+
+import { encode as encodeCbor } from 'cborg'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import type { Plain } from '../../src/lib/base/cbor.js'
 import type { SeededRandom } from '../../src/lib/base/prng.js'
 import { Ledger, MAX_OPENING, openPayload, transferPayload } from '../../src/lib/machines/ledger.js'
 import { builtInComplies, CLIENTS, reasonOf, transactionOf, transactionOfText } from './compliance.js'

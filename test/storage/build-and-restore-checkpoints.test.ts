@@ -18,7 +18,6 @@ import {
   decodeSummary,
   encodeEntry,
   entryOf,
-  fullHistoryEntries,
   MAX_HISTORY_ENTRY_BYTES,
 } from '../../src/lib/core/journal/execution-history-entries.js'
 import { encodeSnapshot, snapshotAfterStateSync } from '../../src/lib/core/journal/snapshot.js'
@@ -28,6 +27,7 @@ import { Append } from '../../src/lib/machines/append-log.js'
 import { captureMachineState, restoreCheckpoint } from '../../src/lib/replica/checkpoints/checkpoint.js'
 import { MixingMachine } from '../../src/lib/simulator/order-sensitive-state-machine.js'
 import { CheckpointFiles } from '../../src/lib/storage/checkpoint-files.js'
+import { fullHistoryEntries } from '../core/journal/full-history-entries.js'
 import { FAKE, SmallCluster } from '../core/small-cluster.js'
 import { loaded } from '../execution/loaded-machine.js'
 import { ListedOutlines } from './listed-summaries.js'

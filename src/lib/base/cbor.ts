@@ -3,7 +3,7 @@
  * encoding produces. So each value has one encoding, and a digest of the bytes is a digest of the
  * value.
  */
-import { decode as cborDecode, encode as cborEncode, type Token, Tokenizer, Type } from 'cborg'
+import { decode as cborDecode, type Token, Tokenizer, Type } from 'cborg'
 import { equalBytes, utf8 } from './bytes.js'
 import { compareKeys } from './cbor-writer.js'
 import { MusigError } from './errors.js'
@@ -28,15 +28,6 @@ const DECODE_OPTIONS = {
   allowInfinity: false,
   allowBigInt: false,
 } as const
-
-/**
- * Encodes a value with cborg. Codecs produce the same bytes without the library (`cbor-writer.ts`).
- */
-export function encodeCbor(value: Plain): Uint8Array {
-  // cborg sorts keys by length and then by bytes. For text keys that is the order of RFC 8949, and
-  // it takes half the time of cborg's mode for that.
-  return cborEncode(value)
-}
 
 /**
  * Decodes one CBOR item of at most `maxBytes`. Unless `shares` is set, byte strings in the result

@@ -15,14 +15,11 @@ import {
   unionOf,
 } from '../base/bitmap.js'
 import { compareBytes, toHex } from '../base/bytes.js'
-import { bytes, type Codec, list, object } from '../base/codec.js'
 import type { Bls, SignedBy } from './backend.js'
 import { SIGNATURE_BYTES } from './input-validation.js'
 
 /** The length of a signed message, which is always the SHA-256 digest of a statement. */
 const MESSAGE_BYTES = 32
-/** The maximum number of entries, and of signers, in an encoded multi-signature. */
-const MAX_ENTRIES = 4096
 
 /** One message and its signers. */
 export interface MultiSignatureEntry {
@@ -49,18 +46,6 @@ export interface Share {
   message: Uint8Array
   signature: Uint8Array
 }
-
-/**
- * The codec of multi-signatures. It checks shapes and lengths; `validateMultiSignatureForm` checks
- * the rules that depend on the number of signers.
- */
-export const multiSignatureCodec: Codec<MultiSignature> = object({
-  entries: list(
-    object({ message: bytes(MESSAGE_BYTES), signers: bytes({ min: 1, max: MAX_ENTRIES / 8 }) }),
-    MAX_ENTRIES,
-  ),
-  signature: bytes(SIGNATURE_BYTES),
-})
 
 /** Builds a multi-signature that holds the share of a single signer out of n. */
 export function singleSignature(n: number, signer: number, message: Uint8Array, signature: Uint8Array): MultiSignature {

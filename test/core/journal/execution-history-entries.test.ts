@@ -8,9 +8,9 @@ import {
   decodeEntry,
   encodeEntry,
   entryOf,
-  fullHistoryEntries,
   type HistoryEntry,
 } from '../../../src/lib/core/journal/execution-history-entries.js'
+import { fullHistoryEntries } from './full-history-entries.js'
 
 const outline = { id: 'ab'.repeat(32), initiator: 3, keys: ['a'] }
 const executed = [0, 1, 2, 3].map((index) => ({

@@ -3,10 +3,11 @@
  * Arrival views keep their sets when they are encoded relative to a reference, are decoded
  * correctly above a base, and stay within limits whatever Byzantine signers claim.
  */
+
+import { encode as encodeCbor } from 'cborg'
 import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { encodeCbor } from '../../../src/lib/base/cbor.js'
 import { fromCbor, toCbor } from '../../../src/lib/base/codec.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
 import {

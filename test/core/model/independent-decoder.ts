@@ -3,7 +3,9 @@
  * docs/protocol.md alone. It uses no code from the core. Its input is plain JSON with bytes as hex,
  * and a field's name determines whether the field holds bytes.
  */
-import { encodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
+
+import { encode as encodeCbor } from 'cborg'
+import type { Plain } from '../../../src/lib/base/cbor.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
 
 /**

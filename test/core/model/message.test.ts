@@ -3,11 +3,12 @@
  * bytes cost bounded work and cause one typed error.
  */
 import { readFileSync } from 'node:fs'
+import { encode as encodeCbor } from 'cborg'
 import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ProtocolVectors } from '../../../scripts/generators/protocol-vectors.js'
-import { decodeCbor, encodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
+import { decodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'

@@ -1,9 +1,11 @@
 /** Transactions and batches: keys, ids, signatures, and every limit. */
+
+import { encode as encodeCbor } from 'cborg'
 import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { compareText, utf8 } from '../../../src/lib/base/bytes.js'
-import { encodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
+import type { Plain } from '../../../src/lib/base/cbor.js'
 import { fromCbor, fromJson, toCbor, toJson } from '../../../src/lib/base/codec.js'
 import { keysConflict, normalizeKeys } from '../../../src/lib/core/model/dependency-keys.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'

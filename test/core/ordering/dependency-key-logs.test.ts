@@ -2,10 +2,11 @@
  * Key logs have the heights, hash chains and orderDigest of the specification. Two digests are
  * equal exactly when all logs are equal.
  */
+
+import { encode as encodeCbor } from 'cborg'
 import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { encodeCbor } from '../../../src/lib/base/cbor.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
 import { finishSteps } from '../../../src/lib/base/interruptible-computation.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'

@@ -5,7 +5,7 @@ import { MusigError } from '../../../src/lib/base/errors.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { manifestToJson } from '../../../src/lib/core/model/manifest.js'
 import type { CertifiedBatch } from '../../../src/lib/core/model/order-file.js'
-import { verifyEvidenceFile } from '../../../src/lib/inspect/verification/verify-evidence.js'
+import { judgeEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
 import { loadManifest, verifyOrder } from '../../../src/pure.js'
 import { FAKE } from '../../core/small-cluster.js'
 import { assertTamperProof, provedBy, SignedOrder, START_US, seed, verify } from '../order-file-fixture.js'
@@ -107,7 +107,7 @@ test('two reports with one number in a file are evidence that verifies on its ow
     evidence.map(({ signer, epoch }) => [signer, epoch]),
     [[3, 0]],
   )
-  const { valid, kind, signers } = verifyEvidenceFile(FAKE, order.genesis, evidence[0]?.document, 'document')
+  const { valid, kind, signers } = judgeEvidence(FAKE, [order.genesis], evidence[0]?.document, 'document').verdict
   assert.equal([valid, kind, signers], [true, 'double-report', [3]])
 })
 

@@ -4,10 +4,10 @@
  * while it computes them.
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { encode as encodeCbor } from 'cborg'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { compareText, toHex, utf8 } from '../../../src/lib/base/bytes.js'
-import { encodeCbor } from '../../../src/lib/base/cbor.js'
 import { sha256Id, statementId } from '../../../src/lib/base/hash.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'

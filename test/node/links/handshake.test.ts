@@ -2,10 +2,12 @@
  * The handshake, without sockets: which callers are admitted, and that a signature is valid for
  * only one handshake.
  */
+
+import { encode as encodeCbor } from 'cborg'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { decodeCbor, encodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
+import { decodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'

@@ -11,7 +11,7 @@ import { areInCanonicalOrder } from '../../../src/lib/core/model/evidence.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import type { VoteSet } from '../../../src/lib/core/model/vote-set.js'
 import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
-import { verifyEvidenceFile } from '../../../src/lib/inspect/verification/verify-evidence.js'
+import { judgeEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
 import { EvidenceStore } from '../../../src/lib/node/signer/evidence-store.js'
 import { ID, Liars, view } from '../../core/model/evidence-samples.js'
 
@@ -30,9 +30,9 @@ test('each proof is one private file that verifies, is not written again after a
       assert.is(readdirSync(join(folder, 'evidence')).length, liars.samples().length)
       for (const { file, kind, signers } of evidence.held) {
         assert.is(statSync(join(folder, file)).mode & 0o777, 0o600)
-        const verdict = verifyEvidenceFile(
+        const { verdict } = judgeEvidence(
           liars.crypto,
-          liars.manifest,
+          [liars.manifest],
           JSON.parse(readFileSync(join(folder, file), 'utf8')),
           file,
         )

@@ -13,7 +13,7 @@ import type { SignerStatusResponse } from '../../../src/lib/contract/status.js'
 import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
 import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
-import { verifyEvidenceFile } from '../../../src/lib/inspect/verification/verify-evidence.js'
+import { judgeEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
 import { createTransport } from '../../../src/lib/node/links/transport.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
@@ -55,7 +55,7 @@ test('two arrival views of one batch from a Byzantine signer produce evidence in
     )
     await signer.stop()
     const file = join(files.configs[WITNESS]?.store ?? '', held.file)
-    const verdict = verifyEvidenceFile(crypto, manifest, JSON.parse(readFileSync(file, 'utf8')), file)
+    const { verdict } = judgeEvidence(crypto, [manifest], JSON.parse(readFileSync(file, 'utf8')), file)
     assert.equal([verdict.valid, verdict.signers], [true, [LIAR]])
     // The store still opens with the evidence folder inside it.
     const again = await startSigner(files, WITNESS)

@@ -10,7 +10,7 @@ import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { renewedManifest } from '../../../src/lib/core/model/reconfiguration.js'
 import { chainBetween } from '../../../src/lib/core/model/reconfiguration-chain.js'
-import { manifestsForEvidence, verifyEvidenceFile } from '../../../src/lib/inspect/verification/verify-evidence.js'
+import { judgeEvidence, manifestsForEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
 import { FaultTracker } from '../../../src/lib/node/signer/fault-tracker.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
 import { EpochsFixture } from '../../core/model/epochs-fixture.js'
@@ -41,7 +41,7 @@ test('a proof names its epoch, whose manifest a restarted signer and a command d
     const [held] = restarted.evidence.held
     assert.equal(held?.signers, sample.guilty)
     const json = JSON.parse(readFileSync(join(store, held?.file ?? ''), 'utf8'))
-    const isValidUnder = (one: Manifest) => verifyEvidenceFile(FAKE, one, json, 'proof').valid
+    const isValidUnder = (one: Manifest) => judgeEvidence(FAKE, [one], json, 'proof').verdict.valid
     assert.equal([genesis, ...manifestsForEvidence([genesis], json)].map(isValidUnder), [true, true])
   } finally {
     rmSync(store, { recursive: true, force: true })
@@ -73,7 +73,7 @@ test('the proofs against an evicted signer leave room for the signer that inheri
     const { held } = tracker.evidence
     assert.is(held.length, LIMITS.proofsOfAKind + 1)
     const json = JSON.parse(readFileSync(join(store, held.at(-1)?.file ?? ''), 'utf8'))
-    assert.equal([json.epoch, verifyEvidenceFile(FAKE, genesis, json, 'proof').valid], [1, true])
+    assert.equal([json.epoch, judgeEvidence(FAKE, [genesis], json, 'proof').verdict.valid], [1, true])
   } finally {
     rmSync(store, { recursive: true, force: true })
   }

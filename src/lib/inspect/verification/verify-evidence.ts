@@ -112,11 +112,6 @@ export function dependsOnSignerSet({ evidence, manifest }: Pick<JudgedEvidence, 
   return evidence.type === 'false-order' && !isInvalidInAnySignerSet(manifest, evidence.batch, evidence.order)
 }
 
-/** Returns the verdict of `judgeEvidence` under one manifest. */
-export function verifyEvidenceFile(crypto: Crypto, manifest: Manifest, json: unknown, what: string): EvidenceVerdict {
-  return judgeEvidence(crypto, [manifest], json, what).verdict
-}
-
 /** Returns the manifest to which a chain leads, or the reason why the chain is invalid. */
 export function manifestAtEnd(crypto: Crypto, genesis: Manifest, chain: unknown, epoch: number): Manifest | string {
   try {
