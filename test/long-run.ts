@@ -9,7 +9,7 @@ export const isLongRun = process.argv.some((argument) => /^--long$|\.long\.test\
 
 /** Returns the `longTest` of a named suite. */
 export function longTestOf(suite: Test): (title: string, handler: Callback) => void {
-  return isLongRun ? suite : () => {}
+  return isLongRun ? (title, handler) => suite(title, Object.assign(handler, { isSlowCase: true })) : () => {}
 }
 
 /** Declares a test that runs only in the long tests. Later tests must not depend on it. */

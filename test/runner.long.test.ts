@@ -89,15 +89,15 @@ test('--ci runs the files and the slow cases that are marked for CI, and npm tes
   const { text, last } = run('--ci')
   assert.match(text, 'marked.long.test.ts  1 passed')
   assert.match(text, 'marked.test.ts  1 passed')
-  assert.match(text, 'with-cases.test.ts --long  2 passed')
-  assert.is(last, '4 passed, 0 failed')
+  assert.match(text, 'with-cases.test.ts --long  1 passed')
+  assert.is(last, '3 passed, 0 failed')
   assert.not.match(all.text, 'marked')
   assert.match(all.text, 'with-cases.test.ts  1 passed')
 })
 
 test('a file that is named runs whatever its tier, and with --long again with its slow cases', () => {
   assert.is(run('marked.test', 'with-cases').last, '2 passed, 0 failed')
-  assert.is(run('with-cases', '--long').last, '3 passed, 0 failed')
+  assert.is(run('with-cases', '--long').last, '2 passed, 0 failed')
 })
 
 test('files that share a process get their own verdicts, also after one of them has ended it', () => {

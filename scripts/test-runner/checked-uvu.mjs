@@ -12,6 +12,9 @@ import * as uvu from 'uvu'
 /** @type {SuiteNotes[]} */
 export const notes = []
 
+/** `longTest` in test/long-run.ts marks the slow cases. */
+const skipsShortCases = process.argv.includes('--only-slow-cases')
+
 /** @typedef {(context: Record<string, unknown>) => void | Promise<void>} Handler */
 
 /**
@@ -24,6 +27,7 @@ function watched(name, inner) {
   const note = { name, declared: 0, waiting: 0, only: false, hookErrors: [], times: [] }
   notes.push(note)
   const declare = (/** @type {string} */ title, /** @type {Handler} */ handler) => {
+    if (skipsShortCases && !('isSlowCase' in handler)) return
     note.declared++
     note.waiting++
     inner(title, async (context) => {
