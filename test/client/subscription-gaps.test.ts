@@ -74,6 +74,39 @@ test('an archive node delivers everything, and a gap is reported unless the call
   }
 })
 
+/** The liar alone has the saved cursor, and replaces the history in every later one. */
+function replaceHistories(history: string | undefined): void {
+  pruneAtOthers()
+  // With proofs, the client would build the cursors by itself.
+  cluster.liar.lies.subscribe = (url) => new URL(url.href.replace('&prove', ''))
+  cluster.liar.lies.stream = (text) => {
+    const message = JSON.parse(text)
+    const isLater = message.reached && message.reached !== readCursor(after).reached
+    return [isLater ? JSON.stringify({ ...message, history }) : text]
+  }
+}
+
+test('a server cannot take the history out of a cursor that the witnesses have pruned', async () => {
+  replaceHistories(undefined)
+  const cursors: string[] = []
+  await cluster
+    .connect()
+    .client.subscribe(({ cursor = '' }) => cursors.push(cursor), { after, missed() {}, warning() {} })
+  await until('both versions have arrived', () => cursors.length >= 2)
+  for (const cursor of cursors) assert.ok(readCursor(cursor).history, cursor)
+})
+
+test('if the signers reject a cursor that had no witnesses, the gap names pruning as the cause', async () => {
+  replaceHistories('f'.repeat(32))
+  const { received, gaps, hasRestarted } = await subscribeImpatiently()
+  await until('the false cursor is adopted', () => received.some(({ cursor }) => cursor?.includes('f'.repeat(32))))
+  cluster.liar.lies.subscribe = () => 410
+  cluster.liar.lies.stream = () => ['a message that ends the connection']
+  await cluster.put('noise', 0)
+  await until('the subscription has restarted', hasRestarted)
+  assert.match(gaps.join(), 'the cursor may be false')
+})
+
 test('a skipped part is reported although the filter hides it, and again when the others take over', async () => {
   await cluster.put('noise', 1)
   pruneAtOthers()

@@ -3,6 +3,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Write } from './simulation/client.js'
 import { scenario } from './simulation/scenario.js'
+import type { Folder } from './simulation/virtual-files.js'
 
 test('all signers are killed at once under load, and each keeps every acknowledged transaction', () =>
   scenario({ n: 4, lateShare: 0.2 }, async (s) => {
@@ -79,5 +80,16 @@ test('a failed expectation describes every node', async () => {
   assert.match(String(message), /within 1 s: the impossible\n {2}signer 0: running in epoch 0.*\n {2}signer 1: down/)
   assert.match(String(message), /signer 1: ENDS/)
 })
+
+test('a start syncs the name of a base that a crashed process has renamed, before the database refers to it', () =>
+  scenario({ retentionSeconds: 2 }, async (s) => {
+    await Promise.all([s.crashAt(4, 'renamed store/base.new'), s.commitUntilPruned(0)])
+    const isDurable = () => s.host(4).store.synced.has('base')
+    assert.equal([s.files(4).includes('base'), isDurable()], [true, false])
+    const database = () => JSON.stringify([...(s.host(4).store.entries.get('records') as Folder).rows])
+    const before = database()
+    await Promise.all([s.crashAt(4, () => database() !== before), s.start(4)])
+    assert.ok(isDurable())
+  }))
 
 test.run()

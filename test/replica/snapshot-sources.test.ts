@@ -308,4 +308,20 @@ for (const [request, response] of REQUESTS)
       await s.expect('a response arrives', () => heard.includes(response), 400_000)
     }))
 
+test('after a snapshot, which may have been outdated, a signer asks another source first', () =>
+  scenario({ ...SETTINGS, n: 4 }, async (s) => {
+    const syncOnce = async (): Promise<number> => {
+      let source: number | undefined
+      tamper(s, (from, to, message) => {
+        if (to === 3 && message.type === 'changes') source ??= from
+        return message
+      })
+      await leaveBehind(s, 3)
+      s.reconnect()
+      await s.expectCaughtUp()
+      return present(source, 'the first source')
+    }
+    assert.is.not(await syncOnce(), await syncOnce())
+  }))
+
 test.run()

@@ -136,4 +136,26 @@ longTest('a reader gets each batch summary once, even if the first ones are repl
   for (const one of [keeper, life]) await one.end(true)
 })
 
+test('snapshots can be read during a collection, which ends although a committed batch waits for another', async () => {
+  const { cluster, records } = renewedCluster(new SeededRandom(1))
+  const start = cluster.signers[0]?.journal.epochStartPosition
+  let [isCollecting, mayEnd] = [false, false]
+  const areTaken = (executed: number) => {
+    isCollecting ||= executed === start
+    return executed !== start || mayEnd
+  }
+  const life = await live(cluster, join(mkdtempSync(join(home, 'waiting-')), 'store'), { every: 3, areTaken })
+  await life.take(records)
+  await until('the collection has begun', () => life.take([]).then(() => isCollecting))
+  assert.ok(outlinesIn(life.checkpoints.followSummaries()).length > 0)
+  const taken = records.length
+  const [first, second] = [cluster.propose(1, ['new']).id, cluster.propose(1, ['new']).id]
+  assert.ok(cluster.settle(first, second))
+  await life.take(records.slice(taken).filter((one) => one.type !== 'certificate' || one.certificate.batchId !== first))
+  assert.equal([...life.signer.journal.waiting.keys()], [second])
+  mayEnd = true
+  await settle(life)
+  await life.end(true)
+})
+
 test.run()

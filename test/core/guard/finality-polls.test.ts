@@ -91,4 +91,21 @@ test('a signer that still lacks pruned batches late in the poll stands in for on
   )
 })
 
+test('a report begins a poll while the recovery timer has backed off', () => {
+  const reportLate = (cluster: SmallCluster): void => {
+    const { clusterId, timing } = cluster.manifest
+    const executed = cluster.executed[1]?.[1]
+    assert.ok(executed)
+    for (let attempt = 0; attempt < 4; attempt++) {
+      cluster.forget()
+      assert.ok(cluster.runUntil(() => cluster.sentOf('timeout').some(({ from }) => from === 0), 600_000))
+    }
+    // The poll of the last timeout ends without reports.
+    cluster.run(2 * timing.recoveryTimeoutMs)
+    const items = [{ batchId: executed.batch.id, valueDigest: valueDigest(clusterId, executed.value) }]
+    for (const from of [1, 2]) cluster.inject(from, 0, { type: 'finals', items })
+  }
+  assert.ok(isFinalWith([4], [], reportLate))
+})
+
 test.run()

@@ -159,4 +159,15 @@ test('an order that omits a pruned batch is rejected', () => {
   }
 })
 
+test('a batch that returns from the archive pushes none into it whose records are about to be deleted', () => {
+  const cluster = new SmallCluster({ n: 4 })
+  for (const key of ['a', 'b']) assert.ok(cluster.settle(cluster.propose(0, [key]).id))
+  const [archived, recent] = cluster.orderAt(0)
+  const journal = cluster.signers[0]?.journal
+  assert.ok(journal && archived && recent)
+  assert.equal([...journal.batches.inMemory.keys()], [recent])
+  journal.prepareRecordDeletion(journal.recordCount, [archived])
+  assert.ok(journal.batches.inMemory.has(recent))
+})
+
 test.run()

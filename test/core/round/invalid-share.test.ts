@@ -7,10 +7,13 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../../src/lib/base/bitmap.js'
 import { utf8 } from '../../../src/lib/base/bytes.js'
+import { present } from '../../../src/lib/base/errors.js'
 import type { Tree } from '../../../src/lib/core/model/aggregation-tree.js'
 import { rankOf } from '../../../src/lib/core/model/certificate.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
+import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { makeBatch } from '../../../src/lib/core/model/transaction.js'
+import { Attack } from '../attack.js'
 import { FAKE, HOP_MS, type Sent, SmallCluster } from '../small-cluster.js'
 
 const N = 7
@@ -135,6 +138,36 @@ test('the root signer asks the missing signers directly if it does not get the p
   let asks = 0
   const isLost = ({ message }: Sent) => message.type === 'ask' && asks++ === 0
   assert.ok(decidesInBallot0({ place: 2, rewrite, isLost }))
+})
+
+test('a second ORDER of a root signer gets no share under the digest of the first, which would look forged', () => {
+  const story = new Attack({ n: 4, liars: [3] })
+  const batch = story.batch(3)
+  story.arrive(batch, story.honest)
+  const order = story.orderOfVotes(batch, story.votes(batch, [0, 1, 2, 3]))
+  story.order(story.forged(batch, { ...order.value, tallies: null }, order.proof), [1])
+  story.order(order, [1])
+  assert.is(story.cluster.recordsOf(1, 'accept').length, 1)
+  assert.equal(
+    story.cluster.sentOf('accept').flatMap(({ message }) => message.accepts ?? []),
+    [],
+  )
+})
+
+test('a root signer waits only a limited time for the history that a vote claims', () => {
+  const cluster = new SmallCluster({ n: N, fanout: N - 1, rules: { shortWaits: false } })
+  cluster.delay = ({ from, message }) => {
+    if (from !== 1 || message.type !== 'vote') return HOP_MS
+    const view = { heights: new Map([['k', 5]]), pending: [] }
+    const signature = FAKE.bls.sign(
+      present(cluster.keys[1], 'keys').bls,
+      voteDigest(cluster.manifest, message.batchId, view),
+    )
+    message.votes = { entries: [{ view, signers: bitmapOf(N, [1]) }], signature }
+    return 0
+  }
+  assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
+  assert.is(cluster.executed[0]?.[0]?.certificate.type, 'fast')
 })
 
 test.run()

@@ -236,4 +236,18 @@ test('a batch that the rollback keeps is not forgotten, which would hold it in m
   )
 })
 
+test('a signer also recovers its vote on an executed batch that another signer has yet to finish', () => {
+  const cluster = new SmallCluster({ n: 5, deltaMs: 50, fanout: 4 })
+  cluster.delay = ({ to, message }) =>
+    to === 3 && ['certificate', 'have', 'page'].includes(message.type) ? undefined : HOP_MS
+  const { id } = cluster.propose(4, ['a'])
+  assert.ok(cluster.runUntil(() => cluster.orderAt(0).includes(id)))
+  const votes = cluster.recordsOf(4, 'vote')
+  cluster.crash(4)
+  lose(cluster, [4])
+  cluster.restart(4)
+  assert.ok(cluster.runUntil(() => returned(cluster, 4)))
+  assert.equal([cluster.orderAt(4), cluster.recordsOf(4, 'vote')], [[id], votes])
+})
+
 test.run()

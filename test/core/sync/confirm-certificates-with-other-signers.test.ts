@@ -159,4 +159,17 @@ test('a certificate is verified although invented ids have displaced the query f
   assert.ok(cluster.runUntil(() => victim.journal.isDecided(id)))
 })
 
+test('a signer asks again for lost attestations when it fetches the batches again', () => {
+  const cluster = away()
+  cluster.delay = ({ message }) => (['certified', 'have'].includes(message.type) ? undefined : HOP_MS)
+  cluster.restart(AWAY)
+  assert.ok(cluster.runUntil(() => cluster.sentOf('certified').length > 0))
+  const ids = cluster.sentOf('certified-request')[0]?.message.ids
+  assert.ok(ids)
+  cluster.forget()
+  cluster.signers[AWAY]?.components.attestations.requestAttestations(ids)
+  cluster.run(cluster.manifest.timing.hopTimeoutMs)
+  assert.equal(cluster.sentOf('certified-request')[0]?.message.ids, ids)
+})
+
 test.run()
