@@ -1,5 +1,5 @@
 // runs in CI
-/** Runs with a focus, which only random seeds have. Each seed fails with a bug of `bugs.ts`. */
+/** One run of each focus, which the low seeds of the other short sweeps never draw. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { FIRST_FOCUSED_SEED, withFocus } from '../../scripts/fault-tests/general/focus.js'
@@ -13,7 +13,7 @@ const RUNS = [
   ['general', 15, 'recovery'],
   ['general', 22, 'a lost store'],
   ['general', 59, 'rollbacks'],
-  ['replicas', 2, 'operators and joining peers'],
+  ['replicas', 1, 'operators and joining peers'],
 ] as const
 
 for (const [name, offset, focus] of RUNS)

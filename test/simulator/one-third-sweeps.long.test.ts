@@ -1,9 +1,9 @@
 // runs in CI
 // time limit: 400 s
-/** Short sweeps with the tolerance 1/3. Add each seed that finds a bug to them. */
+/** Short sweeps with the tolerance 1/3. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { drawsOneThird, FIRST_FRESH_SEED } from '../../scripts/fault-tests/one-third.js'
+import { drawsOneThird } from '../../scripts/fault-tests/one-third.js'
 import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
 import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { present } from '../../src/lib/base/errors.js'
@@ -20,10 +20,9 @@ for (const [name, seeds] of Object.entries(SEEDS))
     assert.is(traits['the tolerance 1/3'], verdicts.ok)
   })
 
-test('some fresh seeds draw the tolerance 1/3, and no lower seed does', () => {
-  const countFrom = (first: number) => Array.from({ length: 300 }, (_, i) => first + i).filter(drawsOneThird).length
-  assert.is(countFrom(FIRST_FRESH_SEED - 300), 0)
-  assert.ok(Math.abs(countFrom(FIRST_FRESH_SEED) - 100) < 30)
+test('about a third of the seeds draw the tolerance 1/3', () => {
+  const drawn = Array.from({ length: 300 }, (_, seed) => seed).filter(drawsOneThird)
+  assert.ok(Math.abs(drawn.length - 100) < 30)
 })
 
 test.run()

@@ -1,5 +1,5 @@
 // runs in CI
-/** Runs of the sweep `prepared` that fail with the bugs of release 0.5.0 in `bugs.ts`. */
+/** Runs of the sweep `prepared` that each fail with a bug of release 0.5.0 in `bugs.ts`. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'

@@ -1,7 +1,6 @@
 /**
  * Swarm testing: seeds with all faults and Byzantine signers, in full asynchrony and with the
- * synchrony guard. `MUSIG_TEST_SEED` repeats a run. Add each failure to
- * `regressions.long.test.ts` with the printed command.
+ * synchrony guard. `MUSIG_TEST_SEED` repeats a run.
  */
 import * as assert from 'uvu/assert'
 import { type Bounds, boundsOf } from '../../src/lib/core/model/manifest.js'

@@ -4,7 +4,7 @@
  * Commits are delayed, so that batches overlap, and some fresh reads list no keys. In a fifth of
  * the runs, a Byzantine signer hides batches from readers, signs closing reports badly and offers
  * snapshots without values. In a third, it mutates its messages. `withMoves` and `withMutations`
- * add these to a seed's variation, so that a regression seed can run without them.
+ * add these to a seed's variation, so that a scenario can run without them.
  *
  * Half of the runs with a mutating attacker or none begin with approvals that are never executed,
  * and half of those with an eviction that is undone. The attacker then shows such lists of

@@ -173,11 +173,8 @@ export function withSmallShares(variation: Variation): Variation {
   return { ...variation, overrides: [...variation.overrides, [THRESHOLDS, shares]] }
 }
 
-/** Lower seeds rarely lose a store, so that their runs stay the same. */
-const FIRST_SEED_WITH_LOST_STORE = 3_000_000_000
-
 export function drawsLostStore(seed: number): boolean {
-  return seed >= FIRST_SEED_WITH_LOST_STORE && new Dice(`lost store/${seed}`).chance(1 / 3)
+  return new Dice(`lost store/${seed}`).chance(1 / 3)
 }
 
 /** Begins the faults with a lost store. An attacker stays only if the cluster tolerates both. */
