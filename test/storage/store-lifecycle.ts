@@ -36,7 +36,7 @@ export interface LifeOptions {
   /** The node prunes after this many batches, as if all other signers held them. */
   every?: number
   archive?: boolean
-  areTaken?: () => boolean
+  areTaken?: (executed: number) => boolean
   /** Tasks wait for `lagging.proceed`, and the execution queue has room for three batches. */
   lags?: boolean
   /** A built-in state machine. */
