@@ -2,7 +2,7 @@
 
 import { issuerOf } from '../app/keys.js'
 import { isCompany, type Owner, type Sealed } from '../app/sealed/references.js'
-import { type ClusterAccess, HolderState, type Requester } from '../app-client/sealed/holder-state.js'
+import { type ClusterAccess, HolderState } from '../app-client/sealed/holder-state.js'
 import { Refusal } from '../app-client/sealed/refusals.js'
 import { type Sealer, sealerOf } from '../app-client/sealed/sealer.js'
 import { MusigError, reasonOf } from '../base/errors.js'
@@ -30,15 +30,13 @@ export class TestSealers {
   of(name: Owner, publicKey: string): Sealer {
     const envelopes = this.#envelopes
     const state = new HolderState(accessToKit(this.kit), issuerOf(name))
-    const admit = async (): Promise<Requester> =>
-      isCompany(name) ? { name, groups: [] } : state.admit(name, publicKey)
     return sealerOf(name, {
       async put(sealed, envelope) {
-        await admit()
+        if (!isCompany(name)) await state.admit(name, publicKey)
         envelopes.set(sealed, envelope)
       },
       async *get(values) {
-        const holds = await state.openable(values, await admit())
+        const holds = await state.openable(values, { name, publicKey })
         for (const sealed of values) {
           const envelope = envelopes.get(sealed)
           if (!holds.has(sealed)) yield [sealed, new Refusal('notFound')]

@@ -10,6 +10,9 @@ export interface Patience {
 export const PAGE_PATIENCE: Patience = { waitMs: 60_000, bytesPerMs: 4 }
 export const PARTNER_PATIENCE: Patience = { waitMs: 15_000, bytesPerMs: 64 }
 
+/** Chunks are joined up to this size, because a kept chunk of one byte would take hundreds in memory. */
+const PIECE_BYTES = 16 * 1024
+
 export class BodyReader {
   readonly #reader: ReadableStreamDefaultReader<Uint8Array> | undefined
   #unread: Uint8Array = new Uint8Array()
@@ -28,11 +31,9 @@ export class BodyReader {
   /** Throws `UNREACHABLE` if the body ends or stalls before so many bytes. */
   async *take(bytes: number): AsyncIterable<Uint8Array> {
     for (const end = this.position + bytes; this.position < end; ) {
-      if (this.#unread.length === 0) this.#unread = await this.#next()
-      const chunk = this.#unread.subarray(0, end - this.position)
-      this.#unread = this.#unread.subarray(chunk.length)
-      this.position += chunk.length
-      yield chunk
+      const piece = await this.#nextPiece(end - this.position)
+      this.position += piece.length
+      yield piece
     }
   }
 
@@ -43,6 +44,27 @@ export class BodyReader {
   /** Reading the end of the body, unlike cancelling it, keeps the connection for the next request. */
   async finish(): Promise<void> {
     await this.#read()
+  }
+
+  async #nextPiece(maxBytes: number): Promise<Uint8Array> {
+    const minBytes = Math.min(maxBytes, PIECE_BYTES)
+    const first = await this.#upTo(maxBytes)
+    if (first.length >= minBytes) return first
+    const piece = new Uint8Array(minBytes)
+    piece.set(first)
+    for (let filled = first.length; filled < minBytes; ) {
+      const chunk = await this.#upTo(minBytes - filled)
+      piece.set(chunk, filled)
+      filled += chunk.length
+    }
+    return piece
+  }
+
+  async #upTo(bytes: number): Promise<Uint8Array> {
+    if (this.#unread.length === 0) this.#unread = await this.#next()
+    const chunk = this.#unread.subarray(0, bytes)
+    this.#unread = this.#unread.subarray(chunk.length)
+    return chunk
   }
 
   async #next(): Promise<Uint8Array> {

@@ -2,15 +2,21 @@
 
 import type { StoredAccount } from '../../app/accounts.js'
 import { outcomeOf } from '../../app/failures.js'
-import { type Account, accountKey, type Group, issuerKey } from '../../app/keys.js'
-import { listingPath, lookUpPath, type Question } from '../../app/sealed/holder-queries.js'
+import { type Account, type Group, issuerKey, issuerOf } from '../../app/keys.js'
+import {
+  accountQuestion,
+  type HoldSummary,
+  listingPath,
+  lookUpPath,
+  type Question,
+} from '../../app/sealed/holder-queries.js'
 import {
   type Change,
   changesPrefix,
-  type Hold,
   holdKey,
   ID_DIGITS,
   MAX_CONFIRMED_CHANGES,
+  storeKey,
 } from '../../app/sealed/records.js'
 import { isCompany, type Owner, ownerOf, type Sealed } from '../../app/sealed/references.js'
 import { inChunks } from '../../base/collections.js'
@@ -18,6 +24,7 @@ import { MusigError } from '../../base/errors.js'
 import { sha256OfText } from '../../base/hash.js'
 import type { Receipt } from '../../machines/state-machine.js'
 import { Refusal } from './refusals.js'
+import { type Answers, SharedLookUps } from './shared-look-ups.js'
 
 /** Reaches the cluster with the issuer's key. */
 export interface ClusterAccess {
@@ -27,63 +34,60 @@ export interface ClusterAccess {
 }
 
 /** Only `released` is evidence for destroying a value. A restored cluster does not know the later ones. */
-export type Standing = { type: 'held'; hold: Hold } | { type: 'released' } | { type: 'unknown' }
+export type Standing = { type: 'held'; hold: HoldSummary } | { type: 'released' } | { type: 'unknown' }
 
-/** An account of this company with its groups, this company, or a partner. */
-export type Requester = { name: Owner; groups: readonly Group[] }
+/** An account of this company or a partner, with the key that has signed its request, or this company itself. */
+export type Requester = { name: Owner; publicKey?: string }
 
-/** The path then stays below the 8 KiB that common proxies allow. */
-const QUESTIONS_PER_QUERY = 200
 export const ENTRIES_PER_PAGE = 180
 
 export class HolderState {
+  readonly #lookUps = new SharedLookUps((questions) => this.#read(questions))
+
   constructor(
     private readonly cluster: ClusterAccess,
     readonly issuer: string,
   ) {}
 
   async standings(values: readonly Sealed[]): Promise<Map<Sealed, Standing>> {
-    return (await this.#lookUp(values, [])).standings
+    return (await this.#lookUp(`@${this.issuer}`, values, [])).standings
   }
 
   /** The one rule of access. Returns the holds of those values that the requester may open. */
-  async openable(values: readonly Sealed[], { name, groups }: Requester): Promise<Map<Sealed, Hold>> {
+  async openable(values: readonly Sealed[], requester: Requester): Promise<Map<Sealed, HoldSummary>> {
+    const { name } = requester
     const isNamed = (sealed: Sealed): Question => `r${idOf(`${sealed} ${name}`)}`
     const ofOthers = isCompany(name) ? [] : values.filter((sealed) => ownerOf(sealed) !== name)
-    const { standings, answers } = await this.#lookUp(values, ofOthers.map(isNamed))
-    const mayOpen = ({ sealed, others }: Hold) => {
+    // An earlier admission is not enough, because a caller can hold back its list until it has lost a group.
+    const { standings, answers } = await this.#lookUp(name, values, [identityQuestion(name), ...ofOthers.map(isNamed)])
+    const groups = this.#groupsOf(requester, answers)
+    const mayOpen = ({ sealed, others }: HoldSummary) => {
       // A company can act as any of its accounts, so it opens all that it holds.
-      if (isCompany(name)) return name === `@${this.issuer}` || name in others
-      return name === ownerOf(sealed) || answers.get(isNamed(sealed)) || groups.some((group) => group in others)
+      if (isCompany(name)) return name === `@${this.issuer}` || others.includes(name)
+      return name === ownerOf(sealed) || answers.get(isNamed(sealed)) || groups.some((group) => others.includes(group))
     }
-    const holds = new Map<Sealed, Hold>()
+    const holds = new Map<Sealed, HoldSummary>()
     for (const [sealed, standing] of standings)
       if (standing.type === 'held' && mayOpen(standing.hold)) holds.set(sealed, standing.hold)
     return holds
   }
 
   async erasedAmong(owners: readonly Owner[]): Promise<Owner[]> {
-    const answers = await this.#ask(owners.map(erasureQuestion))
+    const answers = await this.#lookUps.ask(`@${this.issuer}`, owners.map(erasureQuestion))
     return owners.filter((owner) => answers.get(erasureQuestion(owner)) === true)
   }
 
   async publicKeyOf(issuer: string): Promise<unknown> {
-    return (await this.#ask([`i${issuer}`])).get(`i${issuer}`)
-  }
-
-  async account(account: Account): Promise<StoredAccount | undefined> {
-    return (await this.cluster.query(accountKey(account))) as StoredAccount | undefined
+    return (await this.#lookUps.ask(`@${issuer}`, [`i${issuer}`])).get(`i${issuer}`)
   }
 
   /** Throws a `Refusal` unless this key is a device of the account. */
-  async admit(name: Account, publicKey: string): Promise<Requester> {
-    const account = await this.account(name)
-    if (!account?.devices.some((device) => device.publicKey === publicKey)) throw new Refusal('signedOut')
-    return { name, groups: account.groups }
+  async admit(name: Account, publicKey: string): Promise<void> {
+    this.#groupsOf({ name, publicKey }, await this.#lookUps.ask(name, [identityQuestion(name)]))
   }
 
   /** Returns the next few holds with their names, and none at the end. */
-  holdsAfter(name: string): Promise<[string, Hold][]> {
+  holdsAfter(name: string): Promise<[string, HoldSummary][]> {
     return this.#list('hold', name, ENTRIES_PER_PAGE)
   }
 
@@ -94,7 +98,14 @@ export class HolderState {
 
   /** Returns the id of the store that the cluster has for this company from now on. */
   async register(store: string, replaces: readonly string[]): Promise<unknown> {
-    return this.#submit({ op: 'sealed.register', store, replaces })
+    try {
+      return await this.#submit({ op: 'sealed.register', store, replaces })
+    } catch (error) {
+      if (!(error instanceof MusigError) || error.code !== 'UNSUPPORTED') throw error
+      // After going back to a file without sealed values, customers still need their pseudonyms to sign in.
+      if ((await this.cluster.query(storeKey(this.issuer)).catch(() => undefined)) !== store) throw error
+      return store
+    }
   }
 
   /** Removes these changes from the queue, unless later ones have replaced them. */
@@ -114,30 +125,43 @@ export class HolderState {
     }
   }
 
+  /** Throws a `Refusal` unless the key is the requester's. */
+  #groupsOf({ name, publicKey }: Requester, answers: Answers): readonly Group[] {
+    const identity = answers.get(identityQuestion(name))
+    if (isCompany(name)) {
+      if (name !== `@${this.issuer}` && identity !== publicKey) throw new Refusal('noPartner')
+      return []
+    }
+    const account = identity as StoredAccount | null
+    if (!account?.devices.some((device) => device.publicKey === publicKey)) throw new Refusal('signedOut')
+    return account.groups
+  }
+
   async #lookUp(
+    caller: Owner,
     values: readonly Sealed[],
     further: readonly Question[],
-  ): Promise<{ standings: Map<Sealed, Standing>; answers: Map<Question, unknown> }> {
+  ): Promise<{ standings: Map<Sealed, Standing>; answers: Answers }> {
     const asked = values.map((sealed) => [sealed, `h${idOf(sealed)}`, erasureQuestion(ownerOf(sealed))] as const)
-    const answers = await this.#ask([...asked.flatMap(([, ...questions]) => questions), ...further])
+    const answers = await this.#lookUps.ask(caller, [...asked.flatMap(([, ...questions]) => questions), ...further])
     const standings = new Map<Sealed, Standing>()
     for (const [sealed, ofHold, ofOwner] of asked) {
-      const hold = answers.get(ofHold) as Hold | null
+      const hold = answers.get(ofHold) as HoldSummary | null
       if (answers.get(ofOwner) === true) standings.set(sealed, { type: 'released' })
       else if (hold?.sealed !== sealed) standings.set(sealed, { type: 'unknown' })
-      else standings.set(sealed, hold.rows === 0 ? { type: 'released' } : { type: 'held', hold })
+      else standings.set(sealed, hold.hasRows === false ? { type: 'released' } : { type: 'held', hold })
     }
     return { standings, answers }
   }
 
-  async #ask(all: readonly Question[]): Promise<Map<Question, unknown>> {
+  async #read(all: Question[]): Promise<Answers> {
     const answers = new Map<Question, unknown>()
     const ask = async (questions: Question[]): Promise<void> => {
       const values = await this.#query(lookUpPath(this.issuer, questions), questions.length)
       if (values) for (const [i, question] of questions.entries()) answers.set(question, values[i])
       else for (const half of inChunks(questions, Math.ceil(questions.length / 2))) await ask(half)
     }
-    await Promise.all([...inChunks([...new Set(all)], QUESTIONS_PER_QUERY)].map(ask))
+    await ask(all)
     return answers
   }
 
@@ -174,6 +198,10 @@ function outdatedApplication(): MusigError {
     'UNSUPPORTED',
     'the cluster’s application knows no sealed values; bundle it with this version of musig-paxos, and upgrade the cluster',
   )
+}
+
+function identityQuestion(name: Owner): Question {
+  return isCompany(name) ? `i${issuerOf(name)}` : accountQuestion(name)
 }
 
 function erasureQuestion(owner: Owner): Question {

@@ -53,6 +53,15 @@ export class KeptValues {
     }
   }
 
+  /** Returns the values that are absent, or small and damaged. Reading all large ones would take too long. */
+  async doubtful(values: readonly Sealed[]): Promise<Sealed[]> {
+    const heads = await this.store.heads(values)
+    return values.filter((sealed) => {
+      const head = heads.get(sealed)
+      return !head || (head.bytes === head.start.length && !isEnvelopeOf(sealed, head.start, sha256Id(head.start)))
+    })
+  }
+
   async #digestOf(sealed: Sealed, head: Head): Promise<string> {
     const hash = createHash('sha256')
     try {

@@ -1,5 +1,6 @@
 /** Copies values from the other holders, and remembers which of them fail. */
-import type { Hold } from '../../app/sealed/records.js'
+import { Readable } from 'node:stream'
+import type { HoldSummary } from '../../app/sealed/holder-queries.js'
 import { isCompany, originOf, type Sealed } from '../../app/sealed/references.js'
 import { getOrAdd } from '../../base/collections.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
@@ -11,6 +12,8 @@ import type { Envelope, SealedTransport } from './sealer.js'
 export class Partners {
   /** Why the last request to a partner has failed. */
   readonly problems = new Map<string, string>()
+  /** The copies for which a reader waits. */
+  readonly #awaited = new Map<Sealed, Promise<void>>()
 
   constructor(
     private readonly issuer: string,
@@ -20,17 +23,44 @@ export class Partners {
   ) {}
 
   /** Asks each value's holders in turn, and calls `onCopied` as soon as a value is stored. It never rejects. */
-  async copy(holds: readonly Hold[], onCopied: (sealed: Sealed) => void, asked: readonly string[] = []): Promise<void> {
-    const bySource = new Map<string, Map<Sealed, Hold>>()
+  async copy(
+    holds: readonly HoldSummary[],
+    onCopied: (sealed: Sealed) => void,
+    asked: readonly string[] = [],
+  ): Promise<void> {
+    const bySource = new Map<string, Map<Sealed, HoldSummary>>()
     for (const hold of holds) {
       const source = this.#sourcesOf(hold).find((name) => !asked.includes(name))
       if (source) getOrAdd(bySource, source, () => new Map()).set(hold.sealed, hold)
     }
-    const copyFrom = async ([source, lacking]: [string, Map<Sealed, Hold>]) => {
+    const copyFrom = async ([source, lacking]: [string, Map<Sealed, HoldSummary>]) => {
       await this.#ask(source, [...lacking.keys()], (sealed) => lacking.delete(sealed) && onCopied(sealed))
       await this.copy([...lacking.values()], onCopied, [...asked, source])
     }
     await Promise.all([...bySource].map(copyFrom))
+  }
+
+  /**
+   * Yields each value when its copy has arrived or failed, so that a slow partner delays only its own.
+   * Simultaneous readers share one copy.
+   */
+  async *copyForReader(holds: readonly HoldSummary[]): AsyncIterable<Sealed> {
+    const unasked = holds.filter(({ sealed }) => !this.#awaited.has(sealed))
+    const ends = new Map<Sealed, () => void>()
+    for (const { sealed } of unasked) {
+      const ended = new Promise<void>((resolve) => ends.set(sealed, resolve))
+      this.#awaited.set(
+        sealed,
+        ended.finally(() => this.#awaited.delete(sealed)),
+      )
+    }
+    void this.copy(unasked, (sealed) => ends.get(sealed)?.()).then(() => {
+      for (const end of ends.values()) end()
+    })
+    const ready = new Readable({ objectMode: true, read() {} })
+    const waits = holds.map(({ sealed }) => this.#awaited.get(sealed)?.then(() => ready.push(sealed)))
+    void Promise.all(waits).then(() => ready.push(null))
+    yield* ready
   }
 
   /** Sends each partner an empty request, so that a wrong address shows before a value is needed. */
@@ -39,9 +69,9 @@ export class Partners {
   }
 
   /** The owner's company has the value first, but a partner that has just failed would only cause a wait. */
-  #sourcesOf({ sealed, others }: Hold): string[] {
+  #sourcesOf({ sealed, others }: HoldSummary): string[] {
     const rank = (name: string) => (this.problems.has(name) ? 2 : name === originOf(sealed) ? 0 : 1)
-    const companies = Object.keys(others).filter(isCompany)
+    const companies = others.filter(isCompany)
     return companies.map((company) => company.slice(1)).sort((a, b) => rank(a) - rank(b))
   }
 

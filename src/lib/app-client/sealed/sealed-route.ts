@@ -9,7 +9,6 @@ import { reuseResult } from '../../system/reuse-result.js'
 import { UserAllowance } from '../user-allowance.js'
 import { BodyReader, PAGE_PATIENCE } from './body-reader.js'
 import type { Holder } from './holder.js'
-import type { Requester } from './holder-state.js'
 import { Refusal } from './refusals.js'
 import { frameOf, SIGNATURE_HEADER, statementOf } from './requests.js'
 import { bytesOf, type Delivery, MAX_ENVELOPE_BYTES, MAX_VALUES_PER_REQUEST } from './sealer.js'
@@ -53,14 +52,14 @@ export class SealedRoute {
     let leave = () => {}
     try {
       const claims = this.#claimsOf(request)
-      const requester = await (isCompany(claims.caller) ? this.#admitPartner(claims) : this.#admitPage(claims, session))
+      await (isCompany(claims.caller) ? this.#admitPartner(claims) : this.#admitPage(claims, session))
       leave = this.#enter(claims.caller)
       if (request.method === 'PUT') {
         await this.#accept(request, claims).finally(leave)
         return new Response(null, { status: 204, headers: HEADERS })
       }
       const values = await listIn(request, claims)
-      const deliveries = await this.holder.open(values, requester)
+      const deliveries = await this.holder.open(values, { name: claims.caller, publicKey: claims.publicKey })
       return new Response(streamOf(framed(values, deliveries), leave), { headers: HEADERS })
     } catch (error) {
       leave()
@@ -82,19 +81,17 @@ export class SealedRoute {
   }
 
   /** A page's request needs its session too, so its clock may be wrong. */
-  async #admitPage({ caller, publicKey }: Claims, session: Session | undefined): Promise<Requester> {
+  async #admitPage({ caller, publicKey }: Claims, session: Session | undefined): Promise<void> {
     if (session?.account !== caller) throw new Refusal('signedOut')
     this.#pageRequests.use(session.login)
-    return this.holder.state.admit(caller, publicKey)
+    await this.holder.admit(caller, publicKey)
   }
 
-  async #admitPartner({ caller, publicKey, timeMs }: Claims): Promise<Requester> {
+  async #admitPartner({ caller, publicKey, timeMs }: Claims): Promise<void> {
     if (Math.abs(Date.now() - timeMs) > MAX_REQUEST_AGE_MS) throw new Refusal('noPartner')
-    // Anyone can claim to be a partner, which must not cost a read each time.
+    // Anyone can claim to be a partner, which must not cost a read each time. Opening checks the key again.
     if ((await this.#recentKeys.get(issuerOf(caller))?.()) !== publicKey) throw new Refusal('noPartner')
     this.#partnerRequests.use(caller)
-    if ((await this.holder.state.publicKeyOf(issuerOf(caller))) !== publicKey) throw new Refusal('noPartner')
-    return { name: caller, groups: [] }
   }
 
   async #accept(request: Request, { caller, bytes, digest }: Claims): Promise<void> {

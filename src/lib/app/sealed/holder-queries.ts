@@ -4,15 +4,24 @@
  */
 import type { Json } from '../../base/canonical-json.js'
 import type { KeyRange } from '../../machines/keyed-state-machine.js'
-import { issuerKey } from '../keys.js'
-import { holderPrefix, holdKey, namedReaderKey, type OwnerRecord, ownerKey } from './records.js'
+import { type Account, accountsPrefix, issuerKey } from '../keys.js'
+import { type Hold, holderPrefix, holdKey, namedReaderKey, type OwnerRecord, ownerKey } from './records.js'
+import type { Sealed } from './references.js'
 
-/** A letter and an id ask for a hold, for a named reader, whether an owner is erased, or for an issuer's key. */
-export type Question = `${'h' | 'r' | 'o' | 'i'}${string}`
+/** A letter and an id ask for a hold, a named reader, whether an owner is erased, an issuer's key, or an account. */
+export type Question = `${'h' | 'r' | 'o' | 'i' | 'a'}${string}`
+
+/** A hold without its counts. They change with each row, so the replies about a busy value would rarely match. */
+export type HoldSummary = { sealed: Sealed; hasRows: boolean; others: string[] }
 
 export const HOLDER_PATH_START = 'sealed:@'
 
 const PATH_FORM = /^sealed:@([a-z0-9-]{1,16}):(?:\*|(hold:|change:)\*([1-9]\d{0,2}),)/
+
+/** Asks for one of the company's own accounts. A dot in the user's name would end the question. */
+export function accountQuestion(account: Account): Question {
+  return `a${account.slice(0, account.indexOf('@')).replaceAll('.', '!')}`
+}
 
 export function lookUpPath(issuer: string, questions: readonly Question[]): string {
   return `${holderPrefix(issuer)}*${questions.join('.')}`
@@ -34,13 +43,22 @@ export function keysOfHolderQuery(path: string): KeyRange | string[] | undefined
 
 export function answerHolderQuery(path: string, values: ReadonlyMap<string, Json>): unknown {
   const keys = keysOfHolderQuery(path) ?? []
-  if (!Array.isArray(keys)) return [...values].map(([key, value]) => [key.slice(keys.prefix.length), value])
+  const holds = holdKey(PATH_FORM.exec(path)?.[1] ?? '', '')
   const owners = ownerKey('')
-  return keys.map((key) => {
+  function answerFor(key: string): unknown {
     const value = values.get(key) ?? null
     // With whom else an account deals is none of this company's business.
-    return key.startsWith(owners) ? (value as OwnerRecord | null)?.isErased === true : value
-  })
+    if (key.startsWith(owners)) return (value as OwnerRecord | null)?.isErased === true
+    if (value !== null && key.startsWith(holds)) return summaryOf(value as Hold)
+    // The only numbers are the counts of named readers.
+    return typeof value === 'number' ? true : value
+  }
+  if (Array.isArray(keys)) return keys.map(answerFor)
+  return [...values.keys()].map((key) => [key.slice(keys.prefix.length), answerFor(key)])
+}
+
+function summaryOf({ sealed, rows, others }: Hold): HoldSummary {
+  return { sealed, hasRows: rows !== 0, others: Object.keys(others) }
 }
 
 function keysOfQuestions(issuer: string, questions: readonly string[]): string[] {
@@ -50,6 +68,7 @@ function keysOfQuestions(issuer: string, questions: readonly string[]): string[]
     r: namedReaderKey(issuer, ''),
     o: ownerKey(''),
     i: issuerKey(''),
+    a: accountsPrefix(issuer),
   }
-  return questions.map((question) => (prefixes[question.charAt(0)] ?? holds) + question.slice(1))
+  return questions.map((question) => (prefixes[question.charAt(0)] ?? holds) + question.slice(1).replaceAll('!', '.'))
 }

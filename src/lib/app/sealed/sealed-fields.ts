@@ -3,6 +3,7 @@
  * like an index, new code could release a hold that another row needs.
  */
 
+import { type CallState, runningCall } from '../call.js'
 import { GROUP_FORM } from '../keys.js'
 import type { Fields } from '../stored-form.js'
 import { SHARING_FIELD, type Sharing } from './records.js'
@@ -27,7 +28,7 @@ export class SealedFields {
   /** Passes the row to `store` with its record. If that throws, the holds stay as they are. */
   write(key: string, stored: Fields | undefined, row: Fields | null, store: (row: Fields | null) => void): void {
     const old = takeRecord(key, stored) ?? {}
-    const next = row ? this.sharingOf(row) : {}
+    const next = row ? fromRowAlone(() => this.sharingOf(row)) : {}
     const sealing = runningSealing()
     sealing.checkPermits(this.table, old, next)
     store(row && withRecord(key, row, next))
@@ -86,6 +87,33 @@ export function checkSameSharing(key: string, counted: Sharing, next: Sharing): 
     throw new TypeError(
       `only an operation can ${change} a sealed value, and this file would do so in the row “${key}”; keep the row’s sealed fields and their readers, or clear those fields in an operation first`,
     )
+  }
+}
+
+function refuseOtherSource(): never {
+  throw new TypeError(
+    'the readers of a sealed field must depend on the row alone, and use no table, group or clock; copy what they need into the row',
+  )
+}
+
+const NO_STATE = new Proxy({} as CallState, { get: refuseOtherSource })
+const NO_CLOCK = new Proxy(Date, {
+  apply: refuseOtherSource,
+  construct: (RealDate, parts) => (parts.length === 0 ? refuseOtherSource() : Reflect.construct(RealDate, parts)),
+  get: (RealDate, name) => (name === 'now' ? refuseOtherSource : Reflect.get(RealDate, name)),
+})
+
+/** A reader would otherwise keep its access when another row or the time changes, and every upgrade would fail. */
+function fromRowAlone(derive: () => Sharing): Sharing {
+  const call = runningCall()
+  const [state, RealDate] = [call.state, Date]
+  call.state = NO_STATE
+  globalThis.Date = NO_CLOCK
+  try {
+    return derive()
+  } finally {
+    call.state = state
+    globalThis.Date = RealDate
   }
 }
 

@@ -14,7 +14,7 @@ export type SealedField<Row> = {
 
 /** What one call does with sealed values. */
 class Sealing {
-  /** How many more rows may gain each value, or a reader of it. */
+  /** How many of the next puts of each value may give it to a new row or reader. */
   readonly #permits = new Map<Sealed, number>()
   readonly #unplaced = new Set<Sealed>()
   readonly #changes = new Map<Sealed, RowChange[]>()
@@ -30,7 +30,7 @@ class Sealing {
       const known = old[sealed]
       if (this.#permits.get(sealed) || (known && next[sealed]?.every((reader) => known.includes(reader)))) continue
       throw new TypeError(
-        `a row of the table “${table}” ${known ? 'shows a sealed value to a new reader' : 'gains a sealed value'}; pass the sender’s own value through sealedBy, call reshare for each row that gets a stored one, or clear the field`,
+        `a row of the table “${table}” ${known ? 'shows a sealed value to a new reader' : 'gains a sealed value'}; pass the sender’s own value through sealedBy, call reshare just before each put that gets a stored one, or clear the field`,
       )
     }
   }
@@ -38,16 +38,19 @@ class Sealing {
   recordRow(old: Sharing, next: Sharing): void {
     for (const sealed of valuesOf({ ...old, ...next })) {
       const [before, after] = [old[sealed], next[sealed]]
-      if (after) this.#unplaced.delete(sealed)
+      if (after) this.#place(sealed)
       if (before?.join() === after?.join()) continue
       const changes = this.#changes.get(sealed) ?? []
       this.#changes.set(sealed, changes)
       if (before) changes.push({ readers: before, by: -1 })
-      if (!after) continue
-      changes.push({ readers: after, by: 1 })
-      if (!before || after.some((reader) => !before.includes(reader)))
-        this.#permits.set(sealed, (this.#permits.get(sealed) ?? 1) - 1)
+      if (after) changes.push({ readers: after, by: 1 })
     }
+  }
+
+  /** A put that changes nothing uses its permit too, or that would be left for a reference from the input. */
+  #place(sealed: Sealed): void {
+    this.#unplaced.delete(sealed)
+    this.#permits.set(sealed, Math.max(0, (this.#permits.get(sealed) ?? 0) - 1))
   }
 
   finish(): void {
@@ -90,7 +93,7 @@ export function sealedBy<Given extends Sealed | readonly Sealed[] | null | undef
 }
 
 /**
- * Returns a sealed field of a stored row, and lets one `put` of this operation or timer give it to
+ * Returns a sealed field of a stored row, and lets the next `put` that has this value give it to
  * another row or to new readers. Check first that the sender may disclose it.
  *
  * @example
