@@ -3,6 +3,7 @@
  * Mixes operations with crashes, two processes for each company, restored backups, jumps of the clock,
  * migrations and restored clusters. A model of the rows says who needs a value, and who may open it.
  */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Account, Reader, Sealed } from '../../../src/app.js'
@@ -10,7 +11,8 @@ import type { Holder } from '../../../src/lib/app-client/sealed/holder.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun } from '../../long-run.js'
-import { Companies, dealsFile, NAMES, type Name, openDeals, sealerAt, tryOpen } from './companies.js'
+import { Companies, dealsFile, NAMES, type Name, openDeals, sealerAt, submitQuickly, tryOpen } from './companies.js'
+import type { Deal } from './deals.js'
 
 const ACCOUNTS = NAMES.flatMap((name) => ['a', 'b', 'c'].map((user): Account => `${user}@${name}`))
 const READERS: Reader[] = [...ACCOUNTS, '@north', '@south', '@west', 'team/red', 'team/red']
@@ -87,20 +89,45 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
     commit(() => world.app.kit.submit(payload, { as }).ok && effect())
   }
 
+  const dealOf = (id: string): Deal => ({ id, readers: [], ...model.rows.get(id) })
+
+  /** Submits an operation that replaces the row `deal`, and may read or delete the row `from`. */
+  function write(as: string, payload: object, deal: Deal, from: string, effect: () => unknown) {
+    commit(() => {
+      try {
+        if (submitQuickly(world.app, as, payload, deal, dealOf(deal.id), dealOf(from)) === 'ok') effect()
+      } catch (error) {
+        if (!/gains a sealed value/.test(`${error}`)) faults.push(`${error}`)
+      }
+    })
+  }
+
+  /** Sends another's reference to a careful or to a careless operation. */
+  function steal(thief: Account, from: string) {
+    const deal = { ...dealOf(from), id: 'stolen', readers: [thief] }
+    if (!deal.terms || ownerOf(deal.terms) === thief) return
+    const payload = random.pick([
+      { op: 'save', ...deal },
+      { op: 'readThenStore', from, deal },
+    ])
+    write(thief, payload, deal, from, () => faults.push(`${thief} steals a value with ${payload.op}`))
+  }
+
   function operate(fresh?: Sealed) {
     const [id, from, account] = [random.pick(IDS), random.pick(IDS), random.pick(ACCOUNTS)]
     const readers = Array.from({ length: random.upTo(3) }, () => random.pick(READERS))
     const kind = fresh ? 0 : random.upTo(39)
     if (kind < 8 && contents.size > 0) {
-      const terms = fresh ?? random.pick([...contents.keys()])
-      submit(ownerOf(terms), { op: 'save', id, readers, terms }, () => model.rows.set(id, { terms, readers }))
-    } else if (kind < 28)
-      submit(account, { op: 'share', from, to: id, readers, moves: kind < 12 }, () => {
-        const terms = model.rows.get(from)?.terms
-        if (kind < 12) model.rows.delete(from)
-        model.rows.set(id, { terms, readers })
+      const deal = { id, readers, terms: fresh ?? random.pick([...contents.keys()]) }
+      write(ownerOf(deal.terms), { op: 'save', ...deal }, deal, id, () => model.rows.set(id, deal))
+    } else if (kind < 25) {
+      const [deal, moves] = [{ id, readers, terms: dealOf(from).terms }, kind < 12]
+      write(account, { op: 'share', from, to: id, readers, moves }, deal, from, () => {
+        if (moves) model.rows.delete(from)
+        model.rows.set(id, deal)
       })
-    else if (kind < 32) submit(account, { op: 'remove', id }, () => model.rows.delete(id))
+    } else if (kind < 28) steal(account, from)
+    else if (kind < 32) write(account, { op: 'remove', id }, dealOf(id), id, () => model.rows.delete(id))
     else if (kind < 37) submit(account, { op: 'join', group: 'team/red' }, () => model.members.add(account))
     else if (kind < 39) submit(account, { op: 'quit', group: 'team/red' }, () => model.members.delete(account))
     else submit(account, { op: 'leave' }, () => model.erased.add(account))
@@ -143,6 +170,17 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
       : ['NOT_FOUND', 'REJECTED']
     seen.add(result === contents.get(sealed) ? 'opened' : `${result}`)
     if (!allowed.includes(result)) faults.push(`${caller} gets ${result} for ${contents.get(sealed)}`)
+  }
+
+  const entitled = new Set<string>()
+
+  /** Yields each account that has lost a value since the last call, which a random choice would rarely hit. */
+  function* lostRights(): Iterable<[Account, Sealed]> {
+    for (const sealed of contents.keys())
+      for (const account of ACCOUNTS) {
+        if (model.mayOpen(account, sealed)) entitled.add(`${account} ${sealed}`)
+        else if (entitled.delete(`${account} ${sealed}`)) yield [account, sealed]
+      }
   }
 
   /** It asks for no audit, so the queue must have been enough wherever no process has restarted. */
@@ -202,8 +240,9 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
     for (const process of crashed) start(process.split(' ')[0] as Name, Number(process.at(-1)))
     const sealed = model.rows.get(random.pick(IDS))?.terms ?? [...contents.keys()].at(-1 - random.upTo(9))
     if (sealed) for (const caller of [account, `@${random.pick(NAMES)}` as const]) await checkOpening(caller, sealed)
+    for (const [caller, value] of lostRights()) await checkOpening(caller, value)
   }
-  await checkStores()
+  if (faults.length === 0) await checkStores()
   assert.equal(faults, [], `seed ${seed}`)
 }
 

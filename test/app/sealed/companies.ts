@@ -1,16 +1,22 @@
 /** Real holders and stores around `deals.ts` in the test kit. The holders call one another directly. */
+
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Account, Sealed } from '../../../src/app.js'
 import { folderStore, type SealedOptions, type SealedStore } from '../../../src/app-login.js'
 import { AppTestKit, publicKeyOf } from '../../../src/app-testing.js'
+import { outcomeOf } from '../../../src/lib/app/failures.js'
+import { deviceKey, issuerKey, issuerOf, storedKey } from '../../../src/lib/app/keys.js'
+import { changesPrefix, holdKey, ID_DIGITS, namedReaderKey, ownerKey } from '../../../src/lib/app/sealed/records.js'
+import { isCompany, originOf, ownerOf } from '../../../src/lib/app/sealed/references.js'
 import { Holder } from '../../../src/lib/app-client/sealed/holder.js'
 import type { ClusterAccess } from '../../../src/lib/app-client/sealed/holder-state.js'
 import { type SealedTransport, sealerOf } from '../../../src/lib/app-client/sealed/sealer.js'
+import { sha256OfText } from '../../../src/lib/base/hash.js'
 import { accessToKit } from '../../../src/lib/test-kit/test-sealers.js'
-import { bundleOf } from '../notes-kit.js'
-import type { Deals } from './deals.js'
+import { bundleOf, codeOf } from '../notes-kit.js'
+import type { Deal, Deals } from './deals.js'
 
 export const NAMES = ['north', 'south', 'west'] as const
 export type Name = (typeof NAMES)[number]
@@ -28,6 +34,30 @@ export const initialValues = (keyOf = publicKeyOf) => ({
 })
 
 export const openDeals = () => AppTestKit.open<Deals>(dealsFile(), { initialValues: initialValues() })
+
+/**
+ * Submits an operation that reads, adds or removes these deals, and returns its code. It names the keys,
+ * because the kit's search would run the operation once for each.
+ */
+export function submitQuickly({ kit }: AppTestKit<Deals>, as: string, payload: object, ...deals: Deal[]): string {
+  const deps = [deviceKey(publicKeyOf(as)), ...NAMES.map(issuerKey), ...deals.flatMap(keysOfDeal)]
+  return codeOf(outcomeOf(kit.submit(payload, { as, deps })))
+}
+
+export function keysOfDeal({ id, readers, terms, files = [] }: Deal): string[] {
+  const idOf = (text: string) => sha256OfText(text).slice(0, ID_DIGITS)
+  const keys = [id, `moved-${id}`].map((name) => storedKey('deal', ['public', name]))
+  const named = readers.filter((reader): reader is Account => reader.includes('@'))
+  for (const sealed of terms ? [terms, ...files] : files) {
+    keys.push(ownerKey(idOf(ownerOf(sealed))))
+    for (const reader of [`@${originOf(sealed)}` as const, ...named]) {
+      const holder = issuerOf(reader)
+      keys.push(holdKey(holder, idOf(sealed)), `${changesPrefix(holder)}${originOf(sealed)}:${idOf(sealed)}`)
+      if (!isCompany(reader)) keys.push(namedReaderKey(holder, idOf(`${sealed} ${reader}`)))
+    }
+  }
+  return [...keys, storedKey('deal.byId', ['private', id])]
+}
 
 /** Returns the value, or the code of the error. */
 export const tryOpen = (
@@ -64,14 +94,14 @@ export class Companies {
 }
 
 export function sealerAt(holder: () => Holder, account: Account) {
-  const admit = () => holder().state.admit(account, publicKeyOf(account))
+  const publicKey = publicKeyOf(account)
   return sealerOf(account, {
     async put(sealed, envelope) {
-      await admit()
+      await holder().admit(account, publicKey)
       await holder().put(sealed, { bytes: envelope.length, chunks: [envelope] })
     },
     async *get(values) {
-      yield* await holder().open(values, await admit())
+      yield* await holder().open(values, { name: account, publicKey })
     },
   })
 }
@@ -108,11 +138,13 @@ export class Company {
       put: () => Promise.reject(new Error('a partner stores nothing')),
       async *get(values) {
         const { instead, holder } = world.all[partner]
-        yield* instead?.(values) ?? (await holder.open(values, { name: `@${name}`, groups: [] }))
+        yield* instead?.(values) ??
+          (await holder.open(values, { name: `@${name}`, publicKey: publicKeyOf(`${name}-login`) }))
       },
     })
     const transports = new Map(NAMES.filter((other) => other !== name).map((other) => [other, transportTo(other)]))
-    const parts = { clusterId: world.clusterId, issuer: name, forRequests: cluster, forUpkeep: cluster, transports }
+    const access = { forLogins: cluster, forRequests: cluster, forUpkeep: cluster }
+    const parts = { clusterId: world.clusterId, issuer: name, ...access, transports }
     return new Holder(parts, { ...options, store: interrupting(options.store ?? folderStore(this.folder), interrupt) })
   }
 

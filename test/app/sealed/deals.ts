@@ -36,8 +36,14 @@ const keyOf = (id: string) => ['public', VERSION % 2 === 0 ? `moved-${id}` : id]
 const deals = table(CHANGE === 'droppedTable' ? ('other' as 'deal') : 'deal', ({ id }: Deal) => keyOf(id))
   .index('byId', ['id'], ({ id }) => [['private', id]])
   .sealed('files', ({ readers }) => readers)
-if (CHANGE !== 'undeclared') deals.sealed('terms', ({ readers }) => (CHANGE === 'readers' ? ['@west'] : readers))
+if (CHANGE !== 'undeclared') deals.sealed('terms', readersOfTerms)
 const notes = table('note', (_note: object) => ['public'])
+
+function readersOfTerms({ id, readers }: Deal): Reader[] {
+  if (id === 'usesTable') return notes.get('public') ? [] : readers
+  if (id === 'usesClock') return Date.now() < Date.UTC(2031, 0) ? readers : []
+  return CHANGE === 'readers' ? ['@west'] : readers
+}
 
 const invented = `ann@north#${'0'.repeat(64)}` as Sealed
 const conversions: Record<string, (old: Deal) => Deal | null> = {
@@ -54,6 +60,10 @@ if (convert && VERSION > 1) deals.migrate(VERSION, convert)
 const input = <Input>() => ((given: unknown) => given) as (given: unknown) => Input
 const dealOf = (id: string) => deals.get(...keyOf(id)) ?? fail('NO_DEAL', `there is no deal ${id}`)
 const expiry = timer('expiry', (_context, id: string) => deals.delete(...keyOf(id)))
+const disclosure = timer('disclosure', (_context, id: string) =>
+  deals.put({ id: 'disclosed', readers: ['sue@south'], terms: reshare(deals, keyOf(id), 'terms') }),
+)
+const departure = timer('departure', (_context, account: Account) => eraseAccount(account))
 
 function save(owner: Account | Company, deal: Deal): void {
   deals.put({ ...deal, terms: sealedBy(owner, deal.terms), files: sealedBy(owner, deal.files) })
@@ -71,6 +81,10 @@ const operations = {
   }),
   remove: anyKey(input<{ id: string }>(), (_context, { id }) => deals.delete(...keyOf(id))),
   expire: anyKey(input<{ id: string }>(), ({ timeMs }, { id }) => expiry.set(timeMs + 1000, id)),
+  discloseThenLeave: signedIn(input<{ id: string }>(), ({ account, timeMs }, { id }) => {
+    disclosure.set(timeMs + 1000, id)
+    departure.set(timeMs + 2000, account)
+  }),
   show: anyKey(input<{ id: string }>(), (_context, { id }) => dealOf(id)),
   join: signedIn(input<{ group: Group }>(), ({ account }, { group }) => addToGroup(account, group)),
   quit: signedIn(input<{ group: Group }>(), ({ account }, { group }) => removeFromGroup(account, group)),
@@ -87,6 +101,9 @@ const operations = {
   }),
   storeLoosely: signedIn(input<{ value: Sealed }>(), ({ account }, { value }) =>
     deals.put({ id: 'loose', readers: [], loose: [sealedBy(account, value)] }),
+  ),
+  shareLoose: anyKey(input<Copy>(), (_context, { from, to, readers }) =>
+    deals.put({ id: to, readers, terms: reshare(deals, keyOf(from), 'loose' as 'terms') }),
   ),
   note: anyKey(input<object>(), (_context, note) => notes.put(note)),
 }

@@ -1,13 +1,26 @@
 // runs in CI
 /** What the companies keep, copy and destroy after accidents, in races, and beside a hostile partner. */
-import { readdirSync, rmSync, writeFileSync } from 'node:fs'
+
+import { readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Reader, Sealed } from '../../../src/app.js'
+import type { Account, Reader, Sealed } from '../../../src/app.js'
 import { folderStore } from '../../../src/app-login.js'
+import { publicKeyOf } from '../../../src/app-testing.js'
+import { inChunks } from '../../../src/lib/base/collections.js'
+import { sha256Id } from '../../../src/lib/base/hash.js'
 import { bundleOf, codeOf, failureOf } from '../notes-kit.js'
-import { Companies, type Company, dealsFile, openDeals, tryOpen } from './companies.js'
+import {
+  Companies,
+  type Company,
+  dealsFile,
+  type Name,
+  openDeals,
+  sealerAt,
+  submitQuickly,
+  tryOpen,
+} from './companies.js'
 
 async function withDeal(readers: Reader[] = ['@south']) {
   const opened = await Companies.open()
@@ -25,7 +38,16 @@ function at(company: Company, wanted: string, work: () => unknown): void {
   }
 }
 
-const invented = (owner: string, i: number) => `${owner}#${`${i}`.padStart(64, '0')}` as Sealed
+let inventedCount = 0
+
+/** A company commits references without values. */
+function invent({ app }: Companies, name: Name, count: number, readers: Reader[], perRow = 14): void {
+  const all = Array.from({ length: count }, () => `@${name}#${`${inventedCount++}`.padStart(64, '0')}` as Sealed)
+  for (const files of inChunks(all, perRow)) {
+    const deal = { id: `${files[0]?.slice(-8)}`, readers, files }
+    assert.is(submitQuickly(app, `${name}-login`, { op: 'saveAs', owner: `@${name}`, deal }, deal), 'ok')
+  }
+}
 
 test('each holder keeps a value for as long as a row names it, and the queue ends empty', async () => {
   const { world, north, south, west, ann, terms } = await withDeal()
@@ -58,6 +80,7 @@ test('an empty store is refused until it is said to replace the lost one, and th
   rmSync(north.folder, { recursive: true })
   const [, id = ''] =
     /another store.*“(\w+)”/.exec(await failureOf(() => north.restart().accountOf('ann', undefined))) ?? []
+  assert.is.not(id, '')
   const status = await north.restart({ replaces: [id] }).sealer.sync()
   assert.equal(status.problems, [`values that no holder delivers: 1, such as ${unshared}`])
   assert.equal([await north.has(terms), await tryOpen(ann, unshared)], [true, 'UNREACHABLE'])
@@ -92,9 +115,11 @@ test('a restored cluster must be named, and the later values are only set aside'
   assert.is(await tryOpen(ann, terms), 'secret')
 })
 
-test('going back to a file without sealed values destroys nothing', async () => {
+test('going back to a file without sealed values destroys nothing, and customers still sign in', async () => {
   const { world, north, ann, terms } = await withDeal([])
+  const account = await north.holder.accountOf('a person', undefined)
   await world.app.kit.upgrade(bundleOf('sealed/unaware'))
+  assert.is(await north.restart().accountOf('a person', undefined), account)
   assert.match((await north.sealed.sync({ audit: true })).problems.join(), 'knows no sealed values')
   await world.app.kit.upgrade(dealsFile(3))
   assert.is(await tryOpen(ann, terms), 'secret')
@@ -136,6 +161,27 @@ test('a copy that arrives after another process has handled its erasure goes too
   assert.not(await south.has(terms))
 })
 
+test('a copy that is deleted after another process has handled its next row comes back', async () => {
+  const { south, ann, terms } = await withDeal()
+  const share = (readers: Reader[]) => ann.submit('share', { from: 'a', to: 'a', readers })
+  for (let round = 0; round < 2; round++) await south.sealed.sync()
+  share([])
+  at(south, 'before delete', () => share(['@south']) && south.newProcess().sealer.sync())
+  for (let round = 0; round < 2; round++) await south.sealed.sync()
+  assert.ok(await south.has(terms))
+})
+
+test('nobody stores another’s envelope as its own', async () => {
+  const { north } = await Companies.open()
+  const envelope = Buffer.from(`musig-sealed-1 ann@north ${'0'.repeat(64)} null\n7`)
+  const put = (owner: Account) =>
+    failureOf(() =>
+      north.holder.put(`${owner}#${sha256Id(envelope)}` as Sealed, { bytes: envelope.length, chunks: [envelope] }),
+    )
+  assert.is(await put('ann@north'), 'no error')
+  assert.match(await put('bob@north'), 'does not match')
+})
+
 test('an erasure that fails is reported and repeated, and holds up no other', async () => {
   const { north, ann, terms } = await withDeal()
   const files = await Promise.all([1, 2, 3].map(ann.seal))
@@ -153,10 +199,7 @@ test('a partner that inflates its holds and never answers delays no other erasur
   const sue = world.signIn('sue@south')
   sue.submit('save', { id: 'a', readers: [], terms: await sue.seal('secret') })
   await south.sealed.sync()
-  for (let row = 0; row < 40; row++) {
-    const files = Array.from({ length: 10 }, (_, i) => invented('@north', 10 * row + i))
-    world.app.company('north').submit('saveAs', { owner: '@north', deal: { id: `${row}`, readers: ['@south'], files } })
-  }
+  invent(world, 'north', 400, ['@south'])
   sue.submit('remove', { id: 'a' })
   const steps: string[] = []
   south.interrupt = (step) => steps.push(step)
@@ -170,13 +213,110 @@ test('a partner that inflates its holds and never answers delays no other erasur
   assert.equal([earlier.filter((step) => step === 'before submit').length, earlier.includes('asked')], [3, false])
 })
 
+test('a partner whose changes nearly fill each page leaves the next company a whole turn', async () => {
+  const { world, south } = await Companies.open()
+  const sue = world.signIn('sue@south')
+  sue.submit('save', { id: 'a', readers: [], files: await Promise.all([1, 2, 3].map(sue.seal)) })
+  await south.sealed.sync()
+  sue.submit('remove', { id: 'a' })
+  invent(world, 'north', 179, ['@south'])
+  const steps: string[] = []
+  south.interrupt = (step, path) => {
+    if (step === 'before delete') steps.push('delete')
+    if (step === 'before query' && `${path}`.endsWith('change:*180,')) steps.push('round')
+  }
+  await south.sealed.sync()
+  assert.equal(steps.slice(0, 4), ['round', 'delete', 'delete', 'delete'])
+})
+
+test('a file that cannot be read holds up neither an erasure nor a list, and is copied again', async () => {
+  const { world, north, south, ann, terms } = await withDeal()
+  const other = await ann.seal('other')
+  ann.submit('save', { id: 'b', readers: ['@south'], terms: other })
+  await world.sync()
+  for (const { folder } of [north, south]) {
+    const file = join(folder, 'values', ...(folder === north.folder ? other : terms).split('#'))
+    rmSync(file)
+    symlinkSync(file, file)
+  }
+  const opened = await Promise.all([terms, other].map((sealed) => tryOpen(ann, sealed)))
+  for (const id of ['a', 'b']) ann.submit('remove', { id })
+  await south.sealed.sync()
+  assert.equal([opened, readdirSync(join(south.folder, 'values', ann.account))], [['secret', 'other'], []])
+})
+
+test('the audit replaces a damaged copy before anybody asks for it', async () => {
+  const { world, north, ann, terms } = await withDeal()
+  await world.sync()
+  writeFileSync(join(north.folder, 'values', ...terms.split('#')), '')
+  await north.restart().sealer.sync()
+  ann.submit('share', { from: 'a', to: 'a', readers: [] })
+  assert.is(await tryOpen(ann, terms), 'secret')
+})
+
+test('the status reports erasures that hang', async () => {
+  const { north, ann } = await withDeal()
+  ann.submit('remove', { id: 'a' })
+  let problems: string[] = []
+  at(north, 'before delete', () => {
+    const later = performance.now() + 600_000
+    performance.now = () => later
+    problems = north.sealed.status().problems
+    Reflect.deleteProperty(performance, 'now')
+  })
+  assert.equal((await north.sealed.sync()).problems, [])
+  assert.match(problems.join(), 'erasures are more than five minutes behind')
+})
+
+test('many readers of a new value cause one copy', async () => {
+  const { world, south, terms } = await withDeal(['sue@south'])
+  const tabs = Array.from({ length: 20 }, () => world.signIn('sue@south'))
+  let copies = 0
+  south.interrupt = (step) => step === 'before put' && copies++
+  const opened = await Promise.all(tabs.map((tab) => tryOpen(tab, terms)))
+  assert.equal([[...new Set(opened)], copies], [['secret'], 1])
+})
+
+test('customers share their reads, and do not wait behind one who floods the server', async () => {
+  const { world, north, terms } = await withDeal(['b.b@north'])
+  for (const account of ['eve@north', 'b.b@north'] as const) world.signIn(account)
+  const open = (account: Account, sealed: Sealed) =>
+    tryOpen(
+      sealerAt(() => north.holder, account),
+      sealed,
+    )
+  let reads = 0
+  north.interrupt = (step) => step === 'before query' && reads++
+  const opened = await Promise.all(Array.from({ length: 200 }, () => open('b.b@north', terms)))
+  assert.equal([[...new Set(opened)], reads < 12], [['secret'], true])
+
+  const paths: string[] = []
+  north.interrupt = (step, path) => step === 'before query' && paths.push(`${path}`)
+  const flood = Array.from({ length: 1000 }, () => open('eve@north', terms))
+  await Promise.all([...flood, open('ann@north', terms)])
+  assert.ok(paths.slice(0, 6).some((path) => path.includes('aann')))
+})
+
+test('a partner’s key opens nothing once it is replaced', async () => {
+  const { north, ann, terms } = await withDeal()
+  ann.submit('setIssuer', { name: 'south', key: publicKeyOf('another') })
+  const thief = { name: '@south', publicKey: publicKeyOf('south-login') } as const
+  assert.match(await failureOf(() => north.holder.open([terms], thief)), 'knows no partner')
+})
+
+test('a further row of a value changes no answer, so that the signers’ replies match', async () => {
+  const { north, ann, terms } = await withDeal(['@south', 'team/red'])
+  const { state } = north.holder
+  const answers = async () => [[...(await state.standings([terms]))], await state.holdsAfter('')]
+  const before = await answers()
+  ann.submit('share', { from: 'a', to: 'b', readers: ['@south', 'team/red'] })
+  assert.equal(await answers(), before)
+})
+
 test('holds that exceed the steps of one query are read in parts', async () => {
   const { world, north } = await Companies.open()
   const readers = Array.from({ length: 100 }, (_, i): Reader => `team/${`${i}`.padStart(64, 'x')}`)
-  for (let i = 0; i < 60; i++)
-    world.app
-      .company('north')
-      .submit('saveAs', { owner: '@north', deal: { id: `${i}`, readers, terms: invented('@north', i) } })
+  invent(world, 'north', 60, readers, 1)
   assert.throws(() => world.app.kit.query('sealed:@north:hold:*180,'), /steps/)
   assert.is((await north.sealed.sync({ audit: true })).missing, 60)
 })
@@ -198,7 +338,8 @@ test('simultaneous uploads and a partner’s copies stay within their quotas, an
 
 test('a person keeps an existing account, and is someone new after its erasure', async () => {
   const { world, north, south, ann, terms } = await withDeal()
-  await world.sync()
+  // The second round checks the new copy, so that only the queue can tell the partner of the erasure.
+  for (let round = 0; round < 2; round++) await world.sync()
   const accountOfAnn = () => north.holder.accountOf('the id of Ann', 'ann@north')
   assert.is(await accountOfAnn(), 'ann@north')
   assert.match(await north.holder.accountOf('the id of Bob', 'bob@north'), /^[0-9a-f]{24}@north$/)

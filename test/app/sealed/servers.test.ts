@@ -72,6 +72,20 @@ test('a partner needs its own key, a recent request and a hold, and stores nothi
   assert.is((await send('POST', 'south-login', ofAnother, terms)).status, 400)
 })
 
+test('a request that holds back its body keeps no group that its caller has left', async () => {
+  const bob = await north.signIn('bob')
+  const later = await bob.seal('for the remaining members')
+  await ann.submit('join', { group: 'team/red' })
+  async function pull(stream: ReadableStreamDefaultController) {
+    await ann.submit('quit', { group: 'team/red' })
+    await bob.submit('save', { id: 'later', readers: ['team/red'], terms: later })
+    stream.enqueue(Buffer.from(later))
+  }
+  const body = new ReadableStream({ pull }, { highWaterMark: 0 })
+  const response = await send('POST', 'ann', claimsOf(ann.account, 'ann', later), body)
+  assert.is(await response.text(), Buffer.from(frameOf(0, 404, 0)).toString())
+})
+
 test('a page opens a list in one request, and each value succeeds or fails alone', async () => {
   const bob = await north.signIn('bob')
   const numbers = Array.from({ length: 120 }, (_, i) => i)

@@ -1,17 +1,21 @@
 // runs in CI
 /** Who may open a sealed value, and what operations and migrations may do with its reference. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Reader, Sealed } from '../../../src/app.js'
 import { AppTestKit, publicKeyOf } from '../../../src/app-testing.js'
+import { deviceKey, issuerKey } from '../../../src/lib/app/keys.js'
 import { bundleOf, codeOf, failureOf } from '../notes-kit.js'
-import { dealsFile, initialValues, openDeals, tryOpen } from './companies.js'
+import { dealsFile, initialValues, keysOfDeal, openDeals, submitQuickly, tryOpen } from './companies.js'
+import type { Deal } from './deals.js'
 
 async function withDeal(readers: Reader[] = []) {
   const app = await openDeals()
   const [ann, bob, sue] = [app.signIn('ann@north'), app.signIn('bob@north'), app.signIn('sue@south')]
   const terms: Sealed = await ann.seal('secret')
-  assert.is(codeOf(ann.submit('save', { id: 'a', readers, terms })), 'ok')
+  const deal = { id: 'a', readers, terms }
+  assert.is(submitQuickly(app, ann.account, { op: 'save', ...deal }, deal), 'ok')
   return { app, ann, bob, sue, terms }
 }
 
@@ -33,17 +37,48 @@ test('a group covers only its present members at the holders of the same row', a
   assert.equal([await tryOpen(bob, terms), await tryOpen(sue, terms)], ['secret', 'NOT_FOUND'])
   bob.submit('quit', { group: 'team/red' })
   assert.is(await tryOpen(bob, terms), 'NOT_FOUND')
+  ann.submit('remove', { id: 'a' })
+  bob.submit('join', { group: 'team/red' })
+  assert.is(await tryOpen(bob, terms), 'NOT_FOUND')
 })
 
 test('having read a row gives its value neither to a new reader nor to a new row', async () => {
-  const { bob, sue, terms } = await withDeal(['sue@south'])
+  const { bob, sue, terms } = await withDeal(['sue@south', '@south'])
   const deal = { id: 'b', readers: [bob.account], terms }
   assert.throws(() => bob.submit('spread', { from: 'a', to: 'a', readers: [bob.account] }), /to a new reader/)
   assert.throws(() => bob.submit('readThenStore', { from: 'a', deal }), /gains a sealed value/)
   assert.throws(() => bob.submit('shareThenStore', { from: 'a', deal }), /gains a sealed value/)
+  bob.submit('save', { id: 'c', readers: [], loose: terms })
+  assert.throws(() => bob.submit('shareLoose', { from: 'c', to: 'b', readers: [bob.account] }), /needs a sealed field/)
   assert.is(await tryOpen(bob, terms), 'NOT_FOUND')
-  assert.is(codeOf(bob.submit('spread', { from: 'a', to: 'a', readers: [] })), 'ok')
+  assert.is(codeOf(bob.submit('spread', { from: 'a', to: 'a', readers: ['@south'] })), 'ok')
   assert.is(await tryOpen(sue, terms), 'NOT_FOUND')
+})
+
+test('a reshare that changes nothing lets no later put take the value', async () => {
+  const { ann, bob, terms } = await withDeal()
+  ann.submit('share', { from: 'a', to: 'courier', readers: ['@south'] })
+  const deal = { id: 'b', readers: [bob.account], terms }
+  assert.throws(() => bob.submit('shareThenStore', { from: 'a', deal }), /gains a sealed value/)
+})
+
+test('the readers cannot depend on another table or on the clock', async () => {
+  const { ann, terms } = await withDeal()
+  for (const id of ['usesTable', 'usesClock'])
+    assert.throws(() => ann.submit('save', { id, readers: ['@south'], terms }), /must depend on the row alone/, id)
+})
+
+test('timers share a value and erase an account, and a repeated submit counts its row once', async () => {
+  const { app, ann, sue, terms } = await withDeal()
+  const deal = { id: 'b', readers: [], terms: await ann.seal('second') }
+  for (let i = 0; i < 2; i++) assert.is(codeOf(ann.submit('save', deal, { id: 'once' })), 'ok')
+  ann.submit('remove', { id: 'b' })
+  assert.is(await tryOpen(ann, deal.terms), 'NOT_FOUND')
+  ann.submit('discloseThenLeave', { id: 'a' })
+  for (const expected of ['NOT_FOUND', 'secret', 'NOT_FOUND']) {
+    assert.is(await tryOpen(sue, terms), expected)
+    app.kit.advance(1000)
+  }
 })
 
 test('sealedBy checks the owner against the sender', async () => {
@@ -55,6 +90,8 @@ test('sealedBy checks the owner against the sender', async () => {
   for (const other of [bob, app.company('south')]) assert.is(codeOf(other.submit('saveAs', priced)), 'NOT_OWNER')
   assert.is(codeOf(app.company('north').submit('saveAs', priced)), 'ok')
   assert.is(await tryOpen(bob, priced.deal.terms), 7)
+  app.forget(ann.account)
+  assert.is(codeOf(ann.submit('saveAs', { owner: ann.account, deal })), 'NOT_OWNER')
 })
 
 test('a stale form that saves A, B and A again keeps B', async () => {
@@ -100,7 +137,14 @@ test('an operation never sees a row’s record, and its input cannot plant one',
 
 test('one value reaches 250 accounts and 199 groups, and a row takes 15 files at once', async () => {
   const { app, ann, sue, terms } = await withDeal()
-  const share = (to: string, readers: Reader[]) => codeOf(app.service('x').submit('share', { from: 'a', to, readers }))
+  const share = (to: string, readers: Reader[]) =>
+    submitQuickly(
+      app,
+      'ann@north',
+      { op: 'share', from: 'a', to, readers },
+      { id: to, readers, terms },
+      { id: 'a', readers: [] },
+    )
   const many = (length: number, name: (i: number) => Reader) => Array.from({ length }, (_, i) => name(i))
   for (let row = 0; row < 10; row++)
     assert.is(
@@ -115,8 +159,11 @@ test('one value reaches 250 accounts and 199 groups, and a row takes 15 files at
   assert.is(share('more', ['team/more']), 'TOO_MANY_READERS')
   assert.is(await tryOpen(app.signIn('u9-9@south'), terms), 'secret')
   const files = await Promise.all(many(15, () => '@north').map((_, i) => sue.seal(i)))
-  assert.is(codeOf(sue.submit('save', { id: 'f', readers: ['@north'], files })), 'ok')
-  assert.is(codeOf(ann.submit('remove', { id: 'f' })), 'ok')
+  const deal: Deal = { id: 'f', readers: ['@north'], files }
+  const keys = keysOfDeal(deal).filter((key) => !key.includes('moved'))
+  const deps = [...keys.filter((key) => !key.includes('@south:change')), deviceKey(sue.publicKey), issuerKey('north')]
+  assert.ok(app.kit.submit({ op: 'save', ...deal }, { as: sue.account, deps }).ok)
+  assert.ok(app.kit.submit({ op: 'remove', id: 'f' }, { as: ann.account, deps: keys }).ok)
 })
 
 test('an erased account’s values open for nobody, and its issuer cannot bring it back', async () => {

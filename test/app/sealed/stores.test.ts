@@ -1,11 +1,14 @@
 // runs in CI
 /** Both stores keep the same contract. */
+
 import { randomBytes } from 'node:crypto'
+import { type FileHandle, open } from 'node:fs/promises'
 import pg from 'pg'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Sealed } from '../../../src/app.js'
 import { folderStore, postgresStore, type SealedStore } from '../../../src/app-login.js'
+import { BodyReader, PAGE_PATIENCE } from '../../../src/lib/app-client/sealed/body-reader.js'
 import { noServer, PostgresServer } from '../../replica/sinks/postgres-server.js'
 import { skipped } from '../../skip.js'
 import { failureOf } from '../notes-kit.js'
@@ -14,7 +17,8 @@ import { newFolder } from './companies.js'
 const LABEL = { clusterId: 'cluster', issuer: 'north', id: 'first' }
 const reference = (owner: string, digit: number) => `${owner}#${`${digit}`.repeat(64)}` as Sealed
 const [large, small, other] = [reference('Ann@north', 1), reference('Ann@north', 2), reference('..@north', 3)]
-const PERSON = 'a'.repeat(64)
+/** One person may sign in through two providers. */
+const [PERSON, SAME_PERSON] = ['a'.repeat(64), 'b'.repeat(64)]
 
 async function checkContract(store: SealedStore) {
   assert.equal(await Promise.all([store.open(LABEL), store.open(LABEL)]), [LABEL, LABEL])
@@ -56,6 +60,7 @@ async function checkContract(store: SealedStore) {
   )
 
   assert.equal([await store.link(PERSON, 'Ann@north'), await store.link(PERSON, 'x@north')], ['Ann@north', 'Ann@north'])
+  await store.link(SAME_PERSON, 'Ann@north')
   assert.is.not(
     await failureOf(() =>
       store.put(
@@ -67,11 +72,38 @@ async function checkContract(store: SealedStore) {
   )
   assert.equal([...(await store.heads([large, small, other])).keys()], [other])
   assert.equal(await usage(), [0, 0, 4096])
-  assert.is(await store.link(PERSON, 'New@north'), 'New@north')
+  for (const person of [PERSON, SAME_PERSON]) assert.is(await store.link(person, 'New@north'), 'New@north')
   assert.equal((await store.owners()).sort(), ['..@north', 'New@north'])
 }
 
 test('a folder keeps the contract', () => checkContract(folderStore(newFolder())))
+
+test('a folder flushes a value and its name before it answers', async () => {
+  const store = folderStore(newFolder())
+  await store.open(LABEL)
+  const handle = await open(new URL(import.meta.url))
+  const prototype: FileHandle = Object.getPrototypeOf(handle)
+  const { sync } = prototype
+  const flushed: string[] = []
+  prototype.sync = async function (this: FileHandle) {
+    flushed.push((await this.stat()).isFile() ? 'file' : 'folder')
+  }
+  try {
+    await store.put(small, [Buffer.from('abc')])
+  } finally {
+    prototype.sync = sync
+    await handle.close()
+  }
+  assert.equal(flushed, ['file', 'folder', 'folder'])
+})
+
+test('a body that arrives byte by byte reaches a store in large pieces', async () => {
+  const body = new ReadableStream({ pull: (stream) => stream.enqueue(Uint8Array.of(7)) })
+  const pieces: Uint8Array[] = []
+  for await (const piece of new BodyReader(new Response(body), PAGE_PATIENCE).take(1000)) pieces.push(piece)
+  assert.is(pieces.length, 1)
+  assert.equal(pieces[0], new Uint8Array(1000).fill(7))
+})
 
 const reason = noServer()
 if (reason) skipped(1, reason, 'postgres')

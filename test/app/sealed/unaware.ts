@@ -1,9 +1,11 @@
 /** Like a file that was bundled with 0.8.0, it drops indexes, keeps all other keys, and copies rows without holds. */
 import type { Json, SandboxState } from '../../../src/app.js'
+import { reasonFor } from '../../../src/lib/app/failures.js'
 
 export const dataVersion = 2
 
-export function apply(_transaction: unknown, state: SandboxState) {
+export function apply({ client }: { client: unknown }, state: SandboxState) {
+  if (client) return { ok: false, reason: reasonFor('UNKNOWN_OPERATION', 'there is no such operation', undefined) }
   state.set('in:public:deal:copy', { ...(state.get('in:public:deal:a') as object), id: 'copy' })
   return { ok: true, result: null }
 }
