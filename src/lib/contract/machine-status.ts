@@ -31,7 +31,7 @@ export interface FailedEntry {
   reason: string
 }
 
-/** How far a node has [prepared an upgrade](docs/operating/application-upgrades.md#preparation). */
+/** How far a node has prepared an upgrade. */
 export interface PreparationStatus {
   /** The digest of the new file, as in `sha256:HEX`. */
   file: string

@@ -11,14 +11,10 @@ import { textIn } from './value-store-format.js'
 
 export type BuiltValues = Pick<ValuePoint, 'bytes' | 'sum'>
 
-/** The message quotes both values, because those of an index tell which rows are in conflict. */
+/** The message quotes no value, because it reaches logs, whose readers need not have access to the state. */
 export class RepeatedKey extends MusigError {
-  constructor(
-    readonly key: string,
-    values: readonly string[],
-  ) {
-    const quoted = values.map((value) => shorten(value, 100)).join(' and ')
-    super('BAD_INPUT', `the new state has the key “${shorten(key, 128)}” twice, with the values ${quoted}`)
+  constructor(readonly key: string) {
+    super('BAD_INPUT', `the new state has the key “${shorten(key, 128)}” twice`)
   }
 }
 
@@ -38,11 +34,10 @@ export class GenerationBuilder {
 
   /** Adds all entries, or throws `RepeatedKey` and adds none. */
   async add(entries: readonly StoredEntry[]): Promise<void> {
-    const added = new Map<string, string>()
-    for (const [key, value] of entries) {
-      const earlier = added.get(key) ?? this.#get(key)
-      if (earlier !== undefined) throw new RepeatedKey(key, [earlier, value])
-      added.set(key, value)
+    const added = new Set<string>()
+    for (const [key] of entries) {
+      if (added.has(key) || this.#get(key) !== undefined) throw new RepeatedKey(key)
+      added.add(key)
     }
     for (const [key, value] of entries) {
       if (key > this.#highestKey) this.#highestKey = key

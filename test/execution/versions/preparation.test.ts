@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { present } from '../../../src/lib/base/errors.js'
+import { MusigError, present } from '../../../src/lib/base/errors.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { PreparationStatus } from '../../../src/lib/contract/machine-status.js'
 import type { KeyedCalls } from '../../../src/lib/execution/keyed/keyed-calls.js'
@@ -174,23 +174,52 @@ test('writes, deletions, timers, grants and restarts during a preparation give t
   }
 })
 
-test('a preparation that has missed a change is not committed', async () => {
-  const store = await Store.open()
-  const draft = present(store.values.createDraft(), 'a draft')
+/** Migrates two entries a round, and keeps each as it is unless `fails` says otherwise. */
+function beginCopy({ values }: Store, fails: (entry: StoredEntry) => boolean = () => false) {
+  const draft = present(values.createDraft(), 'a draft')
   async function* migrate(entries: readonly StoredEntry[]) {
+    if (entries.some(fails)) throw new MusigError('MACHINE_FAILED', 'the call has failed')
     yield entries
   }
-  const migration = new IncrementalMigration({
-    values: store.values,
-    draft,
-    migrate,
-    keepsGrants: true,
-    async pause() {},
-  })
+  const options = { values, draft, migrate, keepsGrants: true, sizes: { scanEntries: 2 }, async pause() {} }
+  return { draft, migration: new IncrementalMigration(options) }
+}
+
+test('a preparation that has missed a change is not committed', async () => {
+  const store = await Store.open()
+  const { draft, migration } = beginCopy(store)
   await migration.advance()
   store.commit(['a', '1'])
   draft.takeChangedKeys()
   assert.match(await migration.finish(positionOf(1)).then(String, String), 'are the present state')
+  await store.values.close()
+})
+
+test('a preparation that has missed the deletion of a failing entry does not halt the node', async () => {
+  // With the longer list, the upgrade comes before the end of the scan.
+  for (const keys of ['a', 'abcdefghij']) {
+    const store = await Store.open()
+    store.commit(...Array.from(keys, (key): Write => [key, '1']))
+    const { draft, migration } = beginCopy(store, ([key]) => key === 'a')
+    await migration.advance()
+    assert.is((await migration.finish(positionOf(1)))?.key, 'a')
+    store.commit(['a', undefined])
+    draft.takeChangedKeys()
+    assert.match(await migration.finish(positionOf(2)).then(JSON.stringify, String), 'are the present state')
+    await store.values.close()
+  }
+})
+
+test('a call that has failed only during the preparation does not halt the node', async () => {
+  const store = await Store.open()
+  store.commit(...Array.from('abcdefg', (key): Write => [key, '1']))
+  const expected = await store.content()
+  let isMemoryShort = true
+  const { migration } = beginCopy(store, () => isMemoryShort)
+  await migration.advance()
+  isMemoryShort = false
+  assert.is(await migration.finish(positionOf(1)), undefined)
+  assert.equal(await store.content(), expected)
   await store.values.close()
 })
 
@@ -232,7 +261,7 @@ test('a node prepares again after a restart, names a row until it is corrected, 
   await node.reach('failing')
   assert.match(JSON.stringify(node.report()?.failedEntries), '[{"key":"c","reason":"the code is negative')
   store.commit(['c', '1'])
-  assert.match(await node.upgrade().then(String, String), /of the key “c”: .*“code:1” twice.* "a" and "c"/)
+  assert.match(await node.upgrade().then(String, String), /of the key “c”: .*“code:1” twice$/)
   store.commit(['a', '2'])
   await node.reach('ready')
   await node.request()

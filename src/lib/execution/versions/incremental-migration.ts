@@ -99,20 +99,40 @@ export class IncrementalMigration {
    * fails on an entry, this commits nothing and returns that entry.
    */
   async finish(step: StepPosition): Promise<FailedEntry | undefined> {
-    const { values, draft } = this.options
-    do await this.advance()
-    while (this.#cursor !== undefined && this.#failed.size === 0)
+    do {
+      await this.advance()
+      await this.#retryFailed()
+    } while (this.#cursor !== undefined && this.#failed.size === 0)
+    await this.#requirePresentState()
     if (this.#failed.size > 0) return this.failedEntries[0]
     this.#checkSize()
-    // If a damaged disk had hidden an entry or a change, this node would silently lose data.
-    invariant(equalBytes(this.#covered.digest.digest(), values.digest()), 'the migrated entries are the present state')
-    draft.commit(step)
+    this.options.draft.commit(step)
     return undefined
   }
 
   async close(): Promise<void> {
     this.options.draft.close()
     await this.#view.close()
+  }
+
+  /**
+   * Tries the failed entries until one fails again. A call may have failed days ago because this host was short of
+   * memory, and this node would then be the only one to halt.
+   */
+  async #retryFailed(): Promise<void> {
+    for (const entry of entriesAt(this.#view, [...this.#failed.keys()])) {
+      await this.#add([entry])
+      if (this.#failed.has(entry[0])) return
+    }
+  }
+
+  /** If a damaged disk had hidden an entry or a change, this node would silently lose data, or halt alone. */
+  async #requirePresentState(): Promise<void> {
+    const seen = new KeyedStateDigest(this.#covered.digest.encode())
+    if (this.#cursor !== undefined)
+      for await (const entries of this.#view.entries({ prefix: '', after: this.#cursor }))
+        for (const [key, value] of entries) seen.add(valueHash(key, value))
+    invariant(equalBytes(seen.digest(), this.options.values.digest()), 'the migrated entries are the present state')
   }
 
   async #scanAfter(after: string): Promise<void> {
