@@ -1,6 +1,6 @@
 /** `musig machine install`: copies a state machine file into the store of a signer or peer. */
 import { existsSync } from 'node:fs'
-import { MusigError } from '../../lib/base/errors.js'
+import { MusigError, reasonOf } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, folderFlag } from '../../lib/cli/path-flags.js'
 import { installMachineFile } from '../../lib/execution/machine-files.js'
@@ -28,11 +28,16 @@ export default class MachineInstall extends MusigCommand {
         `${flags.store} is not a store that you can read; give the folder that the node’s --store names, or start a new node with --machine-file`,
       )
     const installed = await installMachineFile(flags.store, args.file)
-    await requestPreparation(flags.store, installed.digest)
     this.log(`Installed ${installed.digest} as ${installed.path}`)
-    this.log(
-      `If the file has a new migration in the sandbox, the node keeps it prepared for ${PREPARATION_DAYS} days. Follow it with: musig cluster status`,
-    )
+    try {
+      await requestPreparation(flags.store, installed.digest)
+      if (!this.jsonEnabled())
+        this.note(
+          `If the file has a new migration in the sandbox, the node keeps it prepared for ${PREPARATION_DAYS} days. Follow it with: musig cluster status`,
+        )
+    } catch (error) {
+      this.warn(`the node will not prepare the upgrade: ${reasonOf(error)}`)
+    }
     return installed
   }
 }

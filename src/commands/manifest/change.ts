@@ -43,7 +43,7 @@ export default class ManifestChange extends MusigCommand {
     ...executionTimeoutFlag,
     machine: fileFlag({
       description:
-        'The file of an upgrade, in case it must be rehearsed again (default: the one that you proposed, or a sandboxed one beside the proposal).',
+        'The file of an upgrade, in case it must be rehearsed again (default: the one that you proposed and rehearsed, or a sandboxed one beside the proposal).',
     }),
     ...skipRehearsalFlag,
     out: fileFlag({ description: 'The output file for the new manifest (default: manifest-EPOCH.json).' }),

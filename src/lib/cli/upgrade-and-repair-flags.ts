@@ -4,7 +4,7 @@ import { Flags } from '@oclif/core'
 export const skipRehearsalFlag = {
   'skip-rehearsal': Flags.boolean({
     description:
-      'Do not rehearse the change on a copy of the state. If the new state machine then fails, the cluster halts until it is repaired. An upgrade that fails in the signers’ preparation is still refused, unless --force is given too.',
+      'Do not rehearse the change on a copy of the state. If the new state machine then fails, the cluster halts until it is repaired. A failure in the signers’ preparation causes only a warning. Together with --force, the command does not wait for the preparation.',
   }),
 }
 

@@ -3,6 +3,7 @@
 /** The commands order no upgrade that would fail, and the status shows what stands in its way. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdirSync, rmdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -66,17 +67,18 @@ test('a row that is written after the approvals stops the upgrade, whether or no
   await awaitStatus(/Preparation of the upgrade to sha256:\w+: ready at signer 0/)
   await put('drill', 'A')
   await awaitStatus(/^Healthy.*would FAIL at signer 0, on the key “drill”/s)
-  for (const flags of [[], ['--force'], ['--skip-rehearsal'], cluster.apiOf(0)])
+  for (const flags of [[], ['--force'], cluster.apiOf(0)])
     assert.match(await expectExit(1, ...change, ...flags), /nothing was ordered.*the key “drill”/)
   await withdrawPreparation(store)
-  assert.match(await expectExit(1, ...change), /the rehearsal failed.*"drill" and "saw"/)
+  assert.match(await expectExit(1, ...change), /the rehearsal failed.*“code:A” twice\. /)
   assert.match(await expectExit(2, ...change, '--machine', at('1.mjs')), 'its digest is')
   assert.is((await cluster.client.status()).epoch, 0)
 })
 
 test('after a halt, the status names the row, and its command cancels the upgrade', async () => {
-  await bench.here(['machine', 'upgrade', second, '--force', '--skip-rehearsal'])
-  await awaitStatus(/^Halted.*drill.*To cancel the upgrade.*\nmusig machine repair /s)
+  const { stderr } = await bench.here(['machine', 'upgrade', second, '--skip-rehearsal'])
+  assert.match(stderr.replace(/\s+/g, ' '), /may halt.*the step was ordered/)
+  await awaitStatus(/^Halted.*the key “saw”.*To cancel the upgrade.*\nmusig machine repair /s)
   const [command = ''] = jsonOf(await bench.here(['cluster', 'status', '--json'])).cancelCommands as string[]
   await expectExit(0, ...command.split(' ').slice(1))
   assert.ok((await put('drill', 'B')).receipt.ok)
@@ -101,6 +103,31 @@ test('an upgrade reminds of a peer that another operator runs, and the status na
     peer.kill()
     await exited
   }
+})
+
+test('machine install prints one line, and succeeds even if it cannot ask for a preparation', async () => {
+  const store = cluster.path('signers/0/store')
+  const install = ['machine', 'install', second, '--store', store]
+  assert.match((await bench.here(install)).stdout, /^Installed .*\n$/)
+  await withdrawPreparation(store)
+  mkdirSync(join(store, 'next-machine'))
+  assert.match(await expectExit(0, ...install), 'will not prepare')
+  rmdirSync(join(store, 'next-machine'))
+})
+
+test('a migration outside the sandbox that was proposed without a rehearsal is not rehearsed later', async () => {
+  const source = `${FIRST.replace("import 'musig:sandbox'", '')}
+export const dataVersion = 3
+export const migrate = (key, value) => [[key, value]]`
+  const third = bench.file('3.mjs', source)
+  const [proposal, approval] = [at('third.json'), at('third-approval.json')]
+  await expectExit(0, 'manifest', 'propose', '--machine', third, '--skip-rehearsal', '--out', proposal)
+  await expectExit(0, 'machine', 'install', third, '--store', cluster.path('signers/0/store'))
+  await expectExit(0, 'manifest', 'approve', proposal, '--keys', cluster.path('signers/0'), '--out', approval)
+  assert.not.match(
+    await expectExit(0, 'manifest', 'change', proposal, approval, '--out', at('last.json')),
+    'Rehearsing',
+  )
 })
 
 test.run()

@@ -11,13 +11,13 @@ function answerOf(state: string, signer: number, keys = ['row']): SignerPreparat
 }
 
 /** Each text has the states of one poll, and the last one repeats. Returns what has happened. */
-async function check(polls: string[], { timeoutMs = 3_600_000, obstacle = '' } = {}): Promise<string> {
+async function check(polls: string[], { timeoutMs = 3_600_000, obstacle = '', onlyWarns = false, percent = 50 } = {}) {
   const events: string[] = []
   const next = () => (polls.length > 1 ? polls.shift() : polls[0])?.match(/\w+/g) ?? []
   const outcome = await new UpgradeCheck({
-    ...{ witnesses: 2, quorum: 3, timeoutMs, signal: new AbortController().signal },
+    ...{ witnesses: 2, quorum: 3, timeoutMs, onlyWarns, signal: new AbortController().signal },
     timing: { pollMs: 0, progressMs: 0, stragglerMs: 0 },
-    poll: async () => next().map((state, signer) => answerOf(state, signer)),
+    poll: async () => next().map((state, signer) => ({ ...answerOf(state, signer), percent })),
     rehearse: async (distrusted) => obstacle || void events.push(`rehearsed without [${distrusted}]`),
     warn: () => events.push('warned'),
     progress() {},
@@ -34,7 +34,20 @@ test('an upgrade waits for the preparation, and is refused if an honest signer s
   const preparing = 'ready preparing preparing preparing'
   assert.is(await check([preparing, 'ready ready ready ready']), 'ordered')
   assert.is(await check([preparing, 'ready ready failing failing']), 'CHECK_FAILED')
-  assert.is(await check([preparing], { timeoutMs: 0 }), 'TIMED_OUT')
+})
+
+test('writes that the preparation cannot follow do not prevent an upgrade', async () => {
+  const preparing = 'preparing preparing preparing preparing'
+  assert.is(await check([preparing], { timeoutMs: 0 }), 'rehearsed without [], warned, ordered')
+  assert.is(await check([preparing], { percent: 100 }), 'rehearsed without [], warned, ordered')
+})
+
+test('with --skip-rehearsal, the command waits for the preparation, and only warns of a failure', async () => {
+  const options = { onlyWarns: true }
+  assert.is(await check(['failing failing preparing preparing'], options), 'warned, warned, ordered')
+  assert.is(await check(['failing'], options), 'warned, ordered')
+  assert.is(await check(['preparing preparing', 'ready ready'], options), 'ordered')
+  assert.is(await check([''], options), 'ordered')
 })
 
 test('the signers are asked again when the first one has seen a failure', async () => {

@@ -12,7 +12,7 @@ import { describeFailedEntries, quoteReason } from '../status/upgrade-progress.j
 const TIMING = {
   pollMs: 250,
   progressMs: 5000,
-  /** Once a quorum has finished, the others are awaited until they have made no progress for this long. */
+  /** Once a quorum has covered all entries, the command waits until no progress has been made for this long. */
   stragglerMs: 30_000,
 }
 
@@ -31,6 +31,8 @@ export interface UpgradeCheckOptions {
   quorum: number
   /** How long to wait while the preparation makes no progress. */
   timeoutMs: number
+  /** Whether the operator accepts the risk of a halt. The check then neither rehearses nor refuses. */
+  onlyWarns: boolean
   signal: AbortSignal
   progress(line: string): void
   warn(line: string): void
@@ -48,9 +50,9 @@ export class UpgradeCheck {
     this.#timing = options.timing ?? TIMING
   }
 
-  /** Returns the last answers. Throws `CHECK_FAILED` if the upgrade would fail, or a definite `TIMED_OUT`. */
+  /** Returns the last answers. Throws `CHECK_FAILED` if the upgrade would fail. */
   async awaitPreparation(): Promise<SignerPreparation[]> {
-    const { poll, witnesses, signal } = this.options
+    const { poll, witnesses, onlyWarns, signal } = this.options
     for (let wasFailing = false; ; await this.#pause()) {
       const answers = await poll()
       signal.throwIfAborted()
@@ -59,6 +61,7 @@ export class UpgradeCheck {
       const needsSecondLook: boolean = failing.length > 0 && !wasFailing
       wasFailing = failing.length > 0
       if (needsSecondLook) continue
+      if (failing.length >= witnesses && onlyWarns) return answers
       if (failing.length >= witnesses) throw wouldFail(failing, 'Correct the data or the file, and try again')
       if (!this.#shouldWait(answers)) return answers
       this.#reportProgress(answers)
@@ -67,7 +70,8 @@ export class UpgradeCheck {
 
   /** Submit the upgrade as soon as this resolves. Throws like `awaitPreparation`. */
   async confirm(): Promise<void> {
-    const { witnesses, rehearse, warn } = this.options
+    const { witnesses, onlyWarns, rehearse, warn } = this.options
+    if (onlyWarns) return this.#warnOfUnprepared(await this.awaitPreparation())
     /** The signers whose claim of a failure a rehearsal has contradicted. Each can cause only one rehearsal. */
     const refuted: string[] = []
     for (let isRehearsed = false; ; isRehearsed = true) {
@@ -84,6 +88,7 @@ export class UpgradeCheck {
     }
   }
 
+  /** The wait ends without an error, or customers could prevent every upgrade by writing faster than it is prepared. */
   #shouldWait(answers: readonly SignerPreparation[]): boolean {
     const { witnesses, quorum, timeoutMs } = this.options
     const preparing = inState(answers, 'preparing')
@@ -91,15 +96,10 @@ export class UpgradeCheck {
     const percents = preparing.map(({ percent }) => percent).sort((a, b) => b - a)
     this.#honest.note(percents[witnesses - 1] ?? 0)
     this.#slowest.note(Math.min(...percents))
-    const hasQuorumFinished = answers.length - preparing.length >= quorum
+    const scanning = percents.filter((percent) => percent < 100).length
+    const hasQuorumFinished = answers.length - scanning >= quorum
     if (hasQuorumFinished && this.#slowest.stalledMs >= this.#timing.stragglerMs) return false
-    if (this.#honest.stalledMs < timeoutMs) return true
-    if (hasQuorumFinished || preparing.length < witnesses) return false
-    throw new MusigError(
-      'TIMED_OUT',
-      `the preparation has made no progress for ${timeoutMs} ms (${describeProgress(preparing)}), so nothing was ordered. The signers go on; repeat this command when there are fewer writes, or with a longer --timeout`,
-      { isMaybe: false },
-    )
+    return this.#honest.stalledMs < timeoutMs
   }
 
   #reportProgress(answers: readonly SignerPreparation[]): void {
@@ -118,7 +118,7 @@ export class UpgradeCheck {
     }
     const [late, failing] = [inState(answers, 'preparing'), inState(answers, 'failing')]
     if (late.length > 0) warn(`the rest of the migration will run at the upgrade: ${describeProgress(late)}`)
-    if (failing.length > 0) warn(`only ${namesOf(failing)} reported that the upgrade would fail, and may halt at it`)
+    if (failing.length > 0) warn(`nodes may halt at the upgrade. ${describeClaims(failing)}`)
   }
 
   #pause(): Promise<void> {
@@ -156,9 +156,13 @@ function describeProgress(answers: readonly SignerPreparation[]): string {
     .join(', ')
 }
 
+function describeClaims(failing: readonly SignerPreparation[]): string {
+  return `According to ${namesOf(failing)}, the migration fails on ${describeFailedEntries(failing).join('; ')}`
+}
+
 function wouldFail(failing: readonly SignerPreparation[], advice: string): MusigError {
   return new MusigError(
     'CHECK_FAILED',
-    `nothing was ordered, because the upgrade would halt the cluster. According to ${namesOf(failing)}, the migration fails on ${describeFailedEntries(failing).join('; ')}. ${advice}`,
+    `nothing was ordered, because the upgrade would halt the cluster. ${describeClaims(failing)}. ${advice}`,
   )
 }
