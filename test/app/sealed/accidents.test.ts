@@ -206,6 +206,21 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
     await restart(NAMES)
   }
 
+  /** The audits after crashes hide a faulty queue, so the last erasures have only the queue, and then only an audit. */
+  async function windDown() {
+    await checkStores()
+    const restores = NAMES.map((name) => world.all[name].backUp())
+    for (const id of IDS) {
+      const { terms } = dealOf(id)
+      if (terms && random.upTo(1) === 0) submit(ownerOf(terms), { op: 'leave' }, () => model.erased.add(ownerOf(terms)))
+      else write('anyone', { op: 'remove', id }, dealOf(id), id, () => model.rows.delete(id))
+    }
+    await checkStores()
+    for (const restore of restores) restore()
+    await restart(NAMES)
+    await checkStores()
+  }
+
   const accidents: Record<string, (name: Name) => unknown> = {
     clock: () => moveClock((random.upTo(800) - 400) * 86_400_000),
     backup: (name) => backups.set(name, world.all[name].backUp()),
@@ -242,7 +257,7 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
     if (sealed) for (const caller of [account, `@${random.pick(NAMES)}` as const]) await checkOpening(caller, sealed)
     for (const [caller, value] of lostRights()) await checkOpening(caller, value)
   }
-  if (faults.length === 0) await checkStores()
+  if (faults.length === 0) await windDown()
   assert.equal(faults, [], `seed ${seed}`)
 }
 
