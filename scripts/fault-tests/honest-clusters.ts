@@ -6,11 +6,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { verifiedEpochs } from '../../src/lib/cluster/load-and-verify-manifests.js'
 import { healCluster, partitionCluster } from '../../src/lib/cluster/local/inject-network-faults.js'
-import { processesOf } from '../../src/lib/cluster/local/process-control.js'
 import { withCluster } from '../../src/lib/cluster/open-cluster-client.js'
+import { processesOf } from '../../src/lib/cluster/process-control.js'
 import { FaultReportCollector } from '../../src/lib/cluster/status/fault-reports.js'
-import { verifiedEpochs } from '../../src/lib/cluster/status/load-and-verify-manifests.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { isHeldBack } from '../../src/lib/inspect/faults/describe-disruption.js'
 import { FaultCollector } from '../../src/lib/inspect/faults/fault-collector.js'

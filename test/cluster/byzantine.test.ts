@@ -14,7 +14,7 @@ import {
   parseByzantineFlag,
   processName,
 } from '../../src/lib/cluster/local/configure-byzantine-signers.js'
-import { startProcess } from '../../src/lib/cluster/local/process-control.js'
+import { startProcess } from '../../src/lib/cluster/process-control.js'
 import { until } from '../until.js'
 import { LyingCluster } from './byzantine-cluster.js'
 

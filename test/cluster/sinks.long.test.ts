@@ -17,7 +17,7 @@ import { Transfers } from '../../scripts/fault-tests/chaos/transfers.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { Client } from '../../src/lib/client/client.js'
 import { LogReader } from '../../src/lib/cluster/local/log-reader.js'
-import { processesOf } from '../../src/lib/cluster/local/process-control.js'
+import { processesOf } from '../../src/lib/cluster/process-control.js'
 import { clusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { freshSeed } from '../fresh-seed.js'
 

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
-import { processesOf } from '../../../src/lib/cluster/local/process-control.js'
+import { processesOf } from '../../../src/lib/cluster/process-control.js'
 
 export async function pidsOfSigners(folder: ClusterFolder): Promise<(number | undefined)[]> {
   const pids = new Map((await processesOf(folder)).map(({ name, pid }) => [name, pid]))

@@ -16,7 +16,7 @@ import {
   partitionCluster,
 } from '../../../src/lib/cluster/local/inject-network-faults.js'
 import { pauseNodes, resumeNodes } from '../../../src/lib/cluster/local/kill-pause-restart.js'
-import { processesOf } from '../../../src/lib/cluster/local/process-control.js'
+import { processesOf } from '../../../src/lib/cluster/process-control.js'
 
 const BIN = fileURLToPath(new URL('../../../bin/run.js', import.meta.url))
 

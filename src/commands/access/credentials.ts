@@ -4,9 +4,9 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
+import { namedClientKey } from '../../lib/cluster/client-key.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { type CredentialFile, writeCredentials } from '../../lib/cluster/deployment/write-credentials.js'
-import { namedClientKey } from '../../lib/cluster/submission/client-key.js'
 
 export default class AccessCredentials extends MusigCommand {
   static override summary = 'Write a token’s credential for each signer, for curl or Prometheus.'

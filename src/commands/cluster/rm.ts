@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs'
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
-import { describeProcess } from '../../lib/cluster/local/process-control.js'
 import { previewRemoval, stopCluster } from '../../lib/cluster/local/stop-cluster.js'
+import { describeProcess } from '../../lib/cluster/process-control.js'
 
 export default class ClusterRm extends MusigCommand {
   static override summary = 'Stop a local cluster and remove its keys, records and logs.'

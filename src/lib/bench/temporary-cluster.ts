@@ -1,9 +1,11 @@
 /** Runs a benchmark on a temporary cluster in a temporary folder, and removes both afterwards. */
+
 import { rmSync } from 'node:fs'
 import { ClusterFolder } from '../cluster/cluster-folder.js'
 import type { RequestedSettings } from '../cluster/local/create-cluster.js'
 import { startCluster, type UpStep } from '../cluster/local/start-cluster.js'
 import { stopCluster } from '../cluster/local/stop-cluster.js'
+import { endGenesisEpoch } from '../cluster/reconfiguration/first-renewal.js'
 import { makeTemporaryFolder } from '../system/temporary-folder.js'
 
 const NAME = 'bench'
@@ -30,7 +32,7 @@ export async function withTemporaryCluster<T>(
 ): Promise<T> {
   const home = makeTemporaryFolder('musig-bench-')
   try {
-    const { folder } = await startCluster({ home, name: NAME, wanted, signal, warn: () => {} }, show)
+    const { folder } = await startCluster({ home, name: NAME, wanted, signal, endGenesisEpoch, warn: () => {} }, show)
     return await work(home, folder.name)
   } finally {
     await removeCluster(home).catch((error: unknown) => {

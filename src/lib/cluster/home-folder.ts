@@ -5,8 +5,8 @@ import { MusigError } from '../base/errors.js'
 import { type LockedKey, type Passphrase, readFilePassphrase } from '../base/passphrase.js'
 import { findGeneratedPassphrase } from '../node/keys/generated-passphrases.js'
 import { readPrivateBytes } from '../system/private-files.js'
+import { clientKeyInFile, namedClientKey } from './client-key.js'
 import { ClusterFolder } from './cluster-folder.js'
-import { clientKeyInFile, namedClientKey } from './submission/client-key.js'
 
 /** The Ed25519 key of a client. Give `secretKey` to the functions that sign transactions. */
 export interface ClientKey {

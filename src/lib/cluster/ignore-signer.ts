@@ -6,8 +6,8 @@ import { Client } from '../client/client.js'
 import { readToken } from '../client/connections/cluster-file.js'
 import { requireIgnorable } from '../node/signer/mutes.js'
 import { activeSigners, ClusterFolder, findSigner } from './cluster-folder.js'
-import { refuseRunningCopy } from './local/running-copy.js'
 import type { ClusterLocation } from './open-cluster-client.js'
+import { refuseRunningCopy } from './running-copy.js'
 
 export interface IgnoreOptions extends ClusterLocation {
   signer: number | string

@@ -8,7 +8,7 @@ import { Client, type ClientOptions } from '../client/client.js'
 import type { Numbering } from '../client/query-all-nodes.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { ClusterFolder, type ClusterRecord } from './cluster-folder.js'
-import { refuseRunningCopy } from './local/running-copy.js'
+import { refuseRunningCopy } from './running-copy.js'
 
 /** A cluster's name and the state folder that holds it. */
 export interface ClusterLocation {

@@ -13,8 +13,8 @@ import { join } from 'node:path'
 import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
 import { ClusterFolder } from '../cluster/cluster-folder.js'
-import { refuseRunningCopy } from '../cluster/local/running-copy.js'
 import { type ClusterConnection, type ClusterLocation, openCluster } from '../cluster/open-cluster-client.js'
+import { refuseRunningCopy } from '../cluster/running-copy.js'
 import { TokenCheck } from '../node/api/authentication.js'
 import {
   API_LIMITS,

@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LARGE_SIZES, MEDIUM_SIZES, ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
-import { evictionWarning, productionAdvice } from '../../../src/lib/cluster/deployment/sizing-advice.js'
+import { evictionWarning, productionAdvice } from '../../../src/lib/cluster/sizing-advice.js'
 import { treeFields } from '../../../src/lib/core/model/fanout.js'
 import { boundsOf } from '../../../src/lib/core/model/manifest.js'
 import { pageText } from '../../docs/shell-examples.js'

@@ -8,12 +8,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
-import {
-  describeProcess,
-  killProcesses,
-  processesOf,
-  startProcess,
-} from '../../../src/lib/cluster/local/process-control.js'
+import { describeProcess, killProcesses, processesOf, startProcess } from '../../../src/lib/cluster/process-control.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 

@@ -1,7 +1,7 @@
 /** The check of a response follows openapi.json, and tolerates nodes of other releases. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { checkResponse } from '../../../src/lib/cluster/status/response-check.js'
+import { checkResponse } from '../../../src/lib/cluster/response-check.js'
 
 const txId = 'ab'.repeat(32)
 const since = '2026-01-01T00:00:00.000Z'

@@ -16,13 +16,6 @@ import {
   type SignerRecord,
 } from '../cluster-folder.js'
 import { withLockedCluster } from '../cluster-lock.js'
-import { awaitReady } from './await-ready.js'
-import { logOf, processName, withChangedAttack } from './configure-byzantine-signers.js'
-import { withAttackSeeds, writeAddresses } from './create-cluster.js'
-import { sendFaults } from './inject-network-faults.js'
-import { awaitPeersCaughtUp, launchPeers, peerProcessName } from './launch-peers.js'
-import { type AcceptedLoss, abortStart, launch, processGroups, withPortInUse } from './launch-signers.js'
-import { stopIsolatedSigners } from './move-signer-to-own-process.js'
 import {
   type ClusterProcess,
   isPaused,
@@ -31,7 +24,14 @@ import {
   type StartedProcess,
   setPaused,
   stopProcesses,
-} from './process-control.js'
+} from '../process-control.js'
+import { awaitReady } from './await-ready.js'
+import { logOf, processName, withChangedAttack } from './configure-byzantine-signers.js'
+import { withAttackSeeds, writeAddresses } from './create-cluster.js'
+import { sendFaults } from './inject-network-faults.js'
+import { awaitPeersCaughtUp, launchPeers, peerProcessName } from './launch-peers.js'
+import { type AcceptedLoss, abortStart, launch, processGroups, withPortInUse } from './launch-signers.js'
+import { stopIsolatedSigners } from './move-signer-to-own-process.js'
 
 /** A signal for work that must not be interrupted. */
 const NEVER_ABORTED = new AbortController().signal

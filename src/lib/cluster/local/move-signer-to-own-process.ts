@@ -13,8 +13,8 @@ import {
   type SignerRecord,
   writeJson,
 } from '../cluster-folder.js'
+import { type ClusterProcess, processesOf } from '../process-control.js'
 import { processName } from './configure-byzantine-signers.js'
-import { type ClusterProcess, processesOf } from './process-control.js'
 
 /** The timeout for a signer to stop. A signer stops once its records are durable. */
 const STOP_TIMEOUT_MS = 10_000

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterFolder, ClusterRecord } from '../cluster-folder.js'
+import { unpausedProcesses } from '../process-control.js'
 import { processGroups } from './launch-signers.js'
-import { unpausedProcesses } from './process-control.js'
 
 const POLL_MS = 200
 

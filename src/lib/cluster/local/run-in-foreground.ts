@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { findLockHolder } from '../../system/lock-file.js'
 import type { ClusterFolder } from '../cluster-folder.js'
-import { isPeer, processesOf } from './process-control.js'
+import { isPeer, processesOf } from '../process-control.js'
 import { stopCluster } from './stop-cluster.js'
 
 const POLL_MS = 500

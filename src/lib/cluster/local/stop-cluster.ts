@@ -5,11 +5,11 @@
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemCode } from '../../system/private-files.js'
+import { saveClientKeyToKeyring } from '../client-key.js'
 import { ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
+import { type ClusterProcess, processesOf, stopProcesses } from '../process-control.js'
 import { isRemoteCluster, requireLocalCluster } from '../remote-cluster.js'
-import { saveClientKeyToKeyring } from '../submission/client-key.js'
-import { type ClusterProcess, processesOf, stopProcesses } from './process-control.js'
 
 /** The result of `cluster down` or `cluster rm`. */
 export interface Removal {

@@ -4,6 +4,7 @@ import { introducesGrants } from '../../execution/versions/migrate-grants.js'
 import type { TimerRehearsal } from '../../execution/versions/rehearse-timers.js'
 import { GRANTS_PREFIX } from '../../machines/grants.js'
 import { hasGrants } from '../../machines/state-machine-versions.js'
+import { countOfTimers, describeMissingHandler } from '../describe-timers.js'
 import type { Rehearsal } from './rehearse-machine-step.js'
 
 export function timerWarnings({ pending, tried, hasHandler, failed }: TimerRehearsal, file: string): string[] {
@@ -18,14 +19,6 @@ export function removedTimerWarnings({ migration, timers, timersBefore }: Rehear
   const left = timers?.pending ?? 0
   if (!migration || left >= timersBefore) return []
   return [`the migration leaves ${left} of ${countOfTimers(timersBefore)}; check that it should cancel the others`]
-}
-
-export function describeMissingHandler(file: string, timers: string): string {
-  return `${timers} will not fire, because ${file} is not a sandboxed module that exports onTimer`
-}
-
-export function countOfTimers(count: number): string {
-  return `${count} pending ${count === 1 ? 'timer' : 'timers'}`
 }
 
 /** Without a rehearsal, it is unknown whether the state has such values. */

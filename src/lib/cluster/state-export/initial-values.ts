@@ -13,11 +13,10 @@ import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { writeExportFile } from '../../execution/state-export-file.js'
 import { checkMachineFile } from '../../execution/state-machine-loader.js'
 import { digestOfEntries } from '../../machines/keyed-state-digest.js'
-import { isKeyedMachine, newestName } from '../../machines/state-machine-versions.js'
+import { DEFAULT_MACHINE, isKeyedMachine, newestName } from '../../machines/state-machine-versions.js'
 import { Keyring, readPublicKey } from '../../node/keys/keyring.js'
 import { readJsonFile } from '../../node/process/config-files.js'
 import { withAppEntries } from '../apps/initial-rows.js'
-import { DEFAULTS } from '../local/start-cluster.js'
 import { timeBoundFields } from '../time-bound.js'
 import { NO_SOURCE_CLUSTER } from './import-state.js'
 import { entriesOf, type InitialValues } from './initial-entries.js'
@@ -54,7 +53,7 @@ export async function withInitialValues<T>(
   create: (genesisFile: string | undefined) => Promise<T>,
 ): Promise<T> {
   if (!values) return create(choices.genesisFile)
-  const { machine: typed = DEFAULTS.machine, machineFile } = choices
+  const { machine: typed = DEFAULT_MACHINE, machineFile } = choices
   const chosen = machineFile === undefined ? newestName(typed) : await checkMachineFile(machineFile)
   const { machine } = timeBoundFields({ ...choices, distanceMs: 0 }, chosen, false)
   if (!isKeyedMachine(machine))

@@ -11,7 +11,7 @@ import { queryAll, RESPONSE_TIMEOUT_MS } from '../../client/query-all-nodes.js'
 import type { ParticipationResponse } from '../../contract/signer-set.js'
 import type { Brief, EvidenceSummary, PeerStatusResponse, SignerStatusResponse } from '../../contract/status.js'
 import { nodeName } from '../cluster-folder.js'
-import { readPeerStatus, readSignerStatus } from './validate-status-responses.js'
+import { readPeerStatus, readSignerStatus } from '../validate-status-responses.js'
 
 /** The maximum number of proofs read from one signer. */
 const MAX_PROOFS = 1024

@@ -1,7 +1,7 @@
 /** Lists the clusters in a state folder, from their files and the running processes. */
 import { activeSigners, clustersOf } from '../cluster-folder.js'
 import { processGroups } from '../local/launch-signers.js'
-import { isPeer, processesOf } from '../local/process-control.js'
+import { isPeer, processesOf } from '../process-control.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 
 /** A line of `cluster list`. */

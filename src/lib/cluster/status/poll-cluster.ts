@@ -5,11 +5,11 @@ import { loadCrypto } from '../../crypto/load-crypto.js'
 import { type Disruption, mergeDisruption, voterMarginOf } from '../../inspect/faults/disruption.js'
 import { FaultCollector } from '../../inspect/faults/fault-collector.js'
 import { ClusterFolder } from '../cluster-folder.js'
+import { verifiedEpochs } from '../load-and-verify-manifests.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 import type { Poll } from './cluster-health.js'
 import { type ClusterStatus, clusterStatus, type StatusOptions } from './collect-status.js'
 import { FaultReportCollector, faultReportOf, type NodeFaultReport } from './fault-reports.js'
-import { verifiedEpochs } from './load-and-verify-manifests.js'
 
 /** A signer whose proofs have taken this long in total is asked for no more of them. */
 const PROOF_BUDGET_MS = 3000

@@ -5,8 +5,8 @@ import type { NodeRef } from '../../client/client.js'
 import type { CertificateResponse } from '../../contract/batches.js'
 import { loadCrypto } from '../../crypto/load-crypto.js'
 import { readCertificateFile } from '../../inspect/verification/verify-certificate.js'
+import { judgeCertificate } from '../load-and-verify-manifests.js'
 import { type ClusterLocation, withCluster } from '../open-cluster-client.js'
-import { judgeCertificate } from '../status/load-and-verify-manifests.js'
 
 /**
  * A certificate verifies by itself, so one archive node is enough. Returns undefined unless a node

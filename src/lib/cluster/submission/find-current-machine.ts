@@ -11,6 +11,6 @@ export async function findCurrentMachine({ folder, manifest, client }: ClusterCo
   const record = folder.read()
   if (isMachineFile(manifest.machine) || !isRemoteCluster(record)) return manifest.machine
   // Loaded on demand, because it needs BLS, and submitting does not.
-  const { pollCluster } = await import('../status/find-current-manifest.js')
+  const { pollCluster } = await import('../find-current-manifest.js')
   return ((await pollCluster(client, record, manifest)).manifest ?? manifest).machine
 }

@@ -5,8 +5,8 @@ import type { ClientResult } from '../../client/verifying/verify-results.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import { USES_INVALID_KEY } from '../../machines/isolated-keyed-state.js'
-import { checkResponse } from '../status/response-check.js'
-import { readSignerStatus } from '../status/validate-status-responses.js'
+import { checkResponse } from '../response-check.js'
+import { readSignerStatus } from '../validate-status-responses.js'
 
 const REASONS_OF_EXCEPTIONS: readonly unknown[] = [
   'the state machine failed',

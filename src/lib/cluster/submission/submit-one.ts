@@ -19,6 +19,7 @@ import { signTransaction, type Transaction, transactionId } from '../../core/mod
 import { nodeEd25519 } from '../../crypto/ed25519.js'
 import { withThresholds } from '../../inspect/report/format-transaction.js'
 import { isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
+import { clusterClientKey, namedClientKey } from '../client-key.js'
 import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import {
   type ClusterConnection,
@@ -27,7 +28,6 @@ import {
   withCluster,
 } from '../open-cluster-client.js'
 import { isRemoteCluster } from '../remote-cluster.js'
-import { clusterClientKey, namedClientKey } from './client-key.js'
 import { findCurrentMachine } from './find-current-machine.js'
 import { findException, readDryRun } from './find-exception.js'
 import { exampleSubmitCommand } from './suggest-command-for-first-transaction.js'

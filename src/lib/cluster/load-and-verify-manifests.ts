@@ -2,15 +2,15 @@
  * Loads manifests for offline verification, from a given document or from the cluster's folder. The
  * proofs of possession are verified in both cases.
  */
-import { toHex } from '../../base/bytes.js'
-import { MusigError } from '../../base/errors.js'
-import type { Bls, Crypto } from '../../bls/backend.js'
-import { checkProofs, loadManifest, type Manifest } from '../../core/model/manifest.js'
-import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
-import { type JudgedCertificate, verifyInItsEpoch } from '../../inspect/verification/certificate-epoch.js'
-import { type CertificateFile, verifyCertificate } from '../../inspect/verification/verify-certificate.js'
-import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
-import type { ClusterLocation } from '../open-cluster-client.js'
+import { toHex } from '../base/bytes.js'
+import { MusigError } from '../base/errors.js'
+import type { Bls, Crypto } from '../bls/backend.js'
+import { checkProofs, loadManifest, type Manifest } from '../core/model/manifest.js'
+import { manifestOfEpoch } from '../core/model/reconfiguration.js'
+import { type JudgedCertificate, verifyInItsEpoch } from '../inspect/verification/certificate-epoch.js'
+import { type CertificateFile, verifyCertificate } from '../inspect/verification/verify-certificate.js'
+import { ClusterFolder, clusterFlagSuffix } from './cluster-folder.js'
+import type { ClusterLocation } from './open-cluster-client.js'
 
 /**
  * Returns the manifest in `json` or, if `json` is undefined, the cluster's manifest of `epoch`

@@ -3,17 +3,17 @@
  * signer can invent a manifest, so one counts only if the chain of approved steps leads to it from
  * the stored one, or if more signers of the stored one report it than may be Byzantine.
  */
-import { type Id, toHex } from '../../base/bytes.js'
-import { getOrAdd } from '../../base/collections.js'
-import type { Client } from '../../client/client.js'
-import { Unauthorized } from '../../client/connections/http-call.js'
-import { RESPONSE_TIMEOUT_MS } from '../../client/query-all-nodes.js'
-import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
-import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
-import { followChain } from '../../core/model/reconfiguration-chain.js'
-import { loadCrypto } from '../../crypto/load-crypto.js'
-import { resultThreshold } from '../../protocols/results/proof.js'
-import { activeSigners, type ClusterRecord } from '../cluster-folder.js'
+import { type Id, toHex } from '../base/bytes.js'
+import { getOrAdd } from '../base/collections.js'
+import type { Client } from '../client/client.js'
+import { Unauthorized } from '../client/connections/http-call.js'
+import { RESPONSE_TIMEOUT_MS } from '../client/query-all-nodes.js'
+import { type Manifest, manifestToJson } from '../core/model/manifest.js'
+import { manifestOfEpoch } from '../core/model/reconfiguration.js'
+import { followChain } from '../core/model/reconfiguration-chain.js'
+import { loadCrypto } from '../crypto/load-crypto.js'
+import { resultThreshold } from '../protocols/results/proof.js'
+import { activeSigners, type ClusterRecord } from './cluster-folder.js'
 
 /** What the signers have reported about their manifest. */
 export interface ManifestPoll {

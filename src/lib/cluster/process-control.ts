@@ -8,10 +8,10 @@ import { closeSync, existsSync, fstatSync, openSync, readdirSync, readFileSync }
 import { mkdir, readdir, readFile, readlink, realpath } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusigError } from '../../base/errors.js'
-import { SHARED_PROCESS_FLAGS, SINGLE_SIGNER_FLAGS } from '../../system/node-flags.js'
-import { isFromSources, packageFolder } from '../../system/package-folder.js'
-import type { ClusterFolder } from '../cluster-folder.js'
+import { MusigError } from '../base/errors.js'
+import { SHARED_PROCESS_FLAGS, SINGLE_SIGNER_FLAGS } from '../system/node-flags.js'
+import { isFromSources, packageFolder } from '../system/package-folder.js'
+import type { ClusterFolder } from './cluster-folder.js'
 
 /** A running process of a cluster. */
 export interface ClusterProcess {

@@ -3,9 +3,9 @@
  * node may be Byzantine, so a malformed response is a failed request to that node and nothing more.
  */
 
-import type { Client, ReadOptions } from '../../client/client.js'
-import type { HistoryResponse } from '../../contract/state.js'
-import type { Brief, Health, NodeStatus, PeerStatusResponse, SignerStatusResponse } from '../../contract/status.js'
+import type { Client, ReadOptions } from '../client/client.js'
+import type { HistoryResponse } from '../contract/state.js'
+import type { Brief, Health, NodeStatus, PeerStatusResponse, SignerStatusResponse } from '../contract/status.js'
 import { checkResponse } from './response-check.js'
 
 /** The version, capabilities, limits and link problems have tolerant readers of their own. */

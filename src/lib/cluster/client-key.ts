@@ -6,13 +6,13 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { MusigError } from '../../base/errors.js'
-import type { LockedKey, Passphrase } from '../../base/passphrase.js'
-import type { Crypto } from '../../bls/backend.js'
-import { blst } from '../../crypto/blst-backend.js'
-import { nodeEd25519 } from '../../crypto/ed25519.js'
-import { insecureKey, type OpenKey, openKeyFile, openSecret, writeKeyFile } from '../../node/keys/keystore.js'
-import type { ClusterFolder } from '../cluster-folder.js'
+import { MusigError } from '../base/errors.js'
+import type { LockedKey, Passphrase } from '../base/passphrase.js'
+import type { Crypto } from '../bls/backend.js'
+import { blst } from '../crypto/blst-backend.js'
+import { nodeEd25519 } from '../crypto/ed25519.js'
+import { insecureKey, type OpenKey, openKeyFile, openSecret, writeKeyFile } from '../node/keys/keystore.js'
+import type { ClusterFolder } from './cluster-folder.js'
 
 type ClientKey = OpenKey & { kind: 'client' }
 
@@ -32,7 +32,7 @@ export async function namedClientKey(
   getPassphrase: (key: LockedKey) => Promise<Passphrase>,
 ): Promise<ClientKey> {
   // Loaded on demand, so that other commands start faster.
-  const { Keyring } = await import('../../node/keys/keyring.js')
+  const { Keyring } = await import('../node/keys/keyring.js')
   const ring = new Keyring(join(home, 'keys'))
   const stored = await ring.find(name)
   if (stored.kind !== 'client')
@@ -80,7 +80,7 @@ export async function saveClientKeyToKeyring(home: string, folder: ClusterFolder
   const path = folder.resolve(CLIENT_KEY_FILE)
   if (!existsSync(path)) return undefined
   const [{ Keyring, publicKeyFile }, key] = await Promise.all([
-    import('../../node/keys/keyring.js'),
+    import('../node/keys/keyring.js'),
     openKeyFile(path, CRYPTO),
   ])
   const ring = new Keyring(join(home, 'keys'))

@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { invariant, MusigError } from '../../base/errors.js'
-import { packageFolder } from '../../system/package-folder.js'
+import { invariant, MusigError } from '../base/errors.js'
+import { packageFolder } from '../system/package-folder.js'
 
 interface Schema {
   $ref?: string

@@ -4,10 +4,10 @@
  */
 import { existsSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { MusigError } from '../../base/errors.js'
-import { activeSigners, ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
-import { isRemoteCluster } from '../remote-cluster.js'
+import { MusigError } from '../base/errors.js'
+import { activeSigners, ClusterFolder, type ClusterRecord, clusterFlagSuffix } from './cluster-folder.js'
 import { clusterProcesses } from './process-control.js'
+import { isRemoteCluster } from './remote-cluster.js'
 
 /**
  * Throws `UNREACHABLE` if the same cluster runs from another folder on one of this folder's ports.
