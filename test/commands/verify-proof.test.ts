@@ -39,6 +39,16 @@ test('a valid file exits with 0, and the text says what is proved and what is no
   }
 })
 
+test('a time that a state machine may have copied from its sender does not pass as proved', async () => {
+  async function textOf(result: Record<string, number>): Promise<string> {
+    const file = receiptFile(cluster, ['a'], {}, { op: 'note#1', result })
+    return (await bench.here(command(), proofFileText(file))).stdout
+  }
+  assert.not.match(await textOf({ timeMs: 0 }), /^time /m)
+  assert.not.match(await textOf({ result: 1, timeMs: 0, room: 7 }), /^time /m)
+  assert.match(await textOf({ result: 1, timeMs: 0 }), /^time +1970.*^not proved +that this time is right/ms)
+})
+
 test('an invalid file exits with 1, and none of its claims is repeated', async () => {
   const input = receipt.replace('"acct:alice":1000000', '"acct:alice":7')
   const outcome = await bench.here([...command(), '--json'], input)

@@ -23,11 +23,19 @@ export function withoutTime(receipt: Receipt): Receipt {
   return { ok: false, reason: receipt.reason.replace(TIME_OF_REASON, '') }
 }
 
-/** Takes any JSON values. Without an id, a field `timeMs` of the result could mean anything. */
+/**
+ * Takes any JSON values, and returns a time only if they have the library's form. Another state machine
+ * can give them that form too, as by returning its sender's input, and a proof does not show which one ran.
+ */
 export function recordedTimeOf(payload: unknown, receipt: unknown): number | undefined {
   const { op } = Object(payload)
   if (typeof op !== 'string' || !op.includes(ID_MARK)) return undefined
   const { reason, result } = Object(receipt)
-  const timeMs = typeof reason === 'string' ? Date.parse(TIME_OF_REASON.exec(reason)?.[1] ?? '') : result?.timeMs
+  const timeMs = typeof reason === 'string' ? Date.parse(TIME_OF_REASON.exec(reason)?.[1] ?? '') : timeOfResult(result)
   return typeof timeMs === 'number' && new Date(timeMs).getTime() === timeMs ? timeMs : undefined
+}
+
+function timeOfResult(timed: unknown): unknown {
+  const { result, timeMs, isRepeat: _isRepeat, ...others } = Object(timed)
+  return result !== undefined && Object.keys(others).length === 0 ? timeMs : undefined
 }

@@ -1,6 +1,6 @@
 /** Builds proof files without running a cluster, and lists the ways to tamper with them. */
 import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
-import { canonicalJson } from '../../../src/lib/base/canonical-json.js'
+import { canonicalJson, type Json } from '../../../src/lib/base/canonical-json.js'
 import { toJson } from '../../../src/lib/base/codec.js'
 import { entryHash, sha256OfText } from '../../../src/lib/base/hash.js'
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
@@ -43,11 +43,16 @@ function fileOf(cluster: EpochsFixture, claim: object, facts: Fact[], shape: Pro
 }
 
 /** Returns the proof of a transaction with these keys, signed in the cluster's latest epoch. */
-export function receiptFile(cluster: EpochsFixture, deps: string[], shape: ProofShape = {}): ProofFile {
+export function receiptFile(
+  cluster: EpochsFixture,
+  deps: string[],
+  shape: ProofShape = {},
+  { op, result }: { op: string; result: Json } = { op: 'pay', result: { left: 1.5e-7, name: 'Zoë \u{1f600}' } },
+): ProofFile {
   const { clusterId, epoch, n } = cluster.epochs.manifest
   const unsigned = {
     deps,
-    payload: utf8('{"op":"pay"}'),
+    payload: utf8(JSON.stringify({ op })),
     client: new Uint8Array(32).fill(7),
     nonce: utf8('n'),
     expiry: 9,
@@ -55,7 +60,7 @@ export function receiptFile(cluster: EpochsFixture, deps: string[], shape: Proof
   const txId = transactionId(clusterId, { ...unsigned, signature: null })
   const [batchId, sequence, receipts] = [sha256OfText('batch'), 1_000_000, (shape.facts ?? 5) - 1]
   const position = Object.fromEntries(deps.map((key, i) => [key, 1_000_000 + i]))
-  const receipt = deps.length === 0 ? null : { ok: true, result: { left: 1.5e-7, name: 'Zoë \u{1f600}' } }
+  const receipt = deps.length === 0 ? null : { ok: true, result }
   const claim = {
     type: 'receipt',
     transaction: toJson(unsignedTransactionCodec, unsigned),

@@ -63,7 +63,13 @@ function receiptRows({ txId, transaction, batchId, batchEpoch, index, position, 
 function timeRows({ timeMs, receipt }: ProvedReceipt): Row[] {
   if (timeMs === undefined) return []
   const repeat = Object(receipt).result?.isRepeat ? ' at the first execution, which this transaction has repeated' : ''
-  return [['time', `${new Date(timeMs).toISOString()}, as the application recorded it${repeat}`]]
+  return [
+    ['time', `${new Date(timeMs).toISOString()}, as the application recorded it${repeat}`],
+    [
+      'not proved',
+      'that this time is right, unless the application uses musig-paxos/app; other code can record any time',
+    ],
+  ]
 }
 
 /** Shows a payload as text if it is UTF-8 without unusual control characters, and otherwise in hex. */

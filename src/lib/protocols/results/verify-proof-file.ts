@@ -31,7 +31,8 @@ export interface ProvedReceipt {
   receipt: Json
   /**
    * The time that `musig-paxos/app` has written into the receipt of an operation with an id, in Unix
-   * milliseconds. For a repeat, it is the time of the first execution.
+   * milliseconds. For a repeat, it is the time of the first execution. Rely on it only if you know that the
+   * application uses that library, because other code can write any time in the same form.
    */
   timeMs?: number
 }
