@@ -8,7 +8,7 @@ import { bankFile, openBank } from './bank-kit.js'
 import { bundleOfText, failureOf } from './notes-kit.js'
 
 function fileOf(dataVersion: number, tables: string, dropped = {}): string {
-  return bundleOfText(`import { anyKey, defineApp, table } from '../../src/app.js'
+  return bundleOfText(`import { anyKey, defineApp, eventLog, table } from '../../src/app.js'
     const all = {}
     const define = (name) => (all[name] = table(name, () => ['public', 'a']))
     const inCents = ({ amount }) => ({ amount: 100 * amount })
@@ -71,6 +71,23 @@ test('contradicting definitions do not load', async () => {
   assert.match(await upgrade(1, "define('fee'); define('fee')"), 'defined twice')
   assert.match(await upgrade(2, "define('cost').renamedFrom(2, 'fee')", { fee: 2 }), 'renamed or dropped twice')
   assert.match(await upgrade(2, '', { fee: true }), 'needs a dataVersion, not true')
+})
+
+test('a log cannot begin again under its name, because a reader would skip the new events', async () => {
+  const { upgrade } = await open()
+  const withLog = "define('fee'); eventLog('paid', () => 'public')"
+  assert.is(await upgrade(1, withLog), 'no error')
+  assert.match(await upgrade(2, withLog, { paid: 2 }), 'give the log another name')
+  assert.is(await upgrade(2, "define('fee')", { paid: 2 }), 'no error')
+})
+
+test('a merge of two migrations of one table is not told to combine them, which would skip one', async () => {
+  const { upgrade, stored } = await open()
+  const installed = "define('fee').migrate(2, inCents)"
+  await upgrade(2, installed)
+  assert.match(await upgrade(2, `${installed}.migrate(2, inCents)`), 'not installed yet a new dataVersion')
+  await upgrade(3, `${installed}.migrate(3, inCents)`)
+  assert.equal(stored(), [{ key: 'in:public:fee:a', value: { amount: 30_000 } }])
 })
 
 test('a removed index is an error, and not an empty list', async () => {

@@ -13,7 +13,7 @@ export function upgradeProblem(stored: Layout, next: Layout): string | undefined
     if (stored.dataVersion < version && version < next.dataVersion)
       return `the data has version ${stored.dataVersion}, so the table “${table}” would miss its migration to version ${version}; upgrade to that version first`
     if (version <= stored.dataVersion && applied && !includes(applied, migration))
-      return `the data has reached version ${version} without the migration that ${migration.type}s the table “${table}”, as happens when two branches use one number; give that migration and dataVersion the number ${newVersion}`
+      return `the data has reached version ${version} without the migration that ${migration.type}s the table “${table}”, as happens when two branches use one number; give that migration and dataVersion the number ${newVersion}, or delete that migration if the rows already have its form`
   }
   const removed = dueMigrations(stored, next).flatMap(({ type, table }) => (type === 'convert' ? [] : [table]))
   const lost = stored.tables?.find((table) => next.tables?.includes(table) === false && !removed.includes(table))
@@ -21,7 +21,7 @@ export function upgradeProblem(stored: Layout, next: Layout): string | undefined
 }
 
 export function explainLostTable(table: string, version: number): string {
-  return `the application no longer defines the table “${table}”; with dataVersion ${version}, add .renamedFrom(${version}, '${table}') to its successor, or dropped: { ${table}: ${version} } to defineApp`
+  return `the application no longer defines the table “${table}”; with dataVersion ${version}, add .renamedFrom(${version}, '${table}') to its successor, or dropped: { ${table}: ${version} } to defineApp, which deletes its rows; to leave them as they are, define the table again`
 }
 
 /** Keeps the record of a migration that the code no longer has, because a merge may bring it back. */
