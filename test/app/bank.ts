@@ -44,6 +44,7 @@ const app = defineApp({
     }),
     later: anyKey(given<{ ref: string }>(), ({ timeMs }, { ref }) => later.set(timeMs + 1000, ref)),
     tidy: anyKey(given<{ number: number }>(), ({ timeMs }, { number }) => tidy.set(timeMs + 1000, number)),
+    initial: anyKey(given<{ name: string }>(), (_, { name }) => name[0]),
     clock: anyKey(given(), () => ({ date: new Date(), timeMs: 5 })),
   },
 })

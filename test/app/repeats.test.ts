@@ -1,10 +1,16 @@
 // runs in CI
-/** The options `id` and `uses` of `submit`, in the sandbox. */
+/** The options `id` and `uses` of `submit`, mostly in the sandbox. */
+import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { openBank } from './bank-kit.js'
+import { AppClient } from '../../src/app-client.js'
+import { Client } from '../../src/lib/client/client.js'
+import { Bench } from '../commands/musig.js'
+import { secretKeyOf, timeoutMs } from '../node/api/users/user-cluster.js'
+import type { Bank } from './bank.js'
+import { bankFile, openBank } from './bank-kit.js'
 import { payments } from './bank-tables.js'
-import { codeOf } from './notes-kit.js'
+import { codeOf, failureOf } from './notes-kit.js'
 
 const WEEK_MS = 7 * 86_400_000
 const input = { ref: 'a', day: 1 }
@@ -63,6 +69,35 @@ test('a table computes the keys for uses, and the kit names a missing one', asyn
   assert.equal(outcome, { ok: true, result: 1 })
   assert.is(codeOf(staff.submit('later', { ref: 'a:b' }, { id, uses: [{ timer: 'later', id: ['a:b'] }] })), 'ok')
   assert.is(codeOf(staff.submit('clock', {}, { uses: [] })), 'ok')
+})
+
+test('a result that ends in half an emoji is remembered like any other', async () => {
+  const { staff } = await openBank()
+  for (const options of [{}, { id }, { id }])
+    assert.equal(staff.submit('initial', { name: '😀' }, options), { ok: true, result: '\ud83d' })
+})
+
+test('even without retention, no signer can withhold a transaction until its id is forgotten', async () => {
+  const bench = new Bench()
+  let app: AppClient<Bank> | undefined
+  try {
+    const { code, stderr } = await bench.here(['cluster', 'up', '-n', '1', '--machine', bankFile(1)])
+    assert.is(code, 0, stderr)
+    const bank = new AppClient<Bank>(new Client({ clusterFile: join(bench.home, 'clusters/default/cluster.json') }))
+    app = bank
+    async function expiryOf(options: { id?: string; expiresIn?: number }) {
+      const { txId } = await bank.submit('clock', {}, { ...options, secretKey: secretKeyOf('staff'), timeoutMs })
+      return (await bank.client.show(String(txId), { timeoutMs })).expiry
+    }
+    assert.is(await expiryOf({}), null)
+    const expiry = await expiryOf({ id })
+    assert.ok(expiry && 1000 * expiry < Date.now() + WEEK_MS / 2, `the expiry is ${expiry}`)
+    assert.match(await failureOf(() => expiryOf({ id, expiresIn: WEEK_MS / 1000 })), 'at most 86400')
+  } finally {
+    app?.close()
+    await bench.here(['cluster', 'rm'])
+    bench.remove()
+  }
 })
 
 test.run()

@@ -12,8 +12,8 @@ interface Request {
   payload: Uint8Array
 }
 
-/** `digest` is that of the payload. */
-type Remembered = TimedResult & { digest: string }
+/** `digest` is that of the payload. `json` replaces a result that cannot be stored as it is. */
+type Remembered = { digest: string; timeMs: number; result?: unknown; json?: string }
 
 declare function sha256(data: Uint8Array): { toHex(): string }
 
@@ -38,7 +38,7 @@ function recallOrRun(operation: Operation, { id, sender, timeMs, input, payload 
   if (first) {
     if (first.digest !== digest)
       fail('ID_REUSED', `the id ${id} has already been executed with another input; use a new id for a new request`)
-    return { result: first.result, timeMs: first.timeMs, isRepeat: true }
+    return { result: first.json ? JSON.parse(first.json) : first.result, timeMs: first.timeMs, isRepeat: true }
   }
   const result = operation.run(sender, timeMs, input) ?? null
   if (result instanceof Promise) throw new TypeError('an operation must not be async')
@@ -53,7 +53,7 @@ function remember(key: string, value: Remembered): void {
   try {
     write(key, value)
   } catch {
-    // A receipt may contain what a stored value may not, such as a `Date`. Converting costs many steps.
-    write(key, JSON.parse(JSON.stringify(value)))
+    // A receipt may contain what a stored value may not, such as a `Date` or half an emoji.
+    write(key, { digest: value.digest, timeMs: value.timeMs, json: JSON.stringify(value.result) })
   }
 }
