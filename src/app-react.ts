@@ -3,4 +3,5 @@
 export type { SubmitStatus } from './lib/app-react/submitter.js'
 export { type Connection, useConnection } from './lib/app-react/use-connection.js'
 export { type LiveStatus, useList, useRow } from './lib/app-react/use-live.js'
+export { type OpenedValue, useSealed } from './lib/app-react/use-sealed.js'
 export { useSubmit } from './lib/app-react/use-submit.js'
