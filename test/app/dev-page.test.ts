@@ -91,6 +91,16 @@ async function printOutputOnce(page: Page): Promise<void> {
   assert.equal(['booking drill', 'adding saw', 'RangeError: a bug in cancel'].map(timesPrinted), [4, 1, 1], output)
 }
 
+async function shareContact(page: Page): Promise<void> {
+  await page.getByLabel('Name').fill('Ann')
+  await page.getByLabel('Address').fill('1 Mill Lane')
+  await page.getByRole('button', { name: 'Save' }).click()
+  await page.getByText('Your contact is saved.').waitFor()
+  await itemOn(page, 'Folding ladder').getByRole('button').click()
+  const isCopied = () => project.run('grep -rl "1 Mill Lane" .musig/clusters/bookings/sealed/south').then(Boolean)
+  await until('the lending shop has the contact', isCopied, PATIENCE_MS, 300)
+}
+
 async function reloadHot(page: Page, sockets: readonly WebSocket[]): Promise<void> {
   const openWatches = () => sockets.filter((socket) => socket.url().includes('/watch') && !socket.isClosed())
   // A new client would end the watches that the old one has leaked.
@@ -102,7 +112,7 @@ async function reloadHot(page: Page, sockets: readonly WebSocket[]): Promise<voi
   }
   await until('the lists are watched', () => openWatches().length > 0, PATIENCE_MS)
   // Watches share their sockets, so a leaked one shows only when all others have ended.
-  project.edit('src/page/page.tsx', "{status === 'signed-in' && (", '{false && (')
+  project.edit('src/page/page.tsx', "{status === 'signed-in' &&", '{false &&')
   await until('no watch is left', () => openWatches().length === 0, PATIENCE_MS)
   assert.is(connections, 0)
 }
@@ -122,6 +132,7 @@ async function visit(page: Page, origin: string): Promise<void> {
   const button = bookingOn(page).first().getByRole('button', { name: 'Get proof' })
   const [download] = await Promise.all([page.waitForEvent('download'), button.click()])
   await download.saveAs(project.at('proof.json'))
+  await shareContact(page)
   await reloadHot(page, sockets)
   assert.equal(errors, [])
 }

@@ -1,7 +1,7 @@
 // time limit: 600 s
 /** `npm run dev` of the template `app`, with the README's commands and the manual's SQL view. */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { freePorts } from '../free-ports.js'
@@ -33,6 +33,11 @@ async function startDev(): Promise<void> {
   for (const stream of [dev.stdout, dev.stderr]) stream?.on('data', (text) => (output += text))
   await printed('The shop north is at')
   assert.match(await (await fetch(`http://localhost:${port}`)).text(), 'Library of things')
+  for (const shop of ['north', 'south']) {
+    const idOfStore = () => JSON.parse(project.read(`.musig/clusters/bookings/sealed/${shop}/label.json`)).id
+    const isKnown = async () => (await musig(`query sealed:@${shop}:store --fresh`)).includes(idOfStore())
+    await until(`the cluster knows the store of ${shop}`, isKnown, 60_000, 500)
+  }
 }
 
 test.after(async () => {
@@ -94,6 +99,15 @@ else
       await server.remove()
     }
   })
+
+test('it starts afresh after the cluster is removed, and after the whole folder is', async () => {
+  for (const reset of [() => musig('cluster rm'), () => rmSync(project.home, { recursive: true })]) {
+    await endProcess(dev)
+    await reset()
+    output = ''
+    await startDev()
+  }
+})
 
 test('npm run bench books and cancels without a failure', async () => {
   await endProcess(dev)

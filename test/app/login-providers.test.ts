@@ -139,10 +139,12 @@ else {
   })
 
   test('accounts stay as earlier projects derived them, also after the provider has moved', async () => {
-    const first = providerUrl()
-    const digest = createHmac('sha256', 'north'.repeat(9)).update(`${first} ann`).digest('hex')
+    const first = `${providerUrl()}-before`
+    const PSEUDONYM_SECRET = 'north'.repeat(9)
+    const digest = createHmac('sha256', PSEUDONYM_SECRET).update(`${first} ann`).digest('hex')
     const account = `${digest.slice(0, 24)}@north`
-    await restart({})
+    await service.north.issuer.ticket({ user: digest.slice(0, 24), signedInAtMs: Date.now() }, 'ab'.repeat(32))
+    await restart({ path: '/old-before' }, { PSEUDONYM_SECRET })
     assert.is(await signIn(), account)
     await restart({ path: '/new' }, { PSEUDONYM_ISSUER: first })
     assert.is(await signIn(), account)

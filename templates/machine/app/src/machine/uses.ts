@@ -4,7 +4,10 @@
  */
 import { type Booking, bookings } from './tables.js'
 
-export function usesOfBook({ member, ref, item, fromMs }: Pick<Booking, 'member' | 'ref' | 'item' | 'fromMs'>) {
+export function usesOfBook(booking: Pick<Booking, 'member' | 'ref' | 'item' | 'fromMs' | 'contact'>) {
+  const { member, ref, item, fromMs, contact } = booking
+  // Sharing a sealed value uses keys of the library, which only a search finds.
+  if (contact) return undefined
   return [
     ['item', ['public', item]],
     ['member', [member]],

@@ -1,10 +1,16 @@
-import { useRow } from 'musig-paxos/app/react'
-import type { Client } from './client.js'
+import { useSubmit } from 'musig-paxos/app/react'
+import type { Client, LiveMember } from './client.js'
 import { formatCents } from './format.js'
-import { Card } from './ui.js'
+import { Button, Card, Feedback } from './ui.js'
 
-export function Account({ app }: { app: Client }) {
-  const member = useRow(app, 'member', [app.account])
+export function Account({ app, member }: { app: Client; member: LiveMember }) {
+  const deletion = useSubmit(app, 'deleteAccount')
+
+  async function deleteAccount() {
+    if (!confirm('Delete your account, your contact and your photo? This cannot be undone.')) return
+    // The session's cookie has the customer's name too.
+    if ((await deletion.submit({}))?.ok) document.forms.namedItem('sign-out')?.submit()
+  }
 
   return (
     <Card title="Your account" data={member}>
@@ -20,6 +26,10 @@ export function Account({ app }: { app: Client }) {
           <a href="/login?sign-out=everywhere">Sign out all others</a>
         </dd>
       </dl>
+      <Button disabled={deletion.status === 'sending'} onClick={deleteAccount}>
+        Delete my account
+      </Button>
+      <Feedback of={deletion} success="Your account is deleted." />
     </Card>
   )
 }

@@ -2,14 +2,14 @@ import { useList, useSubmit } from 'musig-paxos/app/react'
 import { useState } from 'react'
 import { MAX_TIME_MS } from '../machine/tables.js'
 import { usesOfBook } from '../machine/uses.js'
-import { type Client, newId } from './client.js'
+import { type Client, type LiveMember, newId } from './client.js'
 import { DAY_MS, formatShop } from './format.js'
 import { SearchField } from './search-field.js'
 import { Button, Card, Feedback } from './ui.js'
 
 const tomorrow = () => new Date(Date.now() + DAY_MS).toISOString().slice(0, 10)
 
-export function Catalogue({ app }: { app: Client }) {
+export function Catalogue({ app, member }: { app: Client; member: LiveMember }) {
   const [word, setWord] = useState('')
   const [from, setFrom] = useState(tomorrow)
   const [until, setUntil] = useState(tomorrow)
@@ -22,7 +22,8 @@ export function Catalogue({ app }: { app: Client }) {
 
   function bookItem(item: string) {
     const input = { ref: newId(), item, ...period }
-    return book.submit(input, { uses: usesOfBook({ ...input, member: app.account }) })
+    const uses = usesOfBook({ ...input, member: app.account, contact: member.row?.contact })
+    return book.submit(input, member.status === 'live' ? { uses } : {})
   }
 
   return (

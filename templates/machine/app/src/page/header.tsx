@@ -16,7 +16,7 @@ export function Header({ isSignedIn }: { isSignedIn: boolean }) {
         <p className="detail">{names && formatShop(names.shop)}</p>
       </div>
       {isSignedIn && (
-        <form method="post" action="/logout" className="actions">
+        <form name="sign-out" method="post" action="/logout" className="actions">
           <strong>{names?.customer}</strong>
           <button type="submit">Sign out</button>
         </form>

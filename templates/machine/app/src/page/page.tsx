@@ -1,9 +1,12 @@
 /** A customer's page. It talks to the signers directly, and verifies what they say. */
-import { useConnection } from 'musig-paxos/app/react'
+import { useConnection, useRow } from 'musig-paxos/app/react'
 import type { Bookings } from '../machine/machine.js'
 import { Account } from './account.js'
 import { BookingList } from './booking-list.js'
+import { BorrowerList } from './borrower-list.js'
 import { Catalogue } from './catalogue.js'
+import type { Client } from './client.js'
+import { ContactForm } from './contact-form.js'
 import { Header } from './header.js'
 import { Welcome } from './welcome.js'
 
@@ -15,14 +18,21 @@ export function Page() {
       <main>
         {status === 'loading' && <p role="status">{error ? `Cannot connect yet: ${error.message}` : 'Connecting…'}</p>}
         {status === 'signed-out' && <Welcome />}
-        {status === 'signed-in' && (
-          <>
-            <Catalogue app={app} />
-            <BookingList app={app} />
-            <Account app={app} />
-          </>
-        )}
+        {status === 'signed-in' && <Sections app={app} />}
       </main>
+    </>
+  )
+}
+
+function Sections({ app }: { app: Client }) {
+  const member = useRow(app, 'member', [app.account])
+  return (
+    <>
+      <Catalogue app={app} member={member} />
+      <BookingList app={app} />
+      {member.row?.isStaff && <BorrowerList app={app} />}
+      <ContactForm app={app} member={member} />
+      <Account app={app} member={member} />
     </>
   )
 }

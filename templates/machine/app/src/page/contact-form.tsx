@@ -1,0 +1,67 @@
+import { useSealed, useSubmit } from 'musig-paxos/app/react'
+import { useState, useTransition } from 'react'
+import { Contact } from '../machine/tables.js'
+import type { Client, LiveMember } from './client.js'
+import { Button, Card, Feedback } from './ui.js'
+
+export function ContactForm({ app, member }: { app: Client; member: LiveMember }) {
+  const saved = useSealed(app, member.row?.contact, Contact.parse)
+  const photo = useSealed(app, member.row?.photo)
+  const setContact = useSubmit(app, 'setContact')
+  const [changes, setChanges] = useState<Partial<Contact>>({})
+  const [uploadError, setUploadError] = useState<Error>()
+  const [isBusy, startTransition] = useTransition()
+  const contact = { name: '', address: '', ...saved.value, ...changes }
+  const error = uploadError ?? saved.error ?? photo.error
+
+  /** The values go to the shop's server. Only their references go into the operation, which is permanent. */
+  async function save(form: HTMLFormElement) {
+    const picker = form.elements.namedItem('photo') as HTMLInputElement
+    const file = picker.files?.[0]
+    const input = { ...(file && { photo: await app.sealFile(file) }), contact: await app.seal(contact) }
+    if ((await setContact.submit(input))?.ok) picker.value = ''
+  }
+
+  const field = (name: keyof Contact) => ({
+    value: contact[name],
+    required: true,
+    maxLength: Contact.shape[name].maxLength ?? undefined,
+    onChange: ({ target }: { target: HTMLInputElement }) => setChanges({ ...changes, [name]: target.value }),
+  })
+
+  return (
+    <Card title="Your contact" data={member}>
+      <div className="contact">
+        {photo.url && <img src={photo.url} alt="Portrait" />}
+        <p className="detail">
+          We keep these details. When you book, the lending shop gets them until that booking ends.
+        </p>
+      </div>
+      <form
+        className="fields"
+        onSubmit={(event) => {
+          event.preventDefault()
+          setUploadError(undefined)
+          startTransition(() => save(event.currentTarget).catch(setUploadError))
+        }}
+      >
+        <label className="wide">
+          Name <input autoComplete="name" {...field('name')} />
+        </label>
+        <label className="wide">
+          Address <input autoComplete="street-address" {...field('address')} />
+        </label>
+        <label className="wide">
+          Photo (optional, up to 16 MiB) <input name="photo" type="file" accept="image/jpeg,image/png,image/webp" />
+        </label>
+        <Button type="submit" className="primary" disabled={isBusy || setContact.status === 'sending'}>
+          {isBusy ? 'Saving…' : 'Save'}
+        </Button>
+      </form>
+      <p role="alert" className="notice">
+        {error && `Error: ${error.message}`}
+      </p>
+      {!uploadError && !(isBusy && setContact.outcome) && <Feedback of={setContact} success="Your contact is saved." />}
+    </Card>
+  )
+}
