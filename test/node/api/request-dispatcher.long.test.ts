@@ -281,7 +281,7 @@ test('without a quorum, wait=none is accepted; otherwise the error is no quorum,
   assert.is(body.error?.code, 'NO_QUORUM')
   assert.match(
     body.error?.message ?? '',
-    /no quorum: 1 of 4 signers reachable, and a quorum is 4; it may have happened: ask again with tx show [0-9a-f]{12}/,
+    /no quorum: 1 of 4 signers reachable, and a quorum is 4; it may have happened: ask again with tx show [0-9a-f]{64}/,
   )
   const shown = await ask(lonely.url, `/api/transactions/${body.error?.txId}`)
   assert.is(shown.body.status, 'pending')
