@@ -3,14 +3,14 @@ import { fail, read, runningCall, write } from '../call.js'
 import { issuerKey } from '../keys.js'
 import { anyKey, type Operation } from '../operations.js'
 import { abandon } from './holds.js'
-import { type Change, changesPrefix, holderPrefix, storeKey } from './records.js'
+import { type Change, changesPrefix, holderPrefix, REGISTER_OPERATION, storeKey } from './records.js'
 import { isSealed } from './references.js'
 import { listOf } from './sealing.js'
 
 export function holderOperations(): Record<string, Operation> {
   return {
     // An issuer asks for this grant itself, so that an existing cluster needs no migration for it.
-    'sealed.register': byHolder((issuer, { store, replaces }, sender) => {
+    [REGISTER_OPERATION]: byHolder((issuer, { store, replaces }, sender) => {
       runningCall().state.grant(sender, holderPrefix(issuer), { prefix: true })
       const known = read<string>(storeKey(issuer))
       if (known !== undefined && !listOf(replaces).includes(known)) return known

@@ -28,6 +28,9 @@ export type Sharing = Record<Sealed, Reader[]>
 /** The field in which a row records the sharing that the holds count for it, and the key that it had then. */
 export const SHARING_FIELD = 'musig:sealed'
 
+/** An upgrade looks for this name in a file, to find out whether that file knows sealed values. */
+export const REGISTER_OPERATION = 'sealed.register'
+
 /** An id is the beginning of a SHA-256 in hex, so a key's name shows a sender no account from a hidden row. */
 export const ID_DIGITS = 32
 
@@ -42,6 +45,10 @@ export function holderPrefix(issuer: string): string {
 /** `id` is that of the reference. */
 export function holdKey(issuer: string, id: string): string {
   return `${holderPrefix(issuer)}hold:${id}`
+}
+
+export function isHoldKey(key: string): boolean {
+  return /^sealed:@[^:]+:hold:/.test(key)
 }
 
 /** Counts the rows that name one account as a reader. `id` is that of `REFERENCE ACCOUNT`. */
