@@ -40,6 +40,7 @@ if (CHANGE !== 'undeclared') deals.sealed('terms', readersOfTerms)
 const notes = table('note', (_note: object) => ['public'])
 
 function readersOfTerms({ id, readers }: Deal): Reader[] {
+  if (id === 'delivery') return ['@south']
   if (id === 'usesTable') return notes.get('public') ? [] : readers
   if (id === 'usesClock') return Date.now() < Date.UTC(2031, 0) ? readers : []
   return CHANGE === 'readers' ? ['@west'] : readers
@@ -97,6 +98,14 @@ const operations = {
   }),
   shareThenStore: anyKey(input<{ from: string; deal: Deal }>(), (_context, { from, deal }) => {
     deals.put({ id: 'courier', readers: ['@south'], terms: reshare(deals, keyOf(from), 'terms') })
+    deals.put(deal)
+  }),
+  shareBeside: anyKey(input<{ from: string; deal: Deal }>(), (_context, { from, deal }) =>
+    deals.put({ ...deal, id: 'delivery', terms: reshare(deals, keyOf(from), 'terms') }),
+  ),
+  shareAllThenStore: anyKey(input<{ from: string; deal: Deal }>(), (_context, { from, deal }) => {
+    const key = keyOf(from)
+    deals.put({ id: 'courier', readers: [], terms: reshare(deals, key, 'terms'), files: reshare(deals, key, 'files') })
     deals.put(deal)
   }),
   storeLoosely: signedIn(input<{ value: Sealed }>(), ({ account }, { value }) =>

@@ -297,6 +297,43 @@ test('customers share their reads, and do not wait behind one who floods the ser
   assert.ok(paths.slice(0, 6).some((path) => path.includes('aann')))
 })
 
+test('a list that needs several reads never combines an earlier hold with a later group', async () => {
+  const { world, north, ann, terms } = await withDeal(['team/red'])
+  const eve = world.signIn('eve@north')
+  let reads = 0
+  north.interrupt = async (step) => {
+    if (step !== 'before query' || ++reads !== 2) return
+    await new Promise(setImmediate)
+    ann.submit('share', { from: 'a', to: 'a', readers: [] })
+    eve.submit('join', { group: 'team/red' })
+  }
+  const padding = Array.from({ length: 120 }, (_, i) => `u${i}@north#${'0'.repeat(64)}` as Sealed)
+  const [opened] = await Promise.all([terms, ...padding].map((sealed) => tryOpen(eve, sealed)))
+  assert.equal([opened, reads > 1], ['NOT_FOUND', true])
+})
+
+test('a request gets no answer from a read that began before it, and no right of another caller', async () => {
+  const { world, north, ann, terms } = await withDeal(['bob@north'])
+  for (const account of ['bob@north', 'eve@north'] as const) world.signIn(account)
+  const open = (account: Account) =>
+    tryOpen(
+      sealerAt(() => north.holder, account),
+      terms,
+    )
+  const mixed = await Promise.all(Array.from({ length: 12 }, (_, i) => open(i % 2 ? 'eve@north' : 'bob@north')))
+  assert.equal(
+    mixed,
+    mixed.map((_, i) => (i % 2 ? 'NOT_FOUND' : 'secret')),
+  )
+  let later: Promise<unknown> | undefined
+  at(north, 'after query', () => {
+    ann.submit('share', { from: 'a', to: 'a', readers: [] })
+    later = open('bob@north')
+    return new Promise(setImmediate)
+  })
+  assert.equal([await open('bob@north'), await later], ['secret', 'NOT_FOUND'])
+})
+
 test('a partner’s key opens nothing once it is replaced', async () => {
   const { north, ann, terms } = await withDeal()
   ann.submit('setIssuer', { name: 'south', key: publicKeyOf('another') })

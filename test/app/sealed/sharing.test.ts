@@ -62,6 +62,24 @@ test('a reshare that changes nothing lets no later put take the value', async ()
   assert.throws(() => bob.submit('shareThenStore', { from: 'a', deal }), /gains a sealed value/)
 })
 
+test('a reshare lets no other field of the same put take the value', async () => {
+  const { bob, terms } = await withDeal()
+  const send = (files: Sealed[]) =>
+    bob.submit('shareBeside', { from: 'a', deal: { id: '', readers: [bob.account], files } })
+  assert.throws(() => send([terms]), /gains a sealed value/)
+  assert.is(codeOf(send([])), 'ok')
+  assert.is(await tryOpen(bob, terms), 'NOT_FOUND')
+})
+
+test('a value that is reshared in two fields leaves no permit for a later put', async () => {
+  const { ann, bob, terms } = await withDeal()
+  ann.submit('save', { id: 'a', readers: [], terms, files: [terms, terms] })
+  const send = (files: Sealed[]) =>
+    bob.submit('shareAllThenStore', { from: 'a', deal: { id: 'b', readers: [bob.account], files } })
+  assert.throws(() => send([terms]), /gains a sealed value/)
+  assert.is(codeOf(send([])), 'ok')
+})
+
 test('the readers cannot depend on another table or on the clock', async () => {
   const { ann, terms } = await withDeal()
   for (const id of ['usesTable', 'usesClock'])

@@ -16,6 +16,7 @@ import {
   holdKey,
   ID_DIGITS,
   MAX_CONFIRMED_CHANGES,
+  REGISTER_OPERATION,
   storeKey,
 } from '../../app/sealed/records.js'
 import { isCompany, type Owner, ownerOf, type Sealed } from '../../app/sealed/references.js'
@@ -42,7 +43,9 @@ export type Requester = { name: Owner; publicKey?: string }
 export const ENTRIES_PER_PAGE = 180
 
 export class HolderState {
-  readonly #lookUps = new SharedLookUps((questions) => this.#read(questions))
+  readonly #lookUps = new SharedLookUps((questions, lookUps) =>
+    this.#query(lookUpPath(this.issuer, questions), lookUps),
+  )
 
   constructor(
     private readonly cluster: ClusterAccess,
@@ -50,40 +53,52 @@ export class HolderState {
   ) {}
 
   async standings(values: readonly Sealed[]): Promise<Map<Sealed, Standing>> {
-    return (await this.#lookUp(`@${this.issuer}`, values, [])).standings
+    const answers = await this.#lookUps.ask(`@${this.issuer}`, values.map(standingQuestions))
+    return new Map(values.map((sealed, i) => [sealed, standingOf(sealed, answers[i] as Answers)]))
   }
 
   /** The one rule of access. Returns the holds of those values that the requester may open. */
   async openable(values: readonly Sealed[], requester: Requester): Promise<Map<Sealed, HoldSummary>> {
     const { name } = requester
     const isNamed = (sealed: Sealed): Question => `r${idOf(`${sealed} ${name}`)}`
-    const ofOthers = isCompany(name) ? [] : values.filter((sealed) => ownerOf(sealed) !== name)
-    // An earlier admission is not enough, because a caller can hold back its list until it has lost a group.
-    const { standings, answers } = await this.#lookUp(name, values, [identityQuestion(name), ...ofOthers.map(isNamed)])
-    const groups = this.#groupsOf(requester, answers)
-    const mayOpen = ({ sealed, others }: HoldSummary) => {
+    // With the groups of one moment and the hold of another, a caller could open what it was never allowed to.
+    const lookUps = values.map((sealed) => [
+      identityQuestion(name),
+      ...standingQuestions(sealed),
+      ...(isCompany(name) || name === ownerOf(sealed) ? [] : [isNamed(sealed)]),
+    ])
+    const mayOpen = ({ sealed, others }: HoldSummary, groups: readonly Group[], answers: Answers) => {
       // A company can act as any of its accounts, so it opens all that it holds.
       if (isCompany(name)) return name === `@${this.issuer}` || others.includes(name)
       return name === ownerOf(sealed) || answers.get(isNamed(sealed)) || groups.some((group) => others.includes(group))
     }
     const holds = new Map<Sealed, HoldSummary>()
-    for (const [sealed, standing] of standings)
-      if (standing.type === 'held' && mayOpen(standing.hold)) holds.set(sealed, standing.hold)
+    for (const [i, answers] of (await this.#lookUps.ask(name, lookUps)).entries()) {
+      const groups = this.#groupsOf(requester, answers)
+      const standing = standingOf(values[i] as Sealed, answers)
+      if (standing.type === 'held' && mayOpen(standing.hold, groups, answers))
+        holds.set(standing.hold.sealed, standing.hold)
+    }
     return holds
   }
 
   async erasedAmong(owners: readonly Owner[]): Promise<Owner[]> {
-    const answers = await this.#lookUps.ask(`@${this.issuer}`, owners.map(erasureQuestion))
-    return owners.filter((owner) => answers.get(erasureQuestion(owner)) === true)
+    const answers = await this.#lookUps.ask(
+      `@${this.issuer}`,
+      owners.map((owner) => [erasureQuestion(owner)]),
+    )
+    return owners.filter((owner, i) => answers[i]?.get(erasureQuestion(owner)) === true)
   }
 
   async publicKeyOf(issuer: string): Promise<unknown> {
-    return (await this.#lookUps.ask(`@${issuer}`, [`i${issuer}`])).get(`i${issuer}`)
+    const [answers] = await this.#lookUps.ask(`@${issuer}`, [[`i${issuer}`]])
+    return answers?.get(`i${issuer}`)
   }
 
   /** Throws a `Refusal` unless this key is a device of the account. */
   async admit(name: Account, publicKey: string): Promise<void> {
-    this.#groupsOf({ name, publicKey }, await this.#lookUps.ask(name, [identityQuestion(name)]))
+    const [answers] = await this.#lookUps.ask(name, [[identityQuestion(name)]])
+    this.#groupsOf({ name, publicKey }, answers as Answers)
   }
 
   /** Returns the next few holds with their names, and none at the end. */
@@ -99,7 +114,7 @@ export class HolderState {
   /** Returns the id of the store that the cluster has for this company from now on. */
   async register(store: string, replaces: readonly string[]): Promise<unknown> {
     try {
-      return await this.#submit({ op: 'sealed.register', store, replaces })
+      return await this.#submit({ op: REGISTER_OPERATION, store, replaces })
     } catch (error) {
       if (!(error instanceof MusigError) || error.code !== 'UNSUPPORTED') throw error
       // After going back to a file without sealed values, customers still need their pseudonyms to sign in.
@@ -137,34 +152,6 @@ export class HolderState {
     return account.groups
   }
 
-  async #lookUp(
-    caller: Owner,
-    values: readonly Sealed[],
-    further: readonly Question[],
-  ): Promise<{ standings: Map<Sealed, Standing>; answers: Answers }> {
-    const asked = values.map((sealed) => [sealed, `h${idOf(sealed)}`, erasureQuestion(ownerOf(sealed))] as const)
-    const answers = await this.#lookUps.ask(caller, [...asked.flatMap(([, ...questions]) => questions), ...further])
-    const standings = new Map<Sealed, Standing>()
-    for (const [sealed, ofHold, ofOwner] of asked) {
-      const hold = answers.get(ofHold) as HoldSummary | null
-      if (answers.get(ofOwner) === true) standings.set(sealed, { type: 'released' })
-      else if (hold?.sealed !== sealed) standings.set(sealed, { type: 'unknown' })
-      else standings.set(sealed, hold.hasRows === false ? { type: 'released' } : { type: 'held', hold })
-    }
-    return { standings, answers }
-  }
-
-  async #read(all: Question[]): Promise<Answers> {
-    const answers = new Map<Question, unknown>()
-    const ask = async (questions: Question[]): Promise<void> => {
-      const values = await this.#query(lookUpPath(this.issuer, questions), questions.length)
-      if (values) for (const [i, question] of questions.entries()) answers.set(question, values[i])
-      else for (const half of inChunks(questions, Math.ceil(questions.length / 2))) await ask(half)
-    }
-    await ask(all)
-    return answers
-  }
-
   async #list<Value>(kind: 'hold' | 'change', after: string, limit: number): Promise<[string, Value][]> {
     const entries = await this.#query(listingPath(this.issuer, kind, limit, after), limit)
     return (entries as [string, Value][] | undefined) ?? this.#list(kind, after, Math.ceil(limit / 2))
@@ -198,6 +185,18 @@ function outdatedApplication(): MusigError {
     'UNSUPPORTED',
     'the cluster’s application knows no sealed values; bundle it with this version of musig-paxos, and upgrade the cluster',
   )
+}
+
+function standingQuestions(sealed: Sealed): [ofHold: Question, ofOwner: Question] {
+  return [`h${idOf(sealed)}`, erasureQuestion(ownerOf(sealed))]
+}
+
+function standingOf(sealed: Sealed, answers: Answers): Standing {
+  const [ofHold, ofOwner] = standingQuestions(sealed)
+  if (answers.get(ofOwner) === true) return { type: 'released' }
+  const hold = answers.get(ofHold) as HoldSummary | null
+  if (hold?.sealed !== sealed) return { type: 'unknown' }
+  return hold.hasRows === false ? { type: 'released' } : { type: 'held', hold }
 }
 
 function identityQuestion(name: Owner): Question {

@@ -3,15 +3,19 @@
  * callers take turns in each read, so one that floods the server mostly delays itself.
  */
 import type { Question } from '../../app/sealed/holder-queries.js'
-import { getOrAdd } from '../../base/collections.js'
+import { getOrAdd, inChunks } from '../../base/collections.js'
 
 export type Answers = Map<Question, unknown>
 
-type Waiting = { question: Question; resolve(answer: [Question, unknown]): void; reject(error: unknown): void }
+/** Questions whose answers must come from one state of the cluster. */
+export type LookUp = readonly Question[]
+
+type Waiting = { lookUp: LookUp; resolve(answers: Answers): void; reject(error: unknown): void }
 
 /** The path then stays below the 8 KiB that common proxies allow. */
 const MAX_PATH_LENGTH = 6_900
-const MAX_QUESTIONS = 200
+/** The last look-up of a read can add three more. */
+const MAX_QUESTIONS = 197
 const MAX_RUNNING_READS = 4
 
 export class SharedLookUps {
@@ -19,18 +23,19 @@ export class SharedLookUps {
   readonly #waiting = new Map<string, Waiting[]>()
   #running = 0
 
-  constructor(private readonly read: (questions: Question[]) => Promise<Answers>) {}
+  /** `read` may return undefined for several look-ups, which are then read in halves. */
+  constructor(private readonly read: (questions: Question[], lookUps: number) => Promise<unknown[] | undefined>) {}
 
-  /** A question never joins a read that has begun, whose answer could be older than the call. */
-  async ask(caller: string, questions: readonly Question[]): Promise<Answers> {
-    const answers = [...new Set(questions)].map(
-      (question) =>
-        new Promise<[Question, unknown]>((resolve, reject) => {
-          getOrAdd(this.#waiting, caller, () => []).push({ question, resolve, reject })
+  /** A look-up never joins a read that has begun, whose answers could be older than the call. */
+  ask(caller: string, lookUps: readonly LookUp[]): Promise<Answers[]> {
+    const answers = lookUps.map(
+      (lookUp) =>
+        new Promise<Answers>((resolve, reject) => {
+          getOrAdd(this.#waiting, caller, () => []).push({ lookUp, resolve, reject })
         }),
     )
     while (this.#running < MAX_RUNNING_READS && this.#waiting.size > 0) void this.#readWaiting()
-    return new Map(await Promise.all(answers))
+    return Promise.all(answers)
   }
 
   async #readWaiting(): Promise<void> {
@@ -38,8 +43,7 @@ export class SharedLookUps {
     while (this.#waiting.size > 0) {
       const taken = this.#takeTurns()
       try {
-        const answers = await this.read([...new Set(taken.map(({ question }) => question))])
-        for (const { question, resolve } of taken) resolve([question, answers.get(question)])
+        await this.#answer(taken)
       } catch (error) {
         // During an outage, the waiting ones would otherwise pile up behind one timeout after another.
         for (const { reject } of [taken, ...this.#waiting.values()].flat()) reject(error)
@@ -49,16 +53,28 @@ export class SharedLookUps {
     this.#running--
   }
 
+  async #answer(taken: readonly Waiting[]): Promise<void> {
+    const questions = [...new Set(taken.flatMap(({ lookUp }) => lookUp))]
+    const values = await this.read(questions, taken.length)
+    const answers = values && new Map(questions.map((question, i) => [question, values[i]]))
+    if (answers) for (const { resolve } of taken) resolve(answers)
+    else for (const half of inChunks(taken, Math.ceil(taken.length / 2))) await this.#answer(half)
+  }
+
   #takeTurns(): Waiting[] {
     const taken: Waiting[] = []
+    const questions = new Set<Question>()
     let length = 0
     for (const [caller, queue] of this.#waiting) {
       const next = queue.shift() as Waiting
       this.#waiting.delete(caller)
       if (queue.length > 0) this.#waiting.set(caller, queue)
       taken.push(next)
-      length += encodeURIComponent(next.question).length + 1
-      if (taken.length === MAX_QUESTIONS || length >= MAX_PATH_LENGTH) break
+      for (const question of next.lookUp) {
+        if (!questions.has(question)) length += encodeURIComponent(question).length + 1
+        questions.add(question)
+      }
+      if (Math.max(taken.length, questions.size) >= MAX_QUESTIONS || length >= MAX_PATH_LENGTH) break
     }
     return taken
   }

@@ -8,7 +8,7 @@ import { GROUP_FORM } from '../keys.js'
 import type { Fields } from '../stored-form.js'
 import { SHARING_FIELD, type Sharing } from './records.js'
 import { isSealed, OWNER_FORM, originOf, ownerOf, type Reader, type Sealed } from './references.js'
-import { listOf, runningSealing, valuesOf } from './sealing.js'
+import { listOf, type Placements, runningSealing, valuesOf } from './sealing.js'
 
 export type ReadersOf = (row: Fields) => readonly Reader[]
 
@@ -28,11 +28,12 @@ export class SealedFields {
   /** Passes the row to `store` with its record. If that throws, the holds stay as they are. */
   write(key: string, stored: Fields | undefined, row: Fields | null, store: (row: Fields | null) => void): void {
     const old = takeRecord(key, stored) ?? {}
-    const next = row ? fromRowAlone(() => this.sharingOf(row)) : {}
+    const placements: Placements = row ? fromRowAlone(() => this.#placementsOf(row)) : new Map()
+    const next = sharingIn(placements)
     const sealing = runningSealing()
-    sealing.checkPermits(this.table, old, next)
+    sealing.checkPermits(this.table, old, placements)
     store(row && withRecord(key, row, next))
-    sealing.recordRow(old, next)
+    sealing.recordRow(old, next, placements)
   }
 
   /** Throws unless the holds count all references in this field of a stored row. */
@@ -44,7 +45,11 @@ export class SealedFields {
   }
 
   sharingOf(row: Fields): Sharing {
-    const sharing: Sharing = {}
+    return sharingIn(this.#placementsOf(row))
+  }
+
+  #placementsOf(row: Fields): Placements {
+    const placements: Placements = new Map()
     for (const [field, readersOf] of this.#readers) {
       const values = listOf(row[field])
       if (values.length === 0) continue
@@ -53,13 +58,20 @@ export class SealedFields {
       for (const reader of readers)
         if (typeof reader !== 'string' || (!OWNER_FORM.test(reader) && !GROUP_FORM.test(reader)))
           throw new TypeError(`a reader of ${place} must look like ann@north, @north or team/red, not “${reader}”`)
-      for (const sealed of values) {
+      for (const sealed of new Set(values)) {
         if (!isSealed(sealed)) throw new TypeError(`${place} is sealed, so it must have a reference or a list of them`)
-        sharing[sealed] = furtherReaders(sealed, [...(sharing[sealed] ?? []), ...readers])
+        placements.set(sealed, [...(placements.get(sealed) ?? []), furtherReaders(sealed, readers)])
       }
     }
-    return sharing
+    return placements
   }
+}
+
+function sharingIn(placements: Placements): Sharing {
+  const sharing: Sharing = {}
+  for (const [sealed, fields] of placements)
+    sharing[sealed] = fields.length === 1 ? (fields[0] as Reader[]) : furtherReaders(sealed, fields.flat())
+  return sharing
 }
 
 /** Removes the record from a stored row, so that the application never sees it, and returns what it counts. */
@@ -104,7 +116,7 @@ const NO_CLOCK = new Proxy(Date, {
 })
 
 /** A reader would otherwise keep its access when another row or the time changes, and every upgrade would fail. */
-function fromRowAlone(derive: () => Sharing): Sharing {
+function fromRowAlone(derive: () => Placements): Placements {
   const call = runningCall()
   const [state, RealDate] = [call.state, Date]
   call.state = NO_STATE

@@ -4,7 +4,7 @@ import { type Account, deviceKey, issuerKey, issuerOf, type Key } from '../keys.
 import type { StoredDevice } from '../operations.js'
 import { countRows, hasTombstone, type RowChange } from './holds.js'
 import type { Sharing } from './records.js'
-import { type Company, isCompany, isSealed, type Owner, ownerOf, type Sealed } from './references.js'
+import { type Company, isCompany, isSealed, type Owner, ownerOf, type Reader, type Sealed } from './references.js'
 
 /** The fields of a row that have a reference, or a list of them. */
 export type SealedField<Row> = {
@@ -12,33 +12,37 @@ export type SealedField<Row> = {
 }[keyof Row] &
   string
 
+/** For each value in a row, the further readers of each field that has it. */
+export type Placements = Map<Sealed, Reader[][]>
+
 /** What one call does with sealed values. */
 class Sealing {
-  /** How many of the next puts of each value may give it to a new row or reader. */
+  /** How many of the next fields that are stored with each value may give it to a new row or reader. */
   readonly #permits = new Map<Sealed, number>()
   readonly #unplaced = new Set<Sealed>()
   readonly #changes = new Map<Sealed, RowChange[]>()
 
-  permit(sealed: Sealed, rows: number): void {
-    this.#permits.set(sealed, (this.#permits.get(sealed) ?? 0) + rows)
+  permit(sealed: Sealed, fields: number): void {
+    this.#permits.set(sealed, (this.#permits.get(sealed) ?? 0) + fields)
     this.#unplaced.add(sealed)
   }
 
-  /** A sender could otherwise get another's value into a row that names the sender as a reader. */
-  checkPermits(table: string, old: Sharing, next: Sharing): void {
-    for (const sealed of valuesOf(next)) {
+  /** A sender could otherwise get another's value into a field that names the sender as a reader. */
+  checkPermits(table: string, old: Sharing, placements: Placements): void {
+    for (const [sealed, fields] of placements) {
       const known = old[sealed]
-      if (this.#permits.get(sealed) || (known && next[sealed]?.every((reader) => known.includes(reader)))) continue
+      const gaining = known ? fields.filter((readers) => readers.some((reader) => !known.includes(reader))) : fields
+      if (gaining.length <= (this.#permits.get(sealed) ?? 0)) continue
       throw new TypeError(
-        `a row of the table “${table}” ${known ? 'shows a sealed value to a new reader' : 'gains a sealed value'}; pass the sender’s own value through sealedBy, call reshare just before each put that gets a stored one, or clear the field`,
+        `a row of the table “${table}” ${known ? 'shows a sealed value to a new reader' : 'gains a sealed value'}; pass the sender’s own value through sealedBy, call reshare in the put for each field that gets a stored one, or clear the field`,
       )
     }
   }
 
-  recordRow(old: Sharing, next: Sharing): void {
+  recordRow(old: Sharing, next: Sharing, placements: Placements): void {
+    for (const [sealed, fields] of placements) this.#place(sealed, fields.length)
     for (const sealed of valuesOf({ ...old, ...next })) {
       const [before, after] = [old[sealed], next[sealed]]
-      if (after) this.#place(sealed)
       if (before?.join() === after?.join()) continue
       const changes = this.#changes.get(sealed) ?? []
       this.#changes.set(sealed, changes)
@@ -47,10 +51,10 @@ class Sealing {
     }
   }
 
-  /** A put that changes nothing uses its permit too, or that would be left for a reference from the input. */
-  #place(sealed: Sealed): void {
+  /** A field that changes nothing uses its permit too, or that would be left for a reference from the input. */
+  #place(sealed: Sealed, fields: number): void {
     this.#unplaced.delete(sealed)
-    this.#permits.set(sealed, Math.max(0, (this.#permits.get(sealed) ?? 0) - 1))
+    this.#permits.set(sealed, Math.max(0, (this.#permits.get(sealed) ?? 0) - fields))
   }
 
   finish(): void {
@@ -93,8 +97,8 @@ export function sealedBy<Given extends Sealed | readonly Sealed[] | null | undef
 }
 
 /**
- * Returns a sealed field of a stored row, and lets the next `put` that has this value give it to
- * another row or to new readers. Check first that the sender may disclose it.
+ * Returns a sealed field of a stored row, and lets one field of the next `put` that has this value
+ * give it to another row or to new readers. Check first that the sender may disclose it.
  *
  * @example
  * bookings.put({ ...booking, contact: reshare(members, [account], 'contact') })
