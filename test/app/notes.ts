@@ -62,10 +62,12 @@ const invitation = timer('invitation', (_, guest: Account) => addToGroup(guest, 
 const greedy = timer('greedy', () => {
   for (let i = 0; !counters.get('private', `${i}`); i++);
 })
+const copiedNow = Date.now
 /** Each firing makes the next one need another key. */
 timer('restless', () => {
   counters.get('private', 'large')
   counters.put({ name: `at ${Date.now()} ${new Date().toISOString()} ${Date()}`, value: 1 })
+  counters.put({ name: `copied ${copiedNow()}`, value: 1 })
 })
 
 /** A Standard Schema of another make, whose paths have objects as their steps. */
