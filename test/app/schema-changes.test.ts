@@ -79,6 +79,8 @@ test('a log cannot begin again under its name, because a reader would skip the n
   assert.is(await upgrade(1, withLog), 'no error')
   assert.match(await upgrade(2, withLog, { paid: 2 }), 'give the log another name')
   assert.is(await upgrade(2, "define('fee')", { paid: 2 }), 'no error')
+  for (const version of [2, 3]) assert.match(await upgrade(version, withLog), 'give the log another name')
+  assert.is(await upgrade(3, withLog.replace('paid', 'settled')), 'no error')
 })
 
 test('a merge of two migrations of one table is not told to combine them, which would skip one', async () => {
@@ -88,6 +90,15 @@ test('a merge of two migrations of one table is not told to combine them, which 
   assert.match(await upgrade(2, `${installed}.migrate(2, inCents)`), 'not installed yet a new dataVersion')
   await upgrade(3, `${installed}.migrate(3, inCents)`)
   assert.equal(stored(), [{ key: 'in:public:fee:a', value: { amount: 30_000 } }])
+})
+
+test('a rename and a later drop of one name are not told to keep only the drop, which would delete the rows', async () => {
+  const { upgrade, stored } = await open()
+  const renamed = "define('cost').renamedFrom(2, 'fee')"
+  assert.match(await upgrade(3, renamed, { fee: 3 }), 'only after it is installed')
+  assert.is(await upgrade(2, renamed), 'no error')
+  assert.is(await upgrade(3, "define('cost')", { fee: 3 }), 'no error')
+  assert.equal(stored(), [{ key: 'in:public:cost:a', value: { amount: 3 } }])
 })
 
 test('a removed index is an error, and not an empty list', async () => {

@@ -15,6 +15,9 @@ export function upgradeProblem(stored: Layout, next: Layout): string | undefined
     if (version <= stored.dataVersion && applied && !includes(applied, migration))
       return `the data has reached version ${version} without the migration that ${migration.type}s the table “${table}”, as happens when two branches use one number; give that migration and dataVersion the number ${newVersion}, or delete that migration if the rows already have its form`
   }
+  const restarted = applied?.find(({ type, table }) => type !== 'convert' && next.eventLogs?.includes(table))
+  if (restarted)
+    return `the log “${restarted.table}” has a name that was dropped or renamed at version ${restarted.version}, so its readers could skip events; give the log another name`
   const removed = dueMigrations(stored, next).flatMap(({ type, table }) => (type === 'convert' ? [] : [table]))
   const lost = stored.tables?.find((table) => next.tables?.includes(table) === false && !removed.includes(table))
   return lost && explainLostTable(lost, newVersion)
