@@ -5,6 +5,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { AppClient } from '../../src/app-client.js'
 import { Client } from '../../src/lib/client/client.js'
+import { jsonPayload } from '../../src/lib/client/submitting/submit-new.js'
+import { openVersion } from '../../src/lib/test-kit/open-machine.js'
 import { Bench } from '../commands/musig.js'
 import { secretKeyOf, timeoutMs } from '../node/api/users/user-cluster.js'
 import type { Bank } from './bank.js'
@@ -12,6 +14,7 @@ import { bankFile, openBank } from './bank-kit.js'
 import { payments } from './bank-tables.js'
 import { codeOf, failureOf } from './notes-kit.js'
 
+const HOUR_MS = 3_600_000
 const WEEK_MS = 7 * 86_400_000
 const input = { ref: 'a', day: 1 }
 const id = 'x'.repeat(40)
@@ -27,9 +30,26 @@ test('an id executes once for all devices of an account, and is forgotten after 
   assert.is(phone.proveOutcome(repeat).timeMs, timeMs)
   assert.is(ann.prove('payment', [ann.account, 'a']).value?.count, 1)
   assert.is(codeOf(ann.submit('pay', { ...input, day: 2 }, { id })), 'ID_REUSED')
+  kit.advance(HOUR_MS + 1000)
+  assert.equal(ann.submit('pay', input, { id }), repeat, 'a signer can withhold the last repeat until it expires')
   kit.advance(1)
   assert.equal([kit.timers, kit.query('app.id:*')], [[], { entries: [], next: null }])
   assert.equal(ann.submit('pay', input, { id }), { ok: true, result: 2 })
+})
+
+test('an id outlives the attempts of a device whose clock is far ahead', async () => {
+  const { machine } = await openVersion(bankFile(1))
+  const key = `app.id:${'00'.repeat(32)}:a`
+  const deps = [key, `musig:timer:${key}`]
+  const heights = new Map(deps.map((dep) => [dep, 1]))
+  const position = { txId: '0'.repeat(64), batchId: '0'.repeat(64), index: 0, heights, timeMs: HOUR_MS }
+  const signed = { client: new Uint8Array(32), nonce: new Uint8Array(16), signature: new Uint8Array(64) }
+  for (const expiry of [null, 30 * 86_400, 2 ** 40]) {
+    const transaction = { ...signed, deps, payload: jsonPayload({ op: 'clock#a' }), expiry }
+    const writes = new Map(machine.dryRun({ transaction, position }, []).writes)
+    const { atMs } = JSON.parse(String(writes.get(`musig:timer:${key}`)))
+    assert.ok(atMs >= (expiry ? 1000 * expiry : HOUR_MS) + WEEK_MS, `the id is forgotten at ${atMs}, despite ${expiry}`)
+  }
 })
 
 test('no other account, key or signed-out device can use up an id or get its result', async () => {

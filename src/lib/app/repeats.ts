@@ -10,6 +10,8 @@ interface Request {
   timeMs: number
   input: Record<string, unknown>
   payload: Uint8Array
+  /** The last Unix second in which the transaction can be executed. */
+  expiry: number | null
 }
 
 /** `digest` is that of the payload. `json` replaces a result that cannot be stored as it is. */
@@ -29,7 +31,7 @@ export function runOnce(operation: Operation, request: Request): unknown {
   }
 }
 
-function recallOrRun(operation: Operation, { id, sender, timeMs, input, payload }: Request): TimedResult {
+function recallOrRun(operation: Operation, { id, sender, timeMs, input, payload, expiry }: Request): TimedResult {
   if (!ID_FORM.test(id)) fail('INVALID_INPUT', ID_RULE)
   // Without an owner, anyone who learns an id could use it up, or read its result.
   const key = idKey(operation.accountOf?.(sender) ?? sender, id)
@@ -45,7 +47,10 @@ function recallOrRun(operation: Operation, { id, sender, timeMs, input, payload 
   // This can fail too, and its reason needs the time.
   runningCall().sealing?.finish()
   remember(key, { digest, result, timeMs })
-  runningCall().state.setTimer(key, { atMs: timeMs + REMEMBERED_MS, deps: [key] })
+  // Counted from the execution, the week could end before a withheld attempt expires, and that would be executed
+  // too. Such an attempt can be a repeat in the week's last hour, or come from a device whose clock is ahead.
+  const expiredAtMs = expiry === null ? timeMs : 1000 * (expiry + 1)
+  runningCall().state.setTimer(key, { atMs: expiredAtMs + REMEMBERED_MS, deps: [key] })
   return { result, timeMs }
 }
 
