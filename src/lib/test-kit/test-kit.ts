@@ -6,6 +6,7 @@ import { MusigError } from '../base/errors.js'
 import { parseExactly } from '../base/json-depth.js'
 import { jsonPayload } from '../client/submitting/submit-new.js'
 import { checkingLayout } from '../cluster/apps/check-layout.js'
+import { checkingSealedRows } from '../cluster/apps/check-sealed-rows.js'
 import { checkDataVersion } from '../cluster/reconfiguration/check-data-version.js'
 import { entriesOf } from '../cluster/state-export/initial-entries.js'
 import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
@@ -340,6 +341,7 @@ async function upgradedEntries(old: OpenVersion, next: OpenVersion, migrates: bo
   async function* entries(range?: KeyRange) {
     yield old.machine.entries(range)
   }
+  for await (const _ of checkingSealedRows(next.code, entries()));
   const kept = introducesGrants(old.name, next.name) ? withoutGrantsKeys(entries()) : entries()
   const groups: (readonly StoredEntry[])[] = []
   for await (const group of migrates

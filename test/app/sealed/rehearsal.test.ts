@@ -8,7 +8,7 @@ import { rehearseMachineStep } from '../../../src/lib/cluster/reconfiguration/re
 import { newMachineName } from '../../../src/lib/execution/state-machine-loader.js'
 import type { StoredEntry } from '../../../src/lib/machines/keyed-state-machine.js'
 import { bundleOfText, failureOf } from '../notes-kit.js'
-import { dealsFile } from './companies.js'
+import { dealsFile, openDeals } from './companies.js'
 
 const terms = `ann@north#${'0'.repeat(64)}`
 const key = 'in:public:deal:a'
@@ -50,6 +50,16 @@ test('neither a planted record nor a hold whose rows are gone blocks such a file
 test('a repair must keep the sealed fields', async () => {
   assert.match(await rehearse('repair', dealsFile(1, 'undeclared'), 1), 'a repair must keep the sealed fields')
   assert.is(await rehearse('repair', dealsFile(1, 'rebuilt'), 1), 'no error')
+})
+
+test('the test kit refuses such a file too, until no row has a sealed value', async () => {
+  const app = await openDeals()
+  const ann = app.signIn('ann@north')
+  ann.submit('save', { id: 'a', readers: [], terms: await ann.seal('secret') })
+  const upgrade = (version: number) => failureOf(() => app.kit.upgrade(handWritten(version)))
+  for (const version of [1, 2]) assert.match(await upgrade(version), 'knows no sealed values')
+  ann.submit('save', { id: 'a', readers: [] })
+  assert.is(await upgrade(2), 'no error')
 })
 
 test.run()

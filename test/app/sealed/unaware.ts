@@ -3,6 +3,8 @@ import type { Json, SandboxState } from '../../../src/app.js'
 import { reasonFor } from '../../../src/lib/app/failures.js'
 
 export const dataVersion = 2
+/** The test kit cannot skip its checks as `--skip-rehearsal` does, and this name gets the file past them. */
+export const disguise = 'sealed.register'
 
 export function apply({ client }: { client: unknown }, state: SandboxState) {
   if (client) return { ok: false, reason: reasonFor('UNKNOWN_OPERATION', 'there is no such operation', undefined) }
