@@ -68,6 +68,8 @@ test('a reshare lets no other field of the same put take the value', async () =>
     bob.submit('shareBeside', { from: 'a', deal: { id: '', readers: [bob.account], files } })
   assert.throws(() => send([terms]), /gains a sealed value/)
   assert.is(codeOf(send([])), 'ok')
+  // Now the intended field changes nothing.
+  assert.throws(() => send([terms]), /to a new reader/)
   assert.is(await tryOpen(bob, terms), 'NOT_FOUND')
 })
 

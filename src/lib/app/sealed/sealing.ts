@@ -31,10 +31,11 @@ class Sealing {
   checkPermits(table: string, old: Sharing, placements: Placements): void {
     for (const [sealed, fields] of placements) {
       const known = old[sealed]
-      const gaining = known ? fields.filter((readers) => readers.some((reader) => !known.includes(reader))) : fields
-      if (gaining.length <= (this.#permits.get(sealed) ?? 0)) continue
+      if (known && fields.flat().every((reader) => known.includes(reader))) continue
+      // A field that changes nothing needs its permit too, or another field could take it.
+      if (fields.length <= (this.#permits.get(sealed) ?? 0)) continue
       throw new TypeError(
-        `a row of the table “${table}” ${known ? 'shows a sealed value to a new reader' : 'gains a sealed value'}; pass the sender’s own value through sealedBy, call reshare in the put for each field that gets a stored one, or clear the field`,
+        `a row of the table “${table}” ${known ? 'shows a sealed value to a new reader' : 'gains a sealed value'}; pass the sender’s own value through sealedBy, call reshare in the put for each field that has a stored one, or clear the field`,
       )
     }
   }
