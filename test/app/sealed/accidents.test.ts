@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 300 s
 /**
  * Mixes operations with crashes, two processes for each company, restored backups, jumps of the clock,
  * migrations and restored clusters. A model of the rows says who needs a value, and who may open it.

@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 300 s
 /** The route `/sealed` between pages and companies, on real signers. */
 import { randomBytes } from 'node:crypto'
 import { test } from 'uvu'

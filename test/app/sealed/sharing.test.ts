@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 300 s
 /** Who may open a sealed value, and what operations and migrations may do with its reference. */
 
 import { test } from 'uvu'
