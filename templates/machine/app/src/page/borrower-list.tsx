@@ -7,7 +7,8 @@ import { Button, Card } from './ui.js'
 
 /** Shows a shop's staff the contacts of those who have booked its items. */
 export function BorrowerList({ app }: { app: Client }) {
-  const bookings = useList(app, 'booking.borrowers', [`staff/${shopOf(app.account)}`])
+  const [after, setAfter] = useState<string | null>(null)
+  const bookings = useList(app, 'booking.borrowers', [`staff/${shopOf(app.account)}`], { after })
 
   return (
     <Card title="Borrowers" data={bookings}>
@@ -16,10 +17,11 @@ export function BorrowerList({ app }: { app: Client }) {
           <Borrower key={`${booking.member} ${booking.ref}`} app={app} booking={booking} />
         ))}
       </ul>
-      {bookings.status === 'live' && bookings.rows.length === 0 && (
+      {bookings.status === 'live' && bookings.rows.length === 0 && after === null && (
         <p className="detail">No open booking has a contact.</p>
       )}
-      {bookings.next !== null && <p className="detail">Further bookings are not shown.</p>}
+      {after !== null && <Button onClick={() => setAfter(null)}>First page</Button>}
+      {bookings.next !== null && <Button onClick={() => setAfter(bookings.next)}>Next page</Button>}
     </Card>
   )
 }

@@ -13,6 +13,9 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
   const [isBusy, startTransition] = useTransition()
   const contact = { name: '', address: '', ...saved.value, ...changes }
   const error = uploadError ?? saved.error ?? photo.error
+  // Changes that are saved must go, or this form would later undo a change from another device.
+  const isSaved = contact.name === saved.value?.name && contact.address === saved.value.address
+  if (isSaved && Object.keys(changes).length > 0) setChanges({})
 
   /** The values go to the shop's server. Only their references go into the operation, which is permanent. */
   async function save(form: HTMLFormElement) {
