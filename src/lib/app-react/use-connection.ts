@@ -33,7 +33,7 @@ function connectionState<A extends App>(options: ConnectPageOptions): ExternalSt
         onSignedOut() {
           publish({ status: 'signed-out' })
           app?.close()
-          // Whoever has this device now must not find what the user has typed.
+          // The next person with this device must not find what the user has typed.
           if (app) deletePendingSubmits(app.publicKey)
           options.onSignedOut?.()
         },
