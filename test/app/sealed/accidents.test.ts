@@ -12,7 +12,17 @@ import type { Holder } from '../../../src/lib/app-client/sealed/holder.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun } from '../../long-run.js'
-import { Companies, dealsFile, NAMES, type Name, openDeals, sealerAt, submitQuickly, tryOpen } from './companies.js'
+import {
+  Companies,
+  dealsFile,
+  NAMES,
+  type Name,
+  openDeals,
+  removeFolders,
+  sealerAt,
+  submitQuickly,
+  tryOpen,
+} from './companies.js'
 import type { Deal } from './deals.js'
 
 const ACCOUNTS = NAMES.flatMap((name) => ['a', 'b', 'c'].map((user): Account => `${user}@${name}`))
@@ -284,5 +294,7 @@ test('no value that a row needs is destroyed, nobody else opens one, and each er
   ])
     assert.ok(seen.has(event), event)
 })
+
+test.after(removeFolders)
 
 test.run()

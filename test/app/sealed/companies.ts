@@ -1,6 +1,6 @@
 /** Real holders and stores around `deals.ts` in the test kit. The holders call one another directly. */
 
-import { cpSync, mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Account, Sealed } from '../../../src/app.js'
@@ -174,4 +174,9 @@ function interrupting<Target extends SealedStore | ClusterAccess>(target: Target
         return result
       },
   })
+}
+
+/** Deleting thousands of files only at the exit would look like a process that hangs. */
+export function removeFolders(): void {
+  for (const name of readdirSync(root)) rmSync(join(root, name), { recursive: true, force: true })
 }

@@ -17,6 +17,7 @@ import {
   dealsFile,
   type Name,
   openDeals,
+  removeFolders,
   sealerAt,
   submitQuickly,
   tryOpen,
@@ -387,5 +388,7 @@ test('a person keeps an existing account, and is someone new after its erasure',
   assert.equal([second, await accountOfAnn()], [first, first])
   assert.equal([await north.has(terms), await south.has(terms)], [false, false])
 })
+
+test.after(removeFolders)
 
 test.run()
