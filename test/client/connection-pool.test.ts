@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert'
 import { createAgents, send } from '../../src/lib/client/platform/node-http.js'
 import { PARTS_TYPE } from '../../src/lib/contract/api-constants.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
+import { HANDSHAKES_PER_TURN } from '../../src/lib/crypto/handshake-pacing.js'
 import { LinkAgent, tlsOptionsFor } from '../../src/lib/crypto/link-agent.js'
 import { until } from '../until.js'
 
@@ -78,6 +79,21 @@ test('a handshake outlasts the time limit of either side while a call waits for 
   stops.push(() => agent.destroy())
   assert.equal(await send({ url, agent, method: 'GET', timeoutMs: 600_000 }), {})
   assert.ok(sockets.length >= 2)
+})
+
+test('many clients start their handshakes a few at a time, and skip those that were given up', async () => {
+  const server = createHttpsServer(tlsOptionsFor(SECRET), (_, response) => response.end('{}'))
+  const { url, sockets } = await connectTo(server, 1)
+  const call = (signal: AbortSignal) => {
+    const agent = new LinkAgent(url, undefined, nodeEd25519.publicKey(SECRET), 600_000)
+    stops.push(() => agent.destroy())
+    return send({ url, agent, method: 'GET', timeoutMs: 600_000, signal })
+  }
+  const ends = Array.from({ length: 4 * HANDSHAKES_PER_TURN }, () => new AbortController())
+  const calls = ends.map(({ signal }) => call(signal))
+  for (const end of ends.slice(HANDSHAKES_PER_TURN, 2 * HANDSHAKES_PER_TURN)) end.abort()
+  const answered = (await Promise.allSettled(calls)).filter(({ status }) => status === 'fulfilled')
+  assert.equal([answered.length, sockets.length], [3 * HANDSHAKES_PER_TURN, 3 * HANDSHAKES_PER_TURN])
 })
 
 test('a call that is aborted at the last part of its response causes no unhandled error', async () => {
