@@ -1,8 +1,9 @@
 /**
  * Follows one page of an application's rows. Signers push it where they can, and otherwise the list
  * uses hints (WATCH-17). While both are tried, the first to deliver ends the other, whose next page
- * could be older. Only the hints report errors and warnings, so pushing never changes those.
+ * could be older. Only the hints report errors and refusals, so pushing never changes those.
  */
+import type { MusigError } from '../../base/errors.js'
 import { parseExactly } from '../../base/json-depth.js'
 import { DEFAULT_TIMEOUT_MS } from '../client-options.js'
 import type { Endpoint } from '../connections/endpoints.js'
@@ -46,7 +47,8 @@ export class LiveList {
   #text: string | undefined
   #retryMs = MIN_RETRY_MS
   #retryTimer: Timer | undefined
-  #hasWarned = false
+  /** The latest warning, until the list has recovered. */
+  #warning: MusigError | undefined
   #isClosed = false
 
   constructor(
@@ -77,6 +79,7 @@ export class LiveList {
     const page = new PushedPage(this.context, this.options.path, this.#signers, {
       confirmed: (entries, senders) => this.#onPushed(entries, senders),
       stalled: () => this.#useHints(),
+      unreachable: (describe) => this.#warning || this.#hints || this.#warn(describe()),
       ended: () => this.#fallBack(),
     })
     this.#pushing = { page, since: performance.now(), isRetry: this.#hints !== undefined }
@@ -115,21 +118,22 @@ export class LiveList {
 
   #useHints(): void {
     if (this.#hints || this.#isClosed) return
-    const { path, read, timeoutMs, warning = ({ message }) => platform.warn(message) } = this.options
+    const { path, read, timeoutMs } = this.options
     const elapsedMs = () => (this.#starting ? performance.now() - this.#starting.at : 0)
     const readInTime = () => read(Math.max(1, Math.round(this.#timeoutMs - Math.max(0, elapsedMs() - MARGIN_MS))))
+    const earlier = this.#warning
     const query = new WatchedQuery(readInTime, (value) => this.#onRead(value), {
       timeoutMs,
       warning: (problem) => {
-        this.#hasWarned = true
-        warning(problem)
+        const isSameOutage = this.#warning === earlier && problem.code === earlier?.code
+        if (!isSameOutage) this.#warn(problem)
       },
       recovered: () => {
         if (this.#held) this.#endPushing()
         this.#reportRecovery()
       },
     })
-    if (!this.#starting) query.resume()
+    if (!this.#starting) query.resume(earlier)
     const start = this.#starting ? { elapsedMs: elapsedMs() } : { isResumed: true }
     const hints = new Watch(this.context, [path], query, query.hintOptions, start)
     this.#hints = hints
@@ -170,9 +174,15 @@ export class LiveList {
     this.#starting = undefined
   }
 
+  #warn(problem: MusigError): void {
+    const { warning = ({ message }) => platform.warn(message) } = this.options
+    this.#warning = problem
+    this.#notify(() => warning(problem))
+  }
+
   #reportRecovery(): void {
-    if (!this.#hasWarned) return
-    this.#hasWarned = false
+    if (!this.#warning) return
+    this.#warning = undefined
     const { warning, recovered = () => warning || platform.warn('the watch is current again') } = this.options
     this.#notify(recovered)
   }

@@ -1,7 +1,7 @@
 /** Chooses the signers that push one list. It remembers those that the list has left, and why. */
 import { getOrAdd } from '../../base/collections.js'
 import type { Endpoint } from '../connections/endpoints.js'
-import { rankOf, type WatchContext } from './watch.js'
+import { MAX_RETRY_MS, rankOf, type WatchContext } from './watch.js'
 
 /** The pause before a signer that was left is asked again. */
 export const RETRY_MS = 4_000
@@ -19,13 +19,14 @@ const choicesByClient = new WeakMap<WatchContext['multiplexers'], { offset: numb
  * - `replaced`: it was slower than the others, or has served for a while. It may be asked again at
  *   once if the list cannot do without it.
  * - `failed`: it must wait for the pause.
+ * - `overloaded`: it was slow to fail. The pause grows while that goes on, or the lists would keep it overloaded.
  * - `refused`: like `failed`, and it has refused the whole connection because of this list.
  */
-export type Departure = 'unheard' | 'replaced' | 'failed' | 'refused'
+export type Departure = 'unheard' | 'replaced' | 'failed' | 'overloaded' | 'refused'
 
 export class PageSigners {
   /** The latest departure is last. */
-  readonly #departures = new Map<Endpoint, { at: number; reason: Departure }>()
+  readonly #departures = new Map<Endpoint, { at: number; reason: Departure; pauseMs: number }>()
   readonly #offset: number
   /** How long a list without changes waits before it replaces a signer. */
   readonly delayMs: number
@@ -48,7 +49,7 @@ export class PageSigners {
   /** Returns those that may be asked now, the best first. `isShort` says that too few have sent a page. */
   usable(isShort: boolean): Endpoint[] {
     const now = performance.now()
-    const recent = [...this.#departures].filter(([, { at }]) => now - at < RETRY_MS)
+    const recent = [...this.#departures].filter(([, { at, pauseMs }]) => now - at < pauseMs)
     const paused = recent.filter(([, { reason }]) => reason !== 'unheard' && !(isShort && reason === 'replaced'))
     const recency = (endpoint: Endpoint) => recent.findIndex(([left]) => left === endpoint)
     const rank = (endpoint: Endpoint) => rankOf(this.context, endpoint)
@@ -63,7 +64,11 @@ export class PageSigners {
   }
 
   recordDeparture(endpoint: Endpoint, reason: Departure): void {
+    const earlier = this.#departures.get(endpoint)
+    const grows = reason === 'overloaded' && earlier?.reason === reason
+    // The pauses of different clients grow at different rates, so that they do not return together.
+    const pauseMs = grows ? Math.min(MAX_RETRY_MS, earlier.pauseMs * (1.5 + this.delayMs / SPREAD_MS)) : RETRY_MS
     this.#departures.delete(endpoint)
-    this.#departures.set(endpoint, { at: performance.now(), reason })
+    this.#departures.set(endpoint, { at: performance.now(), reason, pauseMs })
   }
 }

@@ -3,13 +3,16 @@
  * have sent the same one (WATCH-15, WATCH-16). They send the page after every batch, so they agree
  * even if they are never at the same batch at the same time.
  */
+import type { MusigError } from '../../base/errors.js'
 import { API_LIMITS } from '../../contract/api-constants.js'
 import type { Endpoint } from '../connections/endpoints.js'
+import { ignoreFailure } from '../connections/retry-policy.js'
 import type { Timer } from '../platform/platform.js'
 import { type Agreement, areEqual, type Entries, findAgreements, PageHistory } from './page-history.js'
+import { PageOutage } from './page-outage.js'
 import { type Departure, type PageSigners, RETRY_MS } from './page-signers.js'
-import { multiplexerOf, type WatchContext } from './watch.js'
-import { mayBeAboutKeys, type WatchUpdate } from './watch-connection.js'
+import { multiplexerOf, SLOW_FAILURE_MS, type WatchContext } from './watch.js'
+import { mayBeAboutKeys, WatchRefused, type WatchUpdate } from './watch-connection.js'
 
 /** How long a page may stay unconfirmed until further signers are asked, hints are used, and pushing ends. */
 const [LATE_MS, STALLED_MS, HOPELESS_MS] = [700, 1_200, 10_000]
@@ -36,6 +39,8 @@ export interface PushedPageEvents {
   confirmed(entries: Entries, senders: Set<Endpoint>): void
   /** Called repeatedly while a page stays unconfirmed for too long. */
   stalled(): void
+  /** Called repeatedly while a list that was pushed reaches too few signers even for hints. */
+  unreachable(describe: () => MusigError): void
   /** Too few signers are left. No event follows. */
   ended(): void
 }
@@ -51,6 +56,7 @@ interface Source {
 
 export class PushedPage {
   readonly #sources = new Map<Endpoint, Source>()
+  readonly #outage = new PageOutage()
   #confirmed: Entries | undefined
   /** While the list can wait, the time at which it replaces the missing signers. */
   #replaceAt: number | undefined
@@ -121,8 +127,11 @@ export class PushedPage {
     if (this.#isClosed) return
     const [candidates, now] = [this.signers.list(), performance.now()]
     if (this.#replaceAt !== undefined) this.#couldWaitAt = now
-    for (const [endpoint, source] of this.#sources)
-      if (!candidates.includes(endpoint) || now >= this.#silentAt(source)) this.#leave(endpoint, 'failed')
+    for (const [endpoint, source] of this.#sources) {
+      if (candidates.includes(endpoint) && now < this.#silentAt(source)) continue
+      if (source.servesSince !== undefined) this.#outage.recordFailure(endpoint, 'it has fallen silent')
+      this.#leave(endpoint, 'failed')
+    }
     this.#confirmAll(now, sender)
     if (this.#isClosed) return
     this.#replaceAt = this.#canWait ? (this.#replaceAt ?? now + this.signers.delayMs) : undefined
@@ -132,13 +141,28 @@ export class PushedPage {
     const wanted = this.#needed + (isLate ? Math.max(1, this.#byzantineBound) : 0)
     for (const endpoint of this.#sources.size < wanted ? this.signers.usable(this.#isShort) : [])
       if (!this.#sources.has(endpoint) && this.#sources.size < wanted) this.#connect(endpoint)
-    const waitedMs = this.#canWait ? 0 : now - Math.max(this.#waitingSince, this.#couldWaitAt)
+    if (this.#waitOutOutage(candidates, now)) return
+    const waitedMs = this.#canWait ? 0 : now - Math.max(this.#waitingSince, this.#couldWaitAt, this.#outage.cutOffAt)
     if (this.#sources.size < this.#needed || waitedMs >= (this.#isShort ? FIRST_PAGE_MS : HOPELESS_MS)) {
       this.close()
       return this.events.ended()
     }
     this.#schedule()
     if (waitedMs >= (this.#isShort ? OPENING_MS : STALLED_MS)) this.events.stalled()
+  }
+
+  /** Returns false if there is no outage. A list that has no page yet leaves the errors to the hints. */
+  #waitOutOutage(candidates: readonly Endpoint[], now: number): boolean {
+    const needed = { pushing: this.#needed, hints: this.#byzantineBound + 1 }
+    const action = this.#confirmed && this.#outage.update(candidates, needed, now)
+    if (!action) return false
+    this.#schedule()
+    if (action === 'wait' || this.#canWait) return true
+    // The signers may have moved, or have been replaced.
+    this.context.verifier?.signers.find().catch(ignoreFailure)
+    if (action === 'warn') this.events.unreachable(() => this.#outage.describe(candidates))
+    else this.events.stalled()
+    return true
   }
 
   #confirmAll(now: number, sender: Endpoint | undefined): void {
@@ -191,26 +215,38 @@ export class PushedPage {
   }
 
   #connect(endpoint: Endpoint): void {
+    this.#outage.recordConnecting(endpoint)
     const begin = () => ({ history: new PageHistory(performance.now() + CONNECT_MS), heardAt: performance.now() })
     const remove = multiplexerOf(this.context, 'page', endpoint).add({
       parameter: 'page',
       keys: [this.path],
       wasRefused: this.signers.hasRefused(endpoint),
+      opened: () => this.#outage.recordAnswer(endpoint),
       receive: (update) => this.#receive(endpoint, source, update),
       interrupt: () => {
+        this.#outage.recordConnecting(endpoint)
         // A signer must not win time by closing its connection again and again.
         const { waitingSince } = source.history
         Object.assign(source, begin())
         source.history.waitingSince = Math.min(waitingSince, source.history.waitingSince)
         this.#schedule()
       },
-      fail: (error) => {
-        this.#leave(endpoint, mayBeAboutKeys(error) ? 'refused' : departureAfterEnd(source))
-        this.#adjust()
-      },
+      fail: (error) => this.#onFailure(endpoint, source, error),
     })
     const source: Source = { ...begin(), recent: { messages: 0, since: 0 }, remove }
     this.#sources.set(endpoint, source)
+  }
+
+  #onFailure(endpoint: Endpoint, source: Source, error: MusigError): void {
+    const wasOpen = this.#outage.reaches(endpoint)
+    // A signer that admits the list and drops it before its page is confirmed may still send hints.
+    const wasDropped = wasOpen && (source.servesSince === undefined || source.history.pages.length === 0)
+    if (wasDropped || error.code !== 'UNREACHABLE' || mayBeAboutKeys(error)) this.#outage.recordAnswer(endpoint)
+    else this.#outage.recordFailure(endpoint, error.message)
+    const wasSlow =
+      !wasOpen && !(error instanceof WatchRefused) && performance.now() - source.heardAt >= SLOW_FAILURE_MS
+    this.#leave(endpoint, mayBeAboutKeys(error) ? 'refused' : wasSlow ? 'overloaded' : departureAfterEnd(source))
+    this.#adjust()
   }
 
   #receive(endpoint: Endpoint, source: Source, update: WatchUpdate | undefined): void {

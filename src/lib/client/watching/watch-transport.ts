@@ -4,7 +4,7 @@
  */
 import { VERSION_HEADER } from '../../contract/capabilities.js'
 import { platform } from '../platform/node.js'
-import type { Socket, SocketEvents, SocketTarget } from '../platform/platform.js'
+import type { Socket, SocketEvents, SocketTarget, Timer } from '../platform/platform.js'
 import { openEventStream } from './event-stream.js'
 
 /** How long a socket may stay without a message before an event stream is opened beside it. */
@@ -34,7 +34,7 @@ export class WatchTransport {
     }
     const fail = (kind: Kind, isFromNode: boolean, report: () => void) => {
       if (!attempts.has(kind)) return
-      if (kind === 'socket' && state !== 'working' && !isFromNode) {
+      if (kind === 'socket' && state !== 'working' && !isFromNode && !socket?.isConnecting?.()) {
         end(kind)
         return startStream()
       }
@@ -65,8 +65,16 @@ export class WatchTransport {
       closed: (reason, afterMs) => fail(kind, state === 'open' && reason !== '', () => events.closed(reason, afterMs)),
       ponged() {},
     })
-    const timer = triesSocket ? setTimeout(startStream, PATIENCE_MS) : undefined
-    if (triesSocket) attempts.set('socket', platform.openSocket(target, eventsOf('socket')).terminate)
+    // A node that is slow to connect is busy, and a stream beside each socket would double its load.
+    const waitForSocket = (wasConnecting: boolean): Timer =>
+      setTimeout(() => {
+        const isConnecting = socket?.isConnecting?.() ?? false
+        if (isConnecting || wasConnecting) timer = waitForSocket(isConnecting)
+        else startStream()
+      }, PATIENCE_MS)
+    let timer = triesSocket ? waitForSocket(false) : undefined
+    const socket = triesSocket ? platform.openSocket(target, eventsOf('socket')) : undefined
+    if (socket) attempts.set('socket', socket.terminate)
     else startStream()
     return {
       ping() {},
