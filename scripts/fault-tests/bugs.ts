@@ -317,7 +317,7 @@ export const BUGS: readonly Bug[] = [
   ],
   [
     '0.3.0: only the latest batches can explain a cursor',
-    'node/api/hidden-batches.ts',
+    'node/api/streams/hidden-batches.ts',
     'journal.ambiguousPositions(facts.reached).filter(isCovered)',
     '[]',
     'replicas',

@@ -14,7 +14,7 @@ import { present } from '../../src/lib/base/errors.js'
 import { Client, type ClientOptions } from '../../src/lib/client/client.js'
 import { ticketFor } from '../../src/lib/client/issue-tickets.js'
 import { manifestToJson } from '../../src/lib/core/model/manifest.js'
-import { addToken } from '../../src/lib/node/api/token-file.js'
+import { addToken } from '../../src/lib/node/api/access/token-file.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
 import {
   grantOwn,

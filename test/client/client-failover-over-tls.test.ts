@@ -1,7 +1,7 @@
 // runs in CI
 /** Failover over TLS, with a token from an access file. */
 import { test } from 'uvu'
-import { addToken } from '../../src/lib/node/api/token-file.js'
+import { addToken } from '../../src/lib/node/api/access/token-file.js'
 import { N, testFailover } from './failover-cases.js'
 import { tlsClusterFiles } from './tls-cluster.js'
 

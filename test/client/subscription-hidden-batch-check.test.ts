@@ -5,7 +5,7 @@ import type { Endpoint } from '../../src/lib/client/connections/endpoints.js'
 import { watchForHiddenBatches } from '../../src/lib/client/subscribing/subscription-hidden-batch-check.js'
 import { SubscriptionProgress } from '../../src/lib/client/subscribing/subscription-progress.js'
 import type { Batch } from '../../src/lib/core/model/transaction.js'
-import { presentCursor } from '../../src/lib/node/api/subscription-resume-point.js'
+import { presentCursor } from '../../src/lib/node/api/streams/subscription-resume-point.js'
 import { afterTest, cleanUp, honestNode, newBatch, scriptedNode } from '../node/subscription-fixture.js'
 import { until } from '../until.js'
 

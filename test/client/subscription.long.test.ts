@@ -12,7 +12,7 @@ import { type ReceivedTransaction, type SubscribeOptions, Subscription } from '.
 import { parseWatermark } from '../../src/lib/contract/session-token.js'
 import type { Batch } from '../../src/lib/core/model/transaction.js'
 import { HttpError } from '../../src/lib/node/api/request-validation.js'
-import { CursorGone } from '../../src/lib/node/api/subscription-resume-point.js'
+import { CursorGone } from '../../src/lib/node/api/streams/subscription-resume-point.js'
 import { afterTest, cleanUp, honestNode, newBatch, scriptedNode, txIdsOf } from '../node/subscription-fixture.js'
 import { until } from '../until.js'
 

@@ -16,8 +16,8 @@ import {
   unsignedTransactionCodec,
 } from '../../src/lib/core/model/transaction.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
-import { readJsonTransaction, readJsonTransactions } from '../../src/lib/node/api/read-json-transactions.js'
 import { readBody } from '../../src/lib/node/api/request-validation.js'
+import { readJsonTransaction, readJsonTransactions } from '../../src/lib/node/api/writes/read-json-transactions.js'
 import { skipped } from '../skip.js'
 import { blocksOf, pageText, runShell, succeeds } from './shell-examples.js'
 

@@ -7,8 +7,8 @@ import * as assert from 'uvu/assert'
 import type { Batch } from '../../src/lib/core/model/transaction.js'
 import { Executor } from '../../src/lib/execution/executor.js'
 import { loadMachine } from '../../src/lib/execution/state-machine-loader.js'
-import { SignerWriteHandler } from '../../src/lib/node/api/handle-write-requests.js'
-import type { SignerStatusSource } from '../../src/lib/node/api/signer-status.js'
+import type { SignerStatusSource } from '../../src/lib/node/api/status/signer-status.js'
+import { SignerWriteHandler } from '../../src/lib/node/api/writes/handle-write-requests.js'
 
 const txId = 'ab'.repeat(32)
 const batch = { id: 'cd'.repeat(32), keys: [], txIds: [txId] } as unknown as Batch

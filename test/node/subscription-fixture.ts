@@ -23,11 +23,14 @@ import { BatchTimeline } from '../../src/lib/diagnostics/batch-timeline.js'
 import { Executor } from '../../src/lib/execution/executor.js'
 import { MachineMonitor } from '../../src/lib/execution/state-machine-monitor.js'
 import { Documents, putPayload } from '../../src/lib/machines/json-document-store.js'
-import { isEventsRequest } from '../../src/lib/node/api/event-stream-channel.js'
+import { Revocations } from '../../src/lib/node/api/access/token-revocation.js'
 import { errorResponse, REACHED_HEADER } from '../../src/lib/node/api/request-validation.js'
 import { sendJson } from '../../src/lib/node/api/send-json.js'
-import { SubscriptionServer, type SubscriptionServerOptions } from '../../src/lib/node/api/subscription-server.js'
-import { Revocations } from '../../src/lib/node/api/token-revocation.js'
+import { isEventsRequest } from '../../src/lib/node/api/streams/event-stream-channel.js'
+import {
+  SubscriptionServer,
+  type SubscriptionServerOptions,
+} from '../../src/lib/node/api/streams/subscription-server.js'
 import { LOCAL_CALLER } from '../../src/lib/system/caller.js'
 import { executeNow } from '../execution/execute-now.js'
 import { testManifest } from '../manifest.js'

@@ -4,9 +4,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { keyOfPath } from '../../src/lib/client/reading/key-of-path.js'
-import { ReadConsistency } from '../../src/lib/node/api/read-consistency.js'
+import { ReadConsistency } from '../../src/lib/node/api/reads/read-consistency.js'
+import { readValues } from '../../src/lib/node/api/reads/serve-values.js'
 import type { RequestContext } from '../../src/lib/node/api/route-handlers.js'
-import { readValues } from '../../src/lib/node/api/serve-values.js'
 import { controllerFor, LOCAL_CALLER } from '../../src/lib/system/caller.js'
 import { scenario } from './simulation/scenario.js'
 

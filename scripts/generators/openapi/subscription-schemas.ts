@@ -1,6 +1,6 @@
 /** The schemas of the messages that only subscriptions and watches have (api.md, *Subscriptions*). */
 
-import type { EndReason } from '../../../src/lib/node/api/subscriber-channel.js'
+import type { EndReason } from '../../../src/lib/node/api/streams/subscriber-channel.js'
 import { derived } from './derived-schemas.js'
 import { anyOf, boolean, component, list, named, nullable, oneOf, optional, text, untypedComponent } from './schema.js'
 

@@ -2,8 +2,8 @@
 
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
+import { readAccess } from '../../lib/node/api/access/token-file.js'
 import { type Quota, quotasOf } from '../../lib/node/api/admission/quotas.js'
-import { readAccess } from '../../lib/node/api/token-file.js'
 
 const describe = ({ bytes, workMs }: Quota) => `${bytes || 'any'} bytes, ${workMs || 'any'} ms`
 

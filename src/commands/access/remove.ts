@@ -2,7 +2,7 @@
 import { Args } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
-import { removeAccess } from '../../lib/node/api/token-file.js'
+import { removeAccess } from '../../lib/node/api/access/token-file.js'
 
 export default class AccessRemove extends MusigCommand {
   static override summary = 'Revoke an API token or a peer’s key; a running signer stops accepting it within a second.'

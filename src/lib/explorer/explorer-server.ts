@@ -15,7 +15,7 @@ import type { Crypto } from '../bls/backend.js'
 import { ClusterFolder } from '../cluster/cluster-folder.js'
 import { type ClusterConnection, type ClusterLocation, openCluster } from '../cluster/open-cluster-client.js'
 import { refuseRunningCopy } from '../cluster/running-copy.js'
-import { TokenCheck } from '../node/api/authentication.js'
+import { TokenCheck } from '../node/api/access/authentication.js'
 import {
   API_LIMITS,
   checkOrigin,

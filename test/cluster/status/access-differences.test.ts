@@ -2,8 +2,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { accessWarnings, readAccessDigest } from '../../../src/lib/cluster/status/access-differences.js'
-import { accessDigestOf } from '../../../src/lib/node/api/access-digest.js'
-import type { KnownToken } from '../../../src/lib/node/api/token-file.js'
+import { accessDigestOf } from '../../../src/lib/node/api/access/access-digest.js'
+import type { KnownToken } from '../../../src/lib/node/api/access/token-file.js'
 
 const token = (name: string, more: Partial<KnownToken> = {}): KnownToken => ({
   ...{ name, role: 'read', sha256: new Uint8Array(32) },

@@ -3,7 +3,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { renewedManifest } from '../../../src/lib/core/model/reconfiguration.js'
 import { chainBetween, followChain } from '../../../src/lib/core/model/reconfiguration-chain.js'
-import { listReconfigurations } from '../../../src/lib/node/api/serve-chain-of-reconfigurations.js'
+import { listReconfigurations } from '../../../src/lib/node/api/reads/serve-chain-of-reconfigurations.js'
 import { FAKE } from '../small-cluster.js'
 import { EpochsFixture } from './epochs-fixture.js'
 

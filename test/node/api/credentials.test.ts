@@ -13,11 +13,11 @@ import { nobleEd25519 } from '../../../src/lib/bls/noble-backend.js'
 import { createEndpoints } from '../../../src/lib/client/connections/endpoints.js'
 import { NodeConnections } from '../../../src/lib/client/connections/node-connections.js'
 import { credentialFor, formatToken } from '../../../src/lib/contract/credentials.js'
+import { type Authenticator, remoteAuthenticator } from '../../../src/lib/node/api/access/authentication.js'
+import { newToken } from '../../../src/lib/node/api/access/token-digests.js'
+import { addToken, TokenRegistry } from '../../../src/lib/node/api/access/token-file.js'
 import { TokenRateLimiter } from '../../../src/lib/node/api/admission/token-rate-limiter.js'
-import { type Authenticator, remoteAuthenticator } from '../../../src/lib/node/api/authentication.js'
 import { HttpError } from '../../../src/lib/node/api/request-validation.js'
-import { newToken } from '../../../src/lib/node/api/token-digests.js'
-import { addToken, TokenRegistry } from '../../../src/lib/node/api/token-file.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-credentials-'))
 const file = join(folder, 'access.json')

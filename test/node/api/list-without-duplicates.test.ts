@@ -1,7 +1,7 @@
 /** The list of a key's transactions, when several root signers have proposed the same ones. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { latestOnKey, type NodeState } from '../../../src/lib/node/api/response-builders.js'
+import { latestOnKey, type NodeState } from '../../../src/lib/node/api/reads/response-builders.js'
 
 /** The transactions of the batches at heights 1 to 3, which all have the key `k`. */
 const BATCHES = [

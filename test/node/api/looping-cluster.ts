@@ -5,7 +5,7 @@ import { Client, newTransaction } from '../../../src/index.js'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { ManifestContent } from '../../../src/lib/core/model/manifest.js'
 import { checkMachineFile } from '../../../src/lib/execution/state-machine-loader.js'
-import { addToken } from '../../../src/lib/node/api/token-file.js'
+import { addToken } from '../../../src/lib/node/api/access/token-file.js'
 import { newFolder } from '../../execution/keyed/runtime-bench.js'
 import { clusterFiles } from '../cluster-fixture.js'
 

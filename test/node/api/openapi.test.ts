@@ -16,7 +16,7 @@ import { approve, makeReconfigurationTransaction } from '../../../src/lib/core/m
 import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { transactionCodec, transactionsCodec } from '../../../src/lib/core/model/transaction.js'
 import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
-import { addToken } from '../../../src/lib/node/api/token-file.js'
+import { addToken } from '../../../src/lib/node/api/access/token-file.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { EvidenceStore } from '../../../src/lib/node/signer/evidence-store.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'

@@ -1,8 +1,8 @@
 /** The participation statistics that a node reports. They use few enough batches to be fast. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { participationResponse } from '../../../src/lib/node/api/participation-statistics.js'
-import type { NodeState } from '../../../src/lib/node/api/response-builders.js'
+import type { NodeState } from '../../../src/lib/node/api/reads/response-builders.js'
+import { participationResponse } from '../../../src/lib/node/api/status/participation-statistics.js'
 
 const logsOf = (ids: string[]) => ({ count: ids.length, from: (start: number) => ids.slice(Math.max(0, start)) })
 

@@ -14,16 +14,16 @@ import { BatchTimeline } from '../../../src/lib/diagnostics/batch-timeline.js'
 import { Executor } from '../../../src/lib/execution/executor.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
 import { Documents } from '../../../src/lib/machines/json-document-store.js'
-import { hashInBackground } from '../../../src/lib/node/api/background-hashing.js'
 import {
   batchResponse,
   candidateBatchIds,
   certificateResponse,
   findId,
   transactionResponse,
-} from '../../../src/lib/node/api/response-builders.js'
-import { healthOf, type SignerStatusSource } from '../../../src/lib/node/api/signer-status.js'
-import { StatusDigests } from '../../../src/lib/node/api/status-digests.js'
+} from '../../../src/lib/node/api/reads/response-builders.js'
+import { hashInBackground } from '../../../src/lib/node/api/status/background-hashing.js'
+import { healthOf, type SignerStatusSource } from '../../../src/lib/node/api/status/signer-status.js'
+import { StatusDigests } from '../../../src/lib/node/api/status/status-digests.js'
 import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
 import { executeNow } from '../../execution/execute-now.js'
 import { testManifest } from '../../manifest.js'

@@ -1,6 +1,6 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { StateWitness } from '../../../src/lib/node/api/state-witness.js'
+import { StateWitness } from '../../../src/lib/node/api/reads/state-witness.js'
 
 test('a signer that upgrades while it computes a digest reports the digest of the machine that it names', async () => {
   const runtime = { name: 'kv' }

@@ -13,7 +13,7 @@ import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import { machineByName } from '../../../src/lib/machines/built-in-machines.js'
 import { slicedDigestOf } from '../../../src/lib/machines/table.js'
-import { StatusDigests } from '../../../src/lib/node/api/status-digests.js'
+import { StatusDigests } from '../../../src/lib/node/api/status/status-digests.js'
 import { until } from '../../until.js'
 
 const clusterId = sha256Id(utf8('cluster'))

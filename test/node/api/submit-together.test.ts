@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { submitTogether } from '../../../src/lib/node/api/submit-together.js'
+import { submitTogether } from '../../../src/lib/node/api/writes/submit-together.js'
 import type { Reply } from '../../../src/lib/replica/driver.js'
 
 test('only single transactions with similar time limits share a step', async () => {

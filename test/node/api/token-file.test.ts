@@ -6,8 +6,14 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { writeGenesisFiles } from '../../../src/lib/cluster/deployment/genesis-manifest.js'
-import { digestOfToken } from '../../../src/lib/node/api/token-digests.js'
-import { addPeer, addToken, readAccess, removeAccess, TokenRegistry } from '../../../src/lib/node/api/token-file.js'
+import { digestOfToken } from '../../../src/lib/node/api/access/token-digests.js'
+import {
+  addPeer,
+  addToken,
+  readAccess,
+  removeAccess,
+  TokenRegistry,
+} from '../../../src/lib/node/api/access/token-file.js'
 import { addAddresses } from '../../../src/lib/node/process/config-files.js'
 import { WatchedFile } from '../../../src/lib/system/watched-file.js'
 import { until } from '../../until.js'

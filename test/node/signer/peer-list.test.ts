@@ -5,7 +5,13 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { addPeer, addToken, readAccess, removeAccess, watchPeerList } from '../../../src/lib/node/api/token-file.js'
+import {
+  addPeer,
+  addToken,
+  readAccess,
+  removeAccess,
+  watchPeerList,
+} from '../../../src/lib/node/api/access/token-file.js'
 import { Bench } from '../../commands/musig.js'
 import { until } from '../../until.js'
 import { clusterFiles } from '../cluster-fixture.js'

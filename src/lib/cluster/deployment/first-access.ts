@@ -2,14 +2,14 @@
 import { toHex } from '../../base/bytes.js'
 import { present } from '../../base/errors.js'
 import type { Manifest, SignerEntry } from '../../core/model/manifest.js'
-import { digestOfNewToken, newToken } from '../../node/api/token-digests.js'
+import { digestOfNewToken, newToken } from '../../node/api/access/token-digests.js'
 import {
   ACCESS_LIMITS,
   type Access,
   checkNewToken,
   DEFAULT_PER_SECOND,
   type KnownToken,
-} from '../../node/api/token-file.js'
+} from '../../node/api/access/token-file.js'
 import { issueOperatorTokens, type OperatorTokens } from '../../node/keys/operator-tokens.js'
 
 /** The name of the token for web pages. */

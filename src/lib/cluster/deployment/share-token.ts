@@ -2,7 +2,7 @@
 import { fromHex, toHex } from '../../base/bytes.js'
 import { MusigError, shellWord } from '../../base/errors.js'
 import { excerpt, hexDigits, ID_DIGITS } from '../../base/normalize-user-input.js'
-import { DEFAULT_PER_SECOND, type KnownToken } from '../../node/api/token-file.js'
+import { DEFAULT_PER_SECOND, type KnownToken } from '../../node/api/access/token-file.js'
 
 /** Returns the arguments of `musig access` that add the same entry to another file. */
 export function accessWordsFor(token: KnownToken): string {

@@ -5,7 +5,7 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import type { AwaitedBatch } from '../../core/sync/awaited-batches.js'
 import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
-import { AWAITED, isOverdue, stallThresholdOf } from '../../node/api/oldest-wait.js'
+import { AWAITED, isOverdue, stallThresholdOf } from '../../node/api/status/oldest-wait.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 
 /** Work that has waited too long. */

@@ -6,12 +6,14 @@
 
 import { CALLS_PATH } from '../../contract/calls.js'
 import { manifestToJson } from '../../core/model/manifest.js'
-import { serveDryRun } from './dry-run.js'
-import { serveDryRunAsAccount } from './dry-run-as-account.js'
-import { checkDeps, suggestAllDeps, suggestDeps } from './find-deps.js'
-import { participationResponse } from './participation-statistics.js'
+import { batchResponse, certificateResponse, machineHistoryResponse } from './reads/response-builders.js'
+import { reconfigurationsResponse } from './reads/serve-chain-of-reconfigurations.js'
+import { descriptionResponse, groupResponse, timelineResponse } from './reads/serve-data-for-batch-diagrams.js'
+import { listEntries } from './reads/serve-entries.js'
+import { listExecutedBatches } from './reads/serve-executed-batches.js'
+import { listTransactions } from './reads/serve-transaction-list.js'
+import { keysIn, readValues } from './reads/serve-values.js'
 import { HttpError, READ_METHODS } from './request-validation.js'
-import { batchResponse, certificateResponse, machineHistoryResponse } from './response-builders.js'
 import {
   batchHandler,
   checkHealth,
@@ -24,15 +26,13 @@ import {
   showStatus,
   showTransaction,
 } from './route-handlers.js'
-import { reconfigurationsResponse } from './serve-chain-of-reconfigurations.js'
-import { descriptionResponse, groupResponse, timelineResponse } from './serve-data-for-batch-diagrams.js'
-import { listEntries } from './serve-entries.js'
-import { listExecutedBatches } from './serve-executed-batches.js'
 import { readOpenApiDescription } from './serve-openapi-description.js'
-import { listTransactions } from './serve-transaction-list.js'
-import { keysIn, readValues } from './serve-values.js'
+import { participationResponse } from './status/participation-statistics.js'
 import { withUserParameter } from './users/read-as-user.js'
 import { checkedByHandler, ifGranted, ifOwnTransaction, isPublic, type UserGuard } from './users/route-guards.js'
+import { serveDryRun } from './writes/dry-run.js'
+import { serveDryRunAsAccount } from './writes/dry-run-as-account.js'
+import { checkDeps, suggestAllDeps, suggestDeps } from './writes/find-deps.js'
 
 const ifPathGranted = ifGranted((url) => [pathIn(url)])
 

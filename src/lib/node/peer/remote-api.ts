@@ -2,8 +2,8 @@
 import { MusigError } from '../../base/errors.js'
 import { tokenIn } from '../../client/connections/cluster-file.js'
 import { checkPrivateFile, readPrivateFile } from '../../system/private-files.js'
+import { TokenRegistry } from '../api/access/token-file.js'
 import { type WebCertificate, webCertificate } from '../api/browser-tls-certificate.js'
-import { TokenRegistry } from '../api/token-file.js'
 import { type ListenAddress, parseListenAddress } from '../process/listen-address.js'
 
 /** These settings mean the same as for a signer. */

@@ -12,9 +12,10 @@ import type { ReplicaOptions } from '../../replica/options.js'
 import { Replica, type ReplicaObserver } from '../../replica/replica.js'
 import { hostOf } from '../../system/address-validation.js'
 import { systemClock } from '../../system/clock.js'
-import { remoteAuthenticator } from '../api/authentication.js'
-import { unknownOutcomeAdvice } from '../api/await-transaction-execution.js'
+import { remoteAuthenticator } from '../api/access/authentication.js'
 import { createApiServer } from '../api/http-server.js'
+import { Api } from '../api/request-dispatcher.js'
+import { checkOrigin, HttpError, READ_METHODS } from '../api/request-validation.js'
 import {
   behindMsOf,
   behindOf,
@@ -22,9 +23,8 @@ import {
   peerHealthOf,
   peerServesReads,
   peerStatusResponse,
-} from '../api/peer-status.js'
-import { Api } from '../api/request-dispatcher.js'
-import { checkOrigin, HttpError, READ_METHODS } from '../api/request-validation.js'
+} from '../api/status/peer-status.js'
+import { unknownOutcomeAdvice } from '../api/writes/await-transaction-execution.js'
 import { listen } from '../process/bind-server.js'
 import { LimitMonitor } from '../process/capacity-limit-monitor.js'
 import { nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'

@@ -10,7 +10,7 @@ import { credentialFor, userCredentialFor } from '../../../../src/lib/contract/c
 import { nodeEd25519 } from '../../../../src/lib/crypto/ed25519.js'
 import { DEFAULT_BUDGETS } from '../../../../src/lib/execution/sandbox/declaration.js'
 import { keyedName } from '../../../../src/lib/machines/state-machine-versions.js'
-import { addToken } from '../../../../src/lib/node/api/token-file.js'
+import { addToken } from '../../../../src/lib/node/api/access/token-file.js'
 import type { SignerConfig } from '../../../../src/lib/node/signer/signer-config.js'
 import type { Replica } from '../../../../src/lib/replica/replica.js'
 import type { Voting } from '../../../../src/lib/replica/voting/voting.js'

@@ -1,5 +1,5 @@
 /** What users may spend of the things that a signer cannot take back (users.md, *Limits*). */
-import type { KnownToken } from '../token-file.js'
+import type { KnownToken } from '../access/token-file.js'
 
 /** The amounts per second at each signer. 0 means no limit. */
 export interface Quota {

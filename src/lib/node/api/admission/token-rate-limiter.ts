@@ -3,8 +3,8 @@
 import { getOrAdd } from '../../../base/collections.js'
 import type { Caller } from '../../../system/caller.js'
 import { RecentUse } from '../../../system/fair-shares.js'
+import type { KnownToken } from '../access/token-file.js'
 import { HttpError } from '../request-validation.js'
-import type { KnownToken } from '../token-file.js'
 
 /** A token may use its allowance for this many milliseconds in a single burst. */
 const BURST_MS = 1000

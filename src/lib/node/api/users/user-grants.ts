@@ -4,8 +4,8 @@ import { MusigError } from '../../../base/errors.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
 import { grantsIn, grantsKeysOf, mayRead } from '../../../machines/grants.js'
 import { hasGrants } from '../../../machines/state-machine-versions.js'
-import type { NodeStatusSource } from '../node-status.js'
 import { HttpError } from '../request-validation.js'
+import type { NodeStatusSource } from '../status/node-status.js'
 
 const MAX_PARSED_LISTS = 256
 /** A shorter text is parsed again, so that the many short lists do not displace the long ones. */

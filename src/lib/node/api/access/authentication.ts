@@ -1,0 +1,355 @@
+/**
+ * Authentication and authorization of API requests. On a loopback API anyone may read, and writes
+ * need the cluster's token. On a remote API everything except /healthz needs a token. Each token
+ * has a role, a rate limit, and the origins of the web pages that may use it (`token-file.ts`).
+ */
+
+import { timingSafeEqual } from 'node:crypto'
+import { equalBytes } from '../../../base/bytes.js'
+import { MusigError } from '../../../base/errors.js'
+import { excerpt } from '../../../base/normalize-user-input.js'
+import { CAPABILITIES_HEADER, VERSION_HEADER } from '../../../contract/capabilities.js'
+import { isCredential, isUserCredential } from '../../../contract/credentials.js'
+import { FAIR_ORDER_HEADER } from '../../../contract/fair-order-header.js'
+import { ECHO_HEADER, QUERY_HEADER } from '../../../contract/query-header.js'
+import { type Caller, LOCAL_CALLER, serviceCaller } from '../../../system/caller.js'
+import { TokenRateLimiter } from '../admission/token-rate-limiter.js'
+import {
+  checkHost,
+  checkOrigin,
+  HttpError,
+  REACHED_HEADER,
+  READ_METHODS,
+  type RequestHead,
+} from '../request-validation.js'
+import { isEventsRequest } from '../streams/event-stream-channel.js'
+import { urlOf } from '../url-parameters.js'
+import {
+  missingKeyError,
+  type ProvedUser,
+  UserCredentialCheck,
+  type UserSettings,
+} from '../users/user-credential-check.js'
+import { digestOfToken } from './token-digests.js'
+import type { KnownToken, Role, TokenRegistry } from './token-file.js'
+
+/** Decides which requests are allowed. The checks throw a `Refusal` with status 401, 403 or 429. */
+export interface Authenticator {
+  /** Authenticates every request. Returns a caller with the role `user`, whose limits `Users` keeps. */
+  check(request: RequestHead): ProvedUser | undefined
+  /**
+   * Whether `check` would have to verify a signature: that of an unknown user, or that of a further
+   * credential on a connection. The first one on a connection costs less than its handshake.
+   */
+  isNewCredential?(request: RequestHead): boolean
+  /** Names the caller of an authenticated request. Absent if the node cannot tell callers apart. */
+  identify?(request: RequestHead): Caller
+  /** Whether the caller gets only a share of the state machine, because others may need it too. */
+  mustShare?(request: RequestHead): boolean
+  /** Authorizes a write request to a resource: `transactions` or `faults`. */
+  checkWrite(request: RequestHead, resource: string): void
+  /** Authorizes an export of the whole state. Absent if every reader may export. */
+  checkExport?(request: RequestHead): void
+  /**
+   * Repeats the checks for a request that is still open, without counting it against the rate
+   * limit. Absent if tokens cannot be revoked.
+   */
+  recheck?(request: RequestHead): void
+  /** Whether the caller cannot lose its access, so that `recheck` is not needed. */
+  isPermanent?(request: RequestHead): boolean
+  /** Counts the transactions of a request against the rate limit, before any is submitted. */
+  count?(request: RequestHead, transactions: number): void
+  /** Returns the CORS headers for the response, or none if the page's origin is not allowed. */
+  headersFor?(request: RequestHead): Readonly<Record<string, string>>
+}
+
+/** The name of an authentication scheme is case-insensitive (RFC 9110, section 11.1). */
+const BEARER = /^Bearer +([\x21-\x7e]+)$/i
+
+/** Compares the token of a request with the cluster's token, in constant time. */
+export class TokenCheck {
+  readonly #digest: Uint8Array
+  /** What each connection presented last, so that its signature is verified only once. */
+  readonly #latest = new WeakMap<object, { text: Uint8Array; digest: Uint8Array }>()
+
+  /**
+   * Credentials for `linkKey` stand for their tokens. Throws `BAD_INPUT` if `token` is too short.
+   */
+  constructor(
+    token: string,
+    private readonly linkKey?: Uint8Array,
+  ) {
+    if (token.length < 32) throw new MusigError('BAD_INPUT', 'the API token must have at least 32 characters')
+    this.#digest = digestOfToken(token, linkKey)
+  }
+
+  /** Returns the digest of the token that a request has presented as `given`. */
+  digestOf({ socket }: RequestHead, given: string): Uint8Array {
+    const text = Buffer.from(given)
+    const latest = this.#latest.get(socket)
+    if (latest && isSameSecret(latest.text, text)) return latest.digest
+    const digest = digestOfToken(given, this.linkKey)
+    this.#latest.set(socket, { text, digest })
+    return digest
+  }
+
+  /** Whether the request's connection has presented something other than `given` before. */
+  isChange({ socket }: RequestHead, given: string): boolean {
+    const latest = this.#latest.get(socket)
+    return latest !== undefined && !isSameSecret(latest.text, Buffer.from(given))
+  }
+
+  /** Whether this is the digest of the expected token. */
+  matches(digest: Uint8Array): boolean {
+    return timingSafeEqual(digest, this.#digest)
+  }
+
+  /** Throws a `Refusal` with status 401 unless the request carries the token. */
+  check(request: RequestHead): void {
+    const given = tokenOf(request)
+    if (given === undefined || !this.matches(this.digestOf(request, given)))
+      throw new HttpError(401, 'write requests need the cluster’s token: Authorization: Bearer TOKEN', {
+        'www-authenticate': 'Bearer',
+      })
+  }
+}
+
+function isSameSecret(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && timingSafeEqual(one, other)
+}
+
+/**
+ * Returns the token in the headers of a request, if any. A web page cannot set headers on a
+ * WebSocket, so it sends the token as the subprotocol `bearer.TOKEN`.
+ */
+export function tokenOf({ headers }: RequestHead): string | undefined {
+  const named = /(?:^|,)\s*bearer\.([^,\s]+)/.exec(headers['sec-websocket-protocol'] ?? '')
+  return BEARER.exec(headers.authorization ?? '')?.[1] ?? named?.[1]
+}
+
+/** Returns the token in the URL of an event stream, because an `EventSource` sets no headers. */
+function urlTokenOf(request: RequestHead): string | undefined {
+  return isEventsRequest(request) ? (urlOf(request).searchParams.get('access_token') ?? undefined) : undefined
+}
+
+/**
+ * Returns the checks for a loopback API: reads need no token, and writes need `token`. Web pages of
+ * other origins are rejected, unless a token in `access` lists the origin. Such a page is then
+ * checked like a remote client, so it needs that token for reads too. So is a user, or a program
+ * that works against a local cluster could be refused only once it is deployed.
+ */
+export function localAuthenticator(
+  token: string,
+  linkKey: Uint8Array,
+  access?: TokenRegistry,
+  users?: UserSettings,
+): Authenticator {
+  const clusterToken = new TokenCheck(token, linkKey)
+  const local: Authenticator = {
+    check: (request) => void checkOrigin(request),
+    checkWrite: (request) => clusterToken.check(request),
+  }
+  const pages = remoteAuthenticator(token, linkKey, access, users)
+  const isUser = (request: RequestHead) => isUserCredential(tokenOf(request) ?? '')
+  const checksFor = (request: RequestHead) => {
+    const { origin } = request.headers
+    return (origin !== undefined && access?.allowsOrigin(origin)) || isUser(request) ? pages : local
+  }
+  const isPermanent = (request: RequestHead) => request.headers.origin === undefined && !isUser(request)
+  const hasUserToken = (request: RequestHead) => {
+    const given = tokenOf(request)
+    return given !== undefined && access?.find(clusterToken.digestOf(request, given))?.role === 'user'
+  }
+  return {
+    check(request) {
+      const checks = checksFor(request)
+      if (checks === pages) checkHost(request)
+      const user = checks.check(request)
+      if (checks === local && hasUserToken(request)) throw missingKeyError()
+      return user
+    },
+    isNewCredential: (request) => pages.isNewCredential?.(request) === true,
+    checkWrite: (request, resource) => checksFor(request).checkWrite(request, resource),
+    checkExport: (request) => checksFor(request).checkExport?.(request),
+    identify: (request) => checksFor(request).identify?.(request) ?? LOCAL_CALLER,
+    mustShare: (request) => checksFor(request) === pages,
+    isPermanent,
+    recheck(request) {
+      if (isPermanent(request)) return
+      if (checksFor(request) === pages) pages.recheck?.(request)
+      else checkOrigin(request)
+    },
+    count: (request, transactions) => checksFor(request).count?.(request, transactions),
+    headersFor: (request) => checksFor(request).headersFor?.(request) ?? {},
+  }
+}
+
+/** The resources to which each role may write. */
+const WRITABLE_RESOURCES: Readonly<Record<Role, readonly string[]>> = {
+  read: [],
+  submit: ['transactions'],
+  operate: ['transactions', 'faults'],
+  user: ['transactions'],
+}
+
+/** The rights of the cluster's token: every operation, with no rate limit. */
+const CLUSTER_TOKEN_RIGHTS: Omit<KnownToken, 'sha256'> = { name: '--token-file', role: 'operate' }
+/** For this long after a request with the cluster's token, the only listed token is not alone. */
+const CLUSTER_TOKEN_IN_USE_MS = 600_000
+
+/**
+ * The CORS headers for an allowed origin: what a page may send and read, and how long the browser
+ * may cache the preflight response.
+ */
+const CORS_HEADERS = {
+  'access-control-expose-headers': `${REACHED_HEADER}, retry-after, ${VERSION_HEADER}, ${CAPABILITIES_HEADER}, ${FAIR_ORDER_HEADER}, ${ECHO_HEADER}`,
+  'access-control-allow-methods': `${READ_METHODS}, POST`,
+  'access-control-allow-headers': `authorization, content-type, last-event-id, ${QUERY_HEADER}`,
+  'access-control-max-age': '600',
+  vary: 'origin',
+} as const
+
+/**
+ * Returns the checks for an API that other machines reach over TLS. `token` is the cluster's token,
+ * which may do everything, and `access` holds all other tokens. `linkKey` is this signer's.
+ */
+export function remoteAuthenticator(
+  token: string,
+  linkKey: Uint8Array,
+  access?: TokenRegistry,
+  users?: UserSettings,
+): Authenticator {
+  const clusterToken = new TokenCheck(token, linkKey)
+  let clusterTokenUsedAt = Number.NEGATIVE_INFINITY
+  const rateLimiter = new TokenRateLimiter()
+  const userCheck = users && new UserCredentialCheck(linkKey, access, users)
+  const userOf = (given = '') => (isUserCredential(given) ? userCheck?.check(given) : undefined)
+  const rightsOf = (request: RequestHead, given: string) => {
+    const user = userOf(given)
+    if (user) return user.token
+    const digest = clusterToken.digestOf(request, given)
+    const known = clusterToken.matches(digest) ? CLUSTER_TOKEN_RIGHTS : access?.find(digest)
+    if (known?.role === 'user') throw missingKeyError()
+    if (known && !isCredential(given)) access?.reportExposed(known)
+    return known
+  }
+  const callerOf = (request: RequestHead) => {
+    const inHeader = tokenOf(request)
+    const given = inHeader ?? urlTokenOf(request)
+    const caller = given === undefined ? undefined : rightsOf(request, given)
+    if (caller && inHeader === undefined && caller.role !== 'read')
+      throw new HttpError(
+        403,
+        `this token has the role “${caller.role}”, but URLs end up in logs, so access_token accepts only the role “read”`,
+      )
+    if (caller) return caller
+    // A credential without a valid signature has the digest of a plain token.
+    const isForged =
+      given !== undefined &&
+      isCredential(given) &&
+      equalBytes(clusterToken.digestOf(request, given), digestOfToken(given, undefined))
+    throw new HttpError(401, explainRefusal(given, isForged), { 'www-authenticate': 'Bearer' })
+  }
+  /** Returns the caller, or undefined if the request needs no token. */
+  const admit = (request: RequestHead) => {
+    const origin = pageOriginOf(request)
+    if (origin !== undefined && !access?.allowsOrigin(origin))
+      throw new HttpError(
+        403,
+        `requests from web pages at ${excerpt(origin)} are not allowed: no token lists this origin (musig access add --origin)`,
+      )
+    // Health checks need no token, because load balancers have none and learn only whether the
+    // signer can commit. Browsers send no token in a CORS preflight request.
+    if (isCorsPreflight(request) || isHealthCheck(request)) return undefined
+    const caller = callerOf(request)
+    if (origin !== undefined && !caller.origins?.includes(origin))
+      throw new HttpError(
+        403,
+        `this token may not be used by web pages at ${excerpt(origin)}; use a token that lists this origin`,
+      )
+    return caller
+  }
+  const checkRole = (request: RequestHead, resource: string) => {
+    const { role, readOnly } = callerOf(request)
+    if (readOnly) throw new HttpError(403, 'this token only reads; sign in to get a ticket that can write')
+    if (!WRITABLE_RESOURCES[role].includes(resource))
+      throw new HttpError(403, `this token has the role “${role}”, which does not allow writing to /api/${resource}`)
+  }
+  const checkOperator = (request: RequestHead) => {
+    const { role } = callerOf(request)
+    if (role !== 'operate')
+      throw new HttpError(403, `this token has the role “${role}”, but exporting the state needs the role “operate”`)
+  }
+  /** The authorization that each request has passed, so that `recheck` can repeat it. */
+  const authorizations = new WeakMap<RequestHead, () => void>()
+  const withOwnGrants = new WeakSet<RequestHead>()
+  const authorize = (request: RequestHead, check: () => void) => {
+    check()
+    authorizations.set(request, check)
+  }
+  return {
+    check(request) {
+      const caller = admit(request)
+      if (caller === CLUSTER_TOKEN_RIGHTS) clusterTokenUsedAt = performance.now()
+      const user = caller?.role === 'user' ? userOf(tokenOf(request)) : undefined
+      // A token that is used without a ticket is taken to be public. A request for the manifest
+      // does not count, because operators try a new token that way.
+      if (user && !user.hasTicket && request.url !== '/api/manifest') access?.markPublic(user.token)
+      if (user && !user.token.readOnly) withOwnGrants.add(request)
+      if (caller && !user) rateLimiter.admitRequest(caller)
+      return user
+    },
+    isNewCredential(request) {
+      const given = tokenOf(request) ?? urlTokenOf(request)
+      if (given === undefined) return false
+      return userCheck && isUserCredential(given) ? userCheck.isNew(given) : clusterToken.isChange(request, given)
+    },
+    identify: (request) => serviceCaller(callerOf(request).name),
+    mustShare: (request) =>
+      callerOf(request) !== CLUSTER_TOKEN_RIGHTS &&
+      (access?.size !== 1 || performance.now() - clusterTokenUsedAt < CLUSTER_TOKEN_IN_USE_MS),
+    checkWrite: (request, resource) => authorize(request, () => checkRole(request, resource)),
+    checkExport: (request) => authorize(request, () => checkOperator(request)),
+    recheck(request) {
+      if (admit(request)?.readOnly && withOwnGrants.has(request))
+        throw new HttpError(403, 'this token has become read-only; sign in to get a ticket')
+      authorizations.get(request)?.()
+    },
+    count: (request, transactions) => rateLimiter.admitTransactions(callerOf(request), transactions),
+    headersFor({ headers: { origin } }) {
+      return origin !== undefined && access?.allowsOrigin(origin)
+        ? { 'access-control-allow-origin': origin, ...CORS_HEADERS }
+        : {}
+    },
+  }
+}
+
+function explainRefusal(given: string | undefined, isForged: boolean): string {
+  if (isForged)
+    return 'this credential is not for this signer; check the order of the addresses, or run: musig access credentials'
+  const reason =
+    given === undefined ? 'a token is needed (Authorization: Bearer TOKEN)' : 'this token is unknown or was revoked'
+  return `${reason}; this signer’s operator can create one with: musig access add NAME`
+}
+
+/** Whether a request is for /healthz. A proxy may send the target as an absolute URL. */
+export function isHealthCheck({ url = '' }: RequestHead): boolean {
+  return /^(https?:\/\/[\w.:[\]-]+)?\/healthz(\?|$)/.test(url)
+}
+
+/**
+ * Returns the origin of the web page that sent a request, if a page sent it. Some WebSocket
+ * libraries send the server's own address as their origin. They differ from pages in that a page
+ * cannot add an Authorization header to a WebSocket.
+ */
+export function pageOriginOf({
+  headers: { origin, host, upgrade, authorization = '' },
+}: RequestHead): string | undefined {
+  const isOwn = origin === `https://${host}` || origin === `http://${host}`
+  return isOwn && upgrade?.toLowerCase() === 'websocket' && BEARER.test(authorization) ? undefined : origin
+}
+
+/** Whether a request is a browser's CORS preflight request. One for a WebSocket would reach its route. */
+export function isCorsPreflight({ method, headers }: RequestHead): boolean {
+  return method === 'OPTIONS' && headers.origin !== undefined && headers.upgrade === undefined
+}

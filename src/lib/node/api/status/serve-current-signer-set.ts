@@ -1,0 +1,54 @@
+/**
+ * The response to GET /api/signer-set: how one signer sees the other nodes at this moment. Commands
+ * read it before a reconfiguration, also for nodes whose APIs they cannot reach.
+ */
+
+import { toHex } from '../../../base/bytes.js'
+import { type Capability, OWN_CAPABILITIES } from '../../../contract/capabilities.js'
+import type { SignerSetResponse } from '../../../contract/signer-set.js'
+import type { Journal } from '../../../core/journal/journal.js'
+import { validateVersion1Limits } from '../../../core/journal/legacy-reconfiguration-limits.js'
+import type { LinkTransport } from '../../links/transport.js'
+import type { AddressBook } from '../../process/config-files.js'
+
+/** The state from which the response is built. Signers are given by their manifest index. */
+export interface SignerSetSource {
+  self: number
+  journal: Journal
+  addresses: AddressBook
+  transport: Pick<LinkTransport, 'capabilitiesOf' | 'listPeers'>
+  responding: readonly number[]
+  nonVoting: readonly number[]
+}
+
+/** Builds the response. */
+export function signerSetResponse({
+  self,
+  journal,
+  addresses,
+  transport,
+  responding,
+  nonVoting,
+}: SignerSetSource): SignerSetResponse {
+  const peersWithout = (capability: Capability) =>
+    transport
+      .listPeers()
+      .filter(({ capabilities }) => !capabilities.includes(capability))
+      .map(({ key, address }) => ({ linkKey: key, address }))
+  return {
+    signers: journal.manifest.signers.map(({ publicKey }, index) => ({
+      publicKey: toHex(publicKey),
+      address: addresses.get(toHex(publicKey)) ?? null,
+      responds: index === self || responding.includes(index),
+      votes: !nonVoting.includes(index),
+      capabilities: index === self ? OWN_CAPABILITIES : (transport.capabilitiesOf(index) ?? null),
+    })),
+    outdatedPeers: peersWithout('reconfiguration-v2'),
+    peersWithoutUpgrades: peersWithout('machine-upgrade'),
+    peersWithOlderRules: peersWithout('keyed-rules-5'),
+    peersWithOlderEngine: peersWithout('keyed-rules-6'),
+    peersWithoutQuickjs3: peersWithout('keyed-rules-7'),
+    peersWithoutQuickjs4: peersWithout('keyed-rules-8'),
+    version1Problem: validateVersion1Limits(journal) ?? null,
+  }
+}
