@@ -20,7 +20,7 @@ if (topic === 'cluster') {
   fs.appendFileSync('commands', command + ' ends, ')
 }`
 const SERVER = `import { createServer } from 'node:http'
-createServer((_, response) => response.end()).listen(Number(process.env.PORT), '127.0.0.1', () => console.log(process.env.SHOP, 'listens'))`
+createServer(({ url }, response) => response.end(() => url === '/exit' && process.exit(7))).listen(Number(process.env.PORT), '127.0.0.1', () => console.log(process.env.SHOP, 'listens'))`
 
 const project = await BookingProject.create()
 const ports = await freePorts(30)
@@ -66,7 +66,7 @@ test.after(() => {
   project.remove()
 })
 
-test('a second one leaves the first alone on any ports, and a killed one frees its ports', async () => {
+test('a second one leaves the first alone on any ports, a server’s end is reported, and a killed one frees its ports', async () => {
   const first = startDev(port)
   await first.prints(/listens.*listens/s)
   for (const second of [port, otherPort].map(startDev)) {
@@ -74,6 +74,8 @@ test('a second one leaves the first alone on any ports, and a killed one frees i
     assert.equal(await second.exit, [1, null])
   }
   assert.is(project.read('commands'), 'up begins, up ends, ')
+  await fetch(`http://127.0.0.1:${port}/exit`)
+  await first.prints(/The server of north has ended with the exit code 7/)
   first.child.kill('SIGKILL')
   await first.exit
   for (const shop of [port, port + 1])

@@ -14,9 +14,9 @@ import type { Client } from '../client/client.js'
 import { platform } from '../client/platform/node.js'
 import type { WatchOptions } from '../client/watching/watch.js'
 
-/** Options of `AppClient.events`. */
+/** Options of `AppClient.events` and `handleEvents`. */
 export interface EventOptions extends Omit<WatchOptions, 'from'> {
-  /** The number of the last event that the caller has handled; 0 by default. */
+  /** The number of the last event that the caller has handled. For `events`, it is 0 by default. */
   after?: number | undefined
   /** Ends the loop without an error, even while it waits. */
   signal?: AbortSignal | undefined

@@ -2,9 +2,9 @@
 import { useState } from 'react'
 import type { App } from '../app/define-app.js'
 import { type ConnectPageOptions, connectPage, type PageClient } from '../app-client/connect-page.js'
+import { keepOpen } from '../app-client/retries.js'
 import { ExternalState, useExternalState } from './external-state.js'
 import { deletePendingSubmits } from './pending-submits.js'
-import { keepOpen } from './retries.js'
 
 /** The result of `useConnection`. `error` says why the latest attempt to connect has failed. */
 export type Connection<A extends App> =

@@ -4,9 +4,9 @@ import type { CollectionName, KeyOf, KeyStartOf, RangeOf, RowOf } from '../app/a
 import type { App } from '../app/define-app.js'
 import type { Page } from '../app/keys.js'
 import type { AppClient } from '../app-client/app-client.js'
+import { keepOpen } from '../app-client/retries.js'
 import type { WatchOptions } from '../client/watching/watch.js'
 import { ExternalState, useExternalState } from './external-state.js'
-import { keepOpen } from './retries.js'
 
 /** Whether the result of `useRow` or `useList` is current. */
 export interface LiveStatus {

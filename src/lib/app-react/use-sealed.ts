@@ -1,9 +1,9 @@
 /** The hook that opens a sealed value (react.md, *Sealed values*). */
 import { useMemo } from 'react'
 import type { Sealed, SealedFile } from '../app/sealed/references.js'
+import { keepOpen } from '../app-client/retries.js'
 import type { Sealer } from '../app-client/sealed/sealer.js'
 import { ExternalState, useExternalState } from './external-state.js'
-import { keepOpen } from './retries.js'
 
 /** The result of `useSealed`. While it is `loading`, `error` says why the last attempt has failed. */
 export type OpenedValue<Value> =

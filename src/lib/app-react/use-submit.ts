@@ -10,7 +10,8 @@ import { type SubmitStatus, Submitter } from './submitter.js'
 /**
  * Returns `submit`, and the state of its latest call. A call takes effect at most once, although it is
  * sent again after a lost response or a reload. `submit` never rejects. It resolves with undefined if it
- * gets no outcome, or does nothing because the previous call is still on its way.
+ * gets no outcome, or does nothing because the previous call is still on its way. To seal values as a
+ * part of the call, pass an asynchronous function that returns the input.
  *
  * @example
  * const { submit, status, outcome } = useSubmit(app, 'book')
@@ -20,7 +21,7 @@ export function useSubmit<A extends App, Name extends OperationName<A>>(
   operation: Name,
 ): SubmitStatus<OutcomeOf<A, Name>> & {
   submit(
-    input: InputOf<A, Name>,
+    input: InputOf<A, Name> | (() => Promise<InputOf<A, Name>>),
     options?: Pick<AppSubmitOptions<A>, 'uses' | 'timeoutMs'>,
   ): Promise<OutcomeOf<A, Name> | undefined>
 } {

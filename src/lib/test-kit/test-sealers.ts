@@ -41,6 +41,7 @@ export class TestSealers {
           const envelope = envelopes.get(sealed)
           if (!holds.has(sealed)) yield [sealed, new Refusal('notFound')]
           else if (envelope) yield [sealed, { bytes: envelope.length, chunks: [envelope] }]
+          else if (isCompany(name)) yield [sealed, new Refusal('absent')]
         }
       },
     })

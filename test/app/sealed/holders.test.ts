@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Account, Reader, Sealed } from '../../../src/app.js'
-import { folderStore } from '../../../src/app-login.js'
+import { folderStore, ignoreUnusable } from '../../../src/app-login.js'
 import { publicKeyOf } from '../../../src/app-testing.js'
 import { inChunks } from '../../../src/lib/base/collections.js'
 import { sha256Id } from '../../../src/lib/base/hash.js'
@@ -390,5 +390,33 @@ test('a person keeps an existing account, and is someone new after its erasure',
 })
 
 test.after(removeFolders)
+
+test('a value is unusable only once every holder has answered that it lacks it', async () => {
+  const { world, north, south, west, ann } = await Companies.open()
+  const open = (company: Pick<typeof ann, 'open'>, sealed: Sealed) =>
+    company
+      .open(sealed, String)
+      .catch(ignoreUnusable)
+      .catch((error) => error.code)
+  const restoreNorth = north.backUp()
+  const [terms, invented] = [await ann.seal('terms'), `ann@north#${'0'.repeat(64)}` as Sealed]
+  ann.submit('save', { id: 'a', readers: ['@south', '@west'], terms, files: [invented] })
+  assert.is(await open(west.sealed, terms), 'terms')
+  restoreNorth()
+  west.instead = () => {
+    throw new Error('it is down')
+  }
+  assert.is(await open(south.sealed, terms), 'UNREACHABLE')
+  west.instead = async function* () {
+    yield [terms, { bytes: 1, chunks: [new Uint8Array(1)] }]
+  }
+  assert.is(await open(south.sealed, terms), 'UNREACHABLE')
+  west.instead = undefined
+  assert.is(await open(south.sealed, terms), 'terms')
+  for (const company of [north.sealed, south.sealed, world.app.company('south')])
+    assert.equal([await open(company, invented), await tryOpen(company, invented)], [undefined, 'UNREACHABLE'])
+  ann.submit('remove', { id: 'a' })
+  assert.is(await open(south.sealed, terms), undefined)
+})
 
 test.run()

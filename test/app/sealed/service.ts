@@ -31,14 +31,14 @@ export class DealsService {
   readonly ends: (() => unknown)[] = []
   clusterId = ''
 
-  async start(tokenFlags = ''): Promise<void> {
+  async start(tokenFlags = '', { machine = dealsFile(), rows = {} } = {}): Promise<void> {
     for (const [i, port] of (await freePorts(3)).entries()) this.partners[`${NAMES[i]}`] = `http://127.0.0.1:${port}`
-    writeFileSync(join(this.home, 'values.json'), JSON.stringify(initialValues(keyOf)))
-    this.ends.push(() => this.#musig('cluster down'))
-    await this.#musig(
-      `cluster up -n 4 --pack 1 --tolerance 1/3 --retention 1d --machine ${dealsFile()} --initial-values values.json`,
+    writeFileSync(join(this.home, 'values.json'), JSON.stringify({ ...initialValues(keyOf), rows }))
+    this.ends.push(() => this.musig('cluster down'))
+    await this.musig(
+      `cluster up -n 4 --pack 1 --tolerance 1/3 --retention 1d --machine ${machine} --initial-values values.json`,
     )
-    await this.#musig(`access add users --role user --file clusters/default/access.json --out users.token${tokenFlags}`)
+    await this.musig(`access add users --role user --file clusters/default/access.json --out users.token${tokenFlags}`)
     this.clusterId = (await this.client().client.manifest()).clusterId
   }
 
@@ -58,7 +58,7 @@ export class DealsService {
     for (const end of this.ends.splice(0).reverse()) await end()
   }
 
-  #musig(words: string): Promise<unknown> {
+  musig(words: string): Promise<unknown> {
     const options = { cwd: this.home, env: { ...process.env, MUSIG_HOME: this.home } }
     return promisify(execFile)(process.execPath, [join(packageFolder, 'bin/run.js'), ...words.split(' ')], options)
   }

@@ -9,11 +9,14 @@ import type { KeptValues } from './kept-values.js'
 import { Refusal } from './refusals.js'
 import type { Envelope, SealedTransport } from './sealer.js'
 
+/** `isAbsent` says that each of the other holders has answered that it lacks the value. */
+type CopyResult = { sealed: Sealed; isAbsent: boolean }
+
 export class Partners {
   /** Why the last request to a partner has failed. */
   readonly problems = new Map<string, string>()
   /** The copies for which a reader waits. */
-  readonly #awaited = new Map<Sealed, Promise<void>>()
+  readonly #awaited = new Map<Sealed, Promise<CopyResult>>()
 
   constructor(
     private readonly issuer: string,
@@ -26,6 +29,7 @@ export class Partners {
   async copy(
     holds: readonly HoldSummary[],
     onCopied: (sealed: Sealed) => void,
+    onLacking?: (sealed: Sealed, source: string) => void,
     asked: readonly string[] = [],
   ): Promise<void> {
     const bySource = new Map<string, Map<Sealed, HoldSummary>>()
@@ -34,8 +38,8 @@ export class Partners {
       if (source) getOrAdd(bySource, source, () => new Map()).set(hold.sealed, hold)
     }
     const copyFrom = async ([source, lacking]: [string, Map<Sealed, HoldSummary>]) => {
-      await this.#ask(source, [...lacking.keys()], (sealed) => lacking.delete(sealed) && onCopied(sealed))
-      await this.copy([...lacking.values()], onCopied, [...asked, source])
+      await this.#ask(source, [...lacking.keys()], (sealed) => lacking.delete(sealed) && onCopied(sealed), onLacking)
+      await this.copy([...lacking.values()], onCopied, onLacking, [...asked, source])
     }
     await Promise.all([...bySource].map(copyFrom))
   }
@@ -44,21 +48,26 @@ export class Partners {
    * Yields each value when its copy has arrived or failed, so that a slow partner delays only its own.
    * Simultaneous readers share one copy.
    */
-  async *copyForReader(holds: readonly HoldSummary[]): AsyncIterable<Sealed> {
+  async *copyForReader(holds: readonly HoldSummary[]): AsyncIterable<CopyResult> {
     const unasked = holds.filter(({ sealed }) => !this.#awaited.has(sealed))
     const ends = new Map<Sealed, () => void>()
-    for (const { sealed } of unasked) {
-      const ended = new Promise<void>((resolve) => ends.set(sealed, resolve))
+    // Even if the owner's company lacks a value, as after a restore, a holder that is down may have it.
+    const mayHave = new Map(unasked.map((hold) => [hold.sealed, new Set(this.#sourcesOf(hold))]))
+    for (const [sealed, sources] of mayHave) {
+      const ended = new Promise<CopyResult>((resolve) =>
+        ends.set(sealed, () => resolve({ sealed, isAbsent: sources.size === 0 })),
+      )
       this.#awaited.set(
         sealed,
         ended.finally(() => this.#awaited.delete(sealed)),
       )
     }
-    void this.copy(unasked, (sealed) => ends.get(sealed)?.()).then(() => {
+    const onLacking = (sealed: Sealed, source: string) => mayHave.get(sealed)?.delete(source)
+    void this.copy(unasked, (sealed) => ends.get(sealed)?.(), onLacking).then(() => {
       for (const end of ends.values()) end()
     })
     const ready = new Readable({ objectMode: true, read() {} })
-    const waits = holds.map(({ sealed }) => this.#awaited.get(sealed)?.then(() => ready.push(sealed)))
+    const waits = holds.map(({ sealed }) => this.#awaited.get(sealed)?.then((result) => ready.push(result)))
     void Promise.all(waits).then(() => ready.push(null))
     yield* ready
   }
@@ -75,11 +84,17 @@ export class Partners {
     return companies.map((company) => company.slice(1)).sort((a, b) => rank(a) - rank(b))
   }
 
-  async #ask(name: string, values: readonly Sealed[], onCopied: (sealed: Sealed) => unknown): Promise<void> {
+  async #ask(
+    name: string,
+    values: readonly Sealed[],
+    onCopied: (sealed: Sealed) => unknown,
+    onLacking?: (sealed: Sealed, source: string) => void,
+  ): Promise<void> {
     try {
       const transport = this.transports.get(name)
       if (!transport) throw new Error('it has no address; add it to the option partners')
       for await (const [sealed, result] of transport.get(values)) {
+        if (result instanceof Refusal && result.reason === 'missing') onLacking?.(sealed, name)
         if (result instanceof MusigError) continue
         await this.#keep(sealed, result)
         onCopied(sealed)

@@ -9,7 +9,7 @@ import { reuseResult } from '../../system/reuse-result.js'
 import { UserAllowance } from '../user-allowance.js'
 import { BodyReader, PAGE_PATIENCE } from './body-reader.js'
 import type { Holder } from './holder.js'
-import { Refusal } from './refusals.js'
+import { isOutage, Refusal } from './refusals.js'
 import { frameOf, SIGNATURE_HEADER, statementOf } from './requests.js'
 import { bytesOf, type Delivery, MAX_ENVELOPE_BYTES, MAX_VALUES_PER_REQUEST } from './sealer.js'
 
@@ -63,8 +63,8 @@ export class SealedRoute {
       return new Response(streamOf(framed(values, deliveries), leave), { headers: HEADERS })
     } catch (error) {
       leave()
-      const refusal = error instanceof MusigError && error.code === 'BUSY' ? new Refusal('busy') : error
-      if (!(refusal instanceof Refusal)) throw error
+      const refusal = refusalFor(error)
+      if (!refusal) throw error
       return new Response(refusal.message, { status: refusal.status, headers: { 'cache-control': 'no-store' } })
     }
   }
@@ -112,6 +112,13 @@ export class SealedRoute {
       else this.#openRequests.delete(caller)
     }
   }
+}
+
+function refusalFor(error: unknown): Refusal | undefined {
+  if (error instanceof Refusal) return error
+  // The upkeep logs the reason for an outage, at most once a minute.
+  if (isOutage(error)) return new Refusal('unavailable')
+  return error instanceof MusigError && error.code === 'BUSY' ? new Refusal('busy') : undefined
 }
 
 async function* bodyOf(request: Request, bytes: number): AsyncIterable<Uint8Array> {

@@ -7,7 +7,7 @@ import { concat, concatAll, equalBytes, fromUtf8, toHex, utf8 } from '../../base
 import { getOrAdd, inChunks } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { randomBytes } from '../../base/random-bytes.js'
-import { Refusal } from './refusals.js'
+import { Refusal, WrongForm } from './refusals.js'
 
 /**
  * Seals and opens values of up to 16 MiB. Calls of `open` and `openFile` that begin together share one
@@ -73,8 +73,7 @@ export function sealerOf(owner: Owner, transport: SealedTransport): Sealer {
       const contentAt = envelope.indexOf(NEWLINE) + 1
       return await decode(jsonIn(envelope.subarray(fileAt, contentAt)), envelope.subarray(contentAt))
     } catch {
-      // The cause could quote the value, and nothing erases a log.
-      throw new MusigError('CHECK_FAILED', `${ownerOf(sealed)} has sealed a value of the wrong form`)
+      throw new WrongForm(ownerOf(sealed))
     }
   }
 

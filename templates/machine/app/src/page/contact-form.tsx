@@ -1,5 +1,5 @@
 import { useSealed, useSubmit } from 'musig-paxos/app/react'
-import { useState, useTransition } from 'react'
+import { useState } from 'react'
 import { Contact } from '../machine/tables.js'
 import type { Client, LiveMember } from './client.js'
 import { Button, Card, Feedback } from './ui.js'
@@ -9,10 +9,9 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
   const photo = useSealed(app, member.row?.photo)
   const setContact = useSubmit(app, 'setContact')
   const [changes, setChanges] = useState<Partial<Contact>>({})
-  const [uploadError, setUploadError] = useState<Error>()
-  const [isBusy, startTransition] = useTransition()
+  const isBusy = setContact.status === 'sending'
   const contact = { name: '', address: '', ...saved.value, ...changes }
-  const error = uploadError ?? saved.error ?? photo.error
+  const error = saved.error ?? photo.error
   // Changes that are saved must go, or this form would later undo a change from another device.
   const isSaved = contact.name === saved.value?.name && contact.address === saved.value.address
   if (isSaved && Object.keys(changes).length > 0) setChanges({})
@@ -21,8 +20,11 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
   async function save(form: HTMLFormElement) {
     const picker = form.elements.namedItem('photo') as HTMLInputElement
     const file = picker.files?.[0]
-    const input = { ...(file && { photo: await app.sealFile(file) }), contact: await app.seal(contact) }
-    if ((await setContact.submit(input))?.ok) picker.value = ''
+    const sealInput = async () => ({
+      ...(file && { photo: await app.sealFile(file) }),
+      contact: await app.seal(contact),
+    })
+    if ((await setContact.submit(sealInput))?.ok) picker.value = ''
   }
 
   const field = (name: keyof Contact) => ({
@@ -44,8 +46,7 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
         className="fields"
         onSubmit={(event) => {
           event.preventDefault()
-          setUploadError(undefined)
-          startTransition(() => save(event.currentTarget).catch(setUploadError))
+          void save(event.currentTarget)
         }}
       >
         <label className="wide">
@@ -57,14 +58,14 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
         <label className="wide">
           Photo (optional, up to 16 MiB) <input name="photo" type="file" accept="image/jpeg,image/png,image/webp" />
         </label>
-        <Button type="submit" className="primary" disabled={isBusy || setContact.status === 'sending'}>
+        <Button type="submit" className="primary" disabled={isBusy}>
           {isBusy ? 'Saving…' : 'Save'}
         </Button>
       </form>
       <p role="alert" className="notice">
         {error && `Error: ${error.message}`}
       </p>
-      {!uploadError && !(isBusy && setContact.outcome) && <Feedback of={setContact} success="Your contact is saved." />}
+      <Feedback of={setContact} success="Your contact is saved." />
     </Card>
   )
 }

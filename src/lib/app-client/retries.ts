@@ -1,11 +1,19 @@
-/** Tries again after a failure, so that a page recovers from an outage without a reload. */
+/** Tries again after a failure, so that a page or a back end recovers from an outage by itself. */
 
 const PAUSE_MS = { first: 1_000, max: 30_000 }
 
 /** The pause is partly random, so that the pages of all customers do not return at the same moment. */
-export function pauseAfter(failures: number): Promise<void> {
+export function pauseAfter(failures: number, signal?: AbortSignal): Promise<void> {
   const pauseMs = Math.min(PAUSE_MS.max, PAUSE_MS.first * 2 ** (failures - 1)) * (0.5 + Math.random() / 2)
-  return new Promise((resolve) => setTimeout(resolve, pauseMs))
+  return new Promise((resolve) => {
+    const timer = setTimeout(end, signal?.aborted ? 0 : pauseMs)
+    signal?.addEventListener('abort', end)
+    function end(): void {
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', end)
+      resolve()
+    }
+  })
 }
 
 /** Calls `start` until it succeeds, and calls the function that it returns when the signal aborts. Never rejects. */

@@ -1,0 +1,88 @@
+/** Calls a back end's handler for each event until it succeeds (events.md, *Answering with an operation*). */
+import { checkEventNumber, type EventCount, type NumberedEvent } from '../app/event-rows.js'
+import type { Failure } from '../app/failures.js'
+import { type Scope, storedKey } from '../app/keys.js'
+import { MusigError, reasonOf } from '../base/errors.js'
+import { safeReason } from '../base/sanitize-output.js'
+import type { Client } from '../client/client.js'
+import { platform } from '../client/platform/node.js'
+import { type EventOptions, followEvents } from './follow-events.js'
+import { readIfPresent } from './read-if-present.js'
+import { pauseAfter } from './retries.js'
+
+export async function handleEvents<Event>(
+  client: Client,
+  log: string,
+  scope: Scope,
+  handler: (numbered: NumberedEvent<Event>) => unknown,
+  options: EventOptions = {},
+): Promise<void> {
+  const { after, signal, timeoutMs, recovered, warning = ({ message }) => platform.warn(message) } = options
+  const countKey = storedKey(log, [scope])
+  let position = after ?? 0
+  let failures = 0
+  checkEventNumber(position, '“after”')
+  if (signal?.aborted) return
+  const ended = new AbortController()
+
+  /** Another process, or a person, may have handled the next events. Returns whether there were any. */
+  async function skipDeleted(): Promise<boolean> {
+    if (after !== undefined) return false
+    const { deleted = 0 } = (await readIfPresent<EventCount>(client, countKey, { fresh: true, timeoutMs })) ?? {}
+    if (deleted <= position) return false
+    advanceTo(deleted)
+    return true
+  }
+
+  function advanceTo(number: number): void {
+    position = number
+    if (failures > 0) recovered?.()
+    failures = 0
+  }
+
+  /** Throws what is worth another attempt, and returns the error of a log that lacks the position. */
+  async function follow(): Promise<MusigError | undefined> {
+    await skipDeleted()
+    const events = followEvents<Event>(client, log, scope, { ...options, after: position, signal: ended.signal })
+    let isHandling = false
+    try {
+      for await (const numbered of events) {
+        isHandling = true
+        throwIfFailure(await handler(numbered))
+        isHandling = false
+        advanceTo(numbered.number)
+      }
+    } catch (error) {
+      if (isHandling || !(error instanceof MusigError) || error.code !== 'NOT_FOUND') throw error
+      if (!(await skipDeleted())) return error
+    }
+    return undefined
+  }
+
+  async function warnAndPause(cause: unknown): Promise<void> {
+    if (ended.signal.aborted) return
+    const what = position > 0 ? `the event ${position + 1}` : 'the first event'
+    const message = `${what} of the log “${log}” in ${scope} will be tried again: ${safeReason(reasonOf(cause))}`
+    warning(new MusigError(cause instanceof MusigError ? cause.code : 'REJECTED', message, { cause }))
+    await pauseAfter(++failures, ended.signal)
+  }
+
+  const end = () => ended.abort()
+  const removeListener = client.onClose(end)
+  signal?.addEventListener('abort', end)
+  try {
+    while (!ended.signal.aborted) {
+      const gap = await follow().catch(warnAndPause)
+      if (gap) throw gap
+    }
+  } finally {
+    removeListener()
+    signal?.removeEventListener('abort', end)
+  }
+}
+
+/** A failed operation has had no effect, and the operation for the next event would delete this one too. */
+function throwIfFailure(result: unknown): void {
+  const { ok, code, message } = Object(result) as Partial<Failure>
+  if (ok === false) throw new MusigError('REJECTED', `its operation has failed with ${code}: ${message}`)
+}
