@@ -72,7 +72,7 @@ test('a client is told when there is no quorum, and its transaction is executed 
   const { error } = jsonOf(outcome) as { error: { code: string; message: string } }
   assert.equal([outcome.code, error.code], [3, 'NO_QUORUM'], outcome.stdout)
   assert.match(error.message, /^no quorum: 3 of 4 signers reachable, and a quorum is 4; [^\n]*$/)
-  const [, txId = ''] = /musig tx show ([0-9a-f]{12}) --cluster four$/.exec(error.message) ?? []
+  const [, txId = ''] = /musig tx show ([0-9a-f]{64}) --cluster four$/.exec(error.message) ?? []
   const plain = await bench.musig(['tx', 'open', 'carol', '50', '--to', '1', '--timeout', '800', '--cluster', 'four'])
   assert.is(plain.code, 3)
   assert.match(plain.stderr, /^Error: no quorum: 3 of 4 signers reachable, and a quorum is 4; [^\n]*\n$/)

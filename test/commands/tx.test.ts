@@ -427,7 +427,7 @@ test('bad input ends in one line and exit code 2', async () => {
 test('a timeout gives exit code 3, says that the outcome is unknown, and prints the id to query', async () => {
   const outcome = await cluster.musig(['tx', 'open', 'hurried', '1', '--timeout', '1'])
   assert.is(outcome.code, 3, outcome.stdout)
-  const [, id] = /may have happened; ask again with: musig tx show ([0-9a-f]{12})/.exec(outcome.stderr) ?? []
+  const [, id] = /may have happened; ask again with: musig tx show ([0-9a-f]{64})/.exec(outcome.stderr) ?? []
   assert.ok(id, outcome.stderr)
   for (let i = 0; i < 50; i++) if ((await cluster.tx(['show', id ?? ''])).status === 'executed') return
   assert.unreachable('never executed')

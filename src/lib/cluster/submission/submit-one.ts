@@ -220,20 +220,16 @@ function rejectionOrThrow(
 /**
  * If the transaction may have been executed, adds the command that looks up its outcome to the
  * error. Replaces the similar hint from a signer or the client, which do not know the cluster's
- * name and folder.
+ * name and folder. It gives the whole id, because the role `user` cannot look up a shorter one.
  */
 export function withLookupHint(error: MusigError, txId: string, { name }: { name: string }): MusigError {
   if (rejectionIn(error)?.kind === 'pruned') return error
   const what = withoutAdvice(error)
   if (error.definite && what === error.message) return error
-  return new MusigError(
-    error.code,
-    `${what}; ask again with: musig tx show ${txId.slice(0, 12)}${clusterFlagSuffix(name)}`,
-    {
-      cause: error,
-      isMaybe: true,
-    },
-  )
+  return new MusigError(error.code, `${what}; ask again with: musig tx show ${txId}${clusterFlagSuffix(name)}`, {
+    cause: error,
+    isMaybe: true,
+  })
 }
 
 export function rejectedResult(txId: string, reason: string, verified: boolean): ClientResult {
