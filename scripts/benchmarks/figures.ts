@@ -2,7 +2,7 @@
  * Measures the tables of docs/performance.md, and writes each into that page as soon as it is
  * complete. Build the project first. The table `etcd` needs etcd on the PATH.
  *
- * `--only` measures one table: `application`, `customers`, `etcd` or `wide-area`. `--trial` tests
+ * `--only` measures one table: `application`, `customers`, `local`, `etcd` or `wide-area`. `--trial` tests
  * this script with tiny loads, and writes tmp/performance.md instead.
  *
  * Exits with 1 if a run failed, with 2 on a usage error, and with 130 after Ctrl-C.

@@ -5,6 +5,7 @@ export const METHOD = {
   /** All runs share one cluster, because a signer needs thousands of orders to warm up. */
   application: { callers: 100, preheatSeconds: 45, warmUpSeconds: 2, seconds: 8 },
   customers: { callers: 100, warmUpSeconds: 15, seconds: 10 },
+  local: { loneWrites: 15, conflictRounds: 5, callers: 100, warmUpSeconds: 4, seconds: 8 },
   etcd: {
     callers: 1000,
     /** Node compiles a signer's code while it runs. */
@@ -21,6 +22,7 @@ export const TRIAL_METHOD: Method = {
   turns: 1,
   application: { callers: 5, preheatSeconds: 0.5, warmUpSeconds: 0.5, seconds: 0.5 },
   customers: { callers: 10, warmUpSeconds: 0.5, seconds: 0.5 },
+  local: { loneWrites: 1, conflictRounds: 1, callers: 5, warmUpSeconds: 0.5, seconds: 3 },
   etcd: { callers: 50, warmUpSeconds: 0.5, seconds: 0.5, latencySeconds: 0.5 },
 }
 
@@ -33,6 +35,7 @@ export type Operation = 'order' | 'read'
 export type Side = { label: string } & (
   | { type: 'library'; pagesPerCaller: number; perSecond?: number; takesStock?: true }
   | { type: 'customers'; shop: string; operation: Operation }
+  | { type: 'local'; flags: string }
   | { type: 'append' }
   | { type: 'etcd' }
 )
@@ -51,10 +54,14 @@ export interface Run {
   unsuccessful?: number
   /** The median time from sending an order until the customer's list shows it. */
   shownMs?: number | undefined
+  /** How long `cluster up` took. */
+  startMs?: number
+  /** The median time until the last result of six conflicting transfers. */
+  conflictMs?: number
 }
 
 /** The name of a table's markers in the page, and its name for `--only`. */
-export type LoadName = 'application' | 'customers' | 'etcd'
+export type LoadName = 'application' | 'customers' | 'local' | 'etcd'
 
 const CUSTOMERS = { type: 'customers', shop: 'with-articles.ts' } as const
 
@@ -74,6 +81,10 @@ export const LOADS: readonly { name: LoadName; sides: readonly Side[] }[] = [
       { ...CUSTOMERS, label: "orders of varying articles, with `deps: 'auto'`", operation: 'order' },
       { ...CUSTOMERS, label: 'reads of an unchanged account', operation: 'read' },
     ],
+  },
+  {
+    name: 'local',
+    sides: ['-n 4', '-n 31', '-n 31 --pack 1'].map((flags) => ({ label: `\`${flags}\``, type: 'local', flags })),
   },
   {
     name: 'etcd',

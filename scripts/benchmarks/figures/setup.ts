@@ -28,12 +28,13 @@ export function describeCode(): string {
 }
 
 /** Returns the sentences that stand below each table. */
-export function describeSetups({ turns, application, customers, etcd }: Method): Record<LoadName, string> {
+export function describeSetups({ turns, application, customers, local, etcd }: Method): Record<LoadName, string> {
   const machine = `${type()} with ${availableParallelism()} cores (${cpus()[0]?.model.trim()}) and ${Math.round(totalmem() / 2 ** 30)} GiB of memory`
   const start = `Measured in ${turns} turns with ${describeCode()} and Node ${process.versions.node}, on ${machine}.`
   return {
     application: `${start} All runs share one cluster, which first warms up for ${application.preheatSeconds} s. In a run, ${application.callers} customers order for ${application.warmUpSeconds} s, and the figures cover the next ${application.seconds} s.`,
     customers: `${start} A run has ${customers.callers} customers, who warm up for ${customers.warmUpSeconds} s. The figures cover the next ${customers.seconds} s.`,
+    local: `${start} A run takes the median of ${local.loneWrites} lone writes and of ${local.conflictRounds} rounds of conflicts, and reads the memory. Then ${local.callers} callers of \`musig bench\` warm up for ${local.warmUpSeconds} s, and the rate covers the next ${local.seconds} s.`,
     etcd: `${start} The version of etcd is ${etcdVersion()}. A run warms up for ${etcd.warmUpSeconds} s, and then measures ${etcd.callers.toLocaleString('en-US')} callers for ${etcd.seconds} s, or the lone caller for ${etcd.latencySeconds} s.`,
   }
 }

@@ -33,6 +33,16 @@ const TABLES: Record<LoadName, { heads: string[]; columns: Column[] }> = {
     heads: ['Runtime', 'Load'],
     columns: [rate('Per second'), { head: 'Latency, ms', value: (run) => run.latencyMs }],
   },
+  local: {
+    heads: ['`cluster up`'],
+    columns: [
+      { head: 'Start-up, s', value: ({ startMs }) => startMs && startMs / 1000 },
+      MEMORY,
+      { head: 'A lone write, ms', value: (run) => run.latencyMs },
+      { head: 'Six conflicting writes, ms', value: (run) => run.conflictMs, hasRange: true },
+      rate('Writes per second'),
+    ],
+  },
   etcd: {
     heads: ['System'],
     columns: [

@@ -8,6 +8,7 @@ import { etcd } from './etcd.js'
 import { measureOrders } from './library-shop/measure-orders.js'
 import { type RunningShop, withLibraryShop } from './library-shop/running-shop.js'
 import { CLUSTER_FLAGS, type Method, type Run, type Side } from './loads.js'
+import { measureTransfers } from './local-cluster.js'
 import { shopClusterFlags } from './shop-flags.js'
 
 /** The runs of one side, by turn. A side takes no more turns after a failure. */
@@ -37,12 +38,16 @@ async function bench(cluster: TemporaryCluster, phase: Phase): Promise<Run> {
   }
 }
 
-/** Measures a new local cluster, which runs `append`, and removes it. */
-async function withCluster(use: (cluster: TemporaryCluster) => Promise<Run>): Promise<Run> {
+/** Measures a new local cluster, and removes it. */
+async function withCluster(
+  flags: string,
+  use: (cluster: TemporaryCluster, startMs: number) => Promise<Run>,
+): Promise<Run> {
   const cluster = new TemporaryCluster()
   try {
-    await cluster.up([...CLUSTER_FLAGS.split(' '), '--machine', 'append'])
-    return await use(cluster)
+    const startedAt = performance.now()
+    await cluster.up(flags.split(' '))
+    return await use(cluster, performance.now() - startedAt)
   } finally {
     await cluster.end(false)
   }
@@ -78,10 +83,16 @@ function runOnce(side: Side, method: Method, signal: AbortSignal, shop?: Running
       const prepare = (folder: string) => shopClusterFlags(side.shop, folder, { hasUsers: true })
       return withDeployedShop({ prepare }, ({ page }) => measureCustomers(page, side.operation, method.customers))
     }
+    case 'local':
+      return withCluster(side.flags, async (cluster, startMs) => {
+        const { callers: clients, warmUpSeconds: warmUp, seconds } = method.local
+        const transfers = await measureTransfers(cluster, method.local)
+        return { ...(await bench(cluster, { clients, warmUp, seconds })), ...transfers, startMs }
+      })
     case 'append':
       return measureWrites(method.etcd, (phase) => {
         signal.throwIfAborted()
-        return withCluster((cluster) => bench(cluster, phase))
+        return withCluster(`${CLUSTER_FLAGS} --machine append`, (cluster) => bench(cluster, phase))
       })
     case 'etcd':
       return measureWrites(method.etcd, async (phase) => {
