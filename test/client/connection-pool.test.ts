@@ -2,12 +2,13 @@
 import { once } from 'node:events'
 import { createServer as createHttpsServer } from 'node:https'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { createAgents, send } from '../../src/lib/client/platform/node-http.js'
 import { PARTS_TYPE } from '../../src/lib/contract/api-constants.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
-import { HANDSHAKES_PER_TURN } from '../../src/lib/crypto/handshake-pacing.js'
+import { awaitHandshakeTurn, HANDSHAKES_PER_TURN } from '../../src/lib/crypto/handshake-pacing.js'
 import { LinkAgent, tlsOptionsFor } from '../../src/lib/crypto/link-agent.js'
 import { until } from '../until.js'
 
@@ -94,6 +95,16 @@ test('many clients start their handshakes a few at a time, and skip those that w
   for (const end of ends.slice(HANDSHAKES_PER_TURN, 2 * HANDSHAKES_PER_TURN)) end.abort()
   const answered = (await Promise.allSettled(calls)).filter(({ status }) => status === 'fulfilled')
   assert.equal([answered.length, sockets.length], [3 * HANDSHAKES_PER_TURN, 3 * HANDSHAKES_PER_TURN])
+})
+
+test('the fake timers of a program’s tests do not stop later handshakes', async () => {
+  await new Promise((resolve) => setImmediate(resolve))
+  let started = 0
+  mock.timers.enable({ apis: ['setImmediate'] })
+  for (let i = 0; i <= HANDSHAKES_PER_TURN; i++) void awaitHandshakeTurn(() => true).then(() => started++)
+  mock.timers.reset()
+  await new Promise((resolve) => setImmediate(resolve))
+  assert.is(started, HANDSHAKES_PER_TURN + 1)
 })
 
 test('a call that is aborted at the last part of its response causes no unhandled error', async () => {

@@ -5,6 +5,10 @@
  *
  * No handshake waits for another one to end, so a slow or silent signer delays nobody.
  */
+import timers from 'node:timers'
+
+/** Kept from the start, because a fake timer that a program's test discards would stop all handshakes for ever. */
+const { setImmediate } = timers
 
 export const HANDSHAKES_PER_TURN = 16
 
