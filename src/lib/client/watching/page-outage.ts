@@ -8,6 +8,11 @@ import type { Endpoint } from '../connections/endpoints.js'
 
 /** How long an outage lasts before the caller is warned, and before hints are used if they could work. */
 const PATIENCE_MS = 5_000
+/**
+ * After this long, even the hints of one signer are used. Queries may still work, because the other
+ * signers may only be full, or may have been removed by a manifest that the client does not know yet.
+ */
+const FEW_SIGNERS_MS = 30_000
 const CONNECTING = 'it has not accepted the connection yet'
 
 /** How many signers pushing needs, and how many hints need. */
@@ -16,12 +21,14 @@ interface Needed {
   hints: number
 }
 
+type Action = 'wait' | 'warn' | 'use hints'
+
 export class PageOutage {
   /** The signers that are not reached, each with the reason. */
   readonly #reasons = new Map<Endpoint, string>()
-  #since: number | undefined
-  /** Since when enough signers for hints are reached. */
-  #partialSince: number | undefined
+  /** When it began, and for how long in all the list has reached enough signers for hints, and any signer. */
+  #outage: { since: number; enoughMs: number; anyMs: number } | undefined
+  #previous = { at: 0, reached: 0, isCurrent: false }
   /** When hints last could not have worked. The time before that does not count as a stall. */
   cutOffAt = 0
 
@@ -42,16 +49,31 @@ export class PageOutage {
     return !this.#reasons.has(endpoint)
   }
 
-  /** Returns what the list must do besides connecting again, or undefined if there is no outage. */
-  update(signers: readonly Endpoint[], needed: Needed, now: number): 'wait' | 'warn' | 'use hints' | undefined {
+  /** Only a confirmed page ends an outage. A signer could otherwise win time by admitting the list again and again. */
+  recordConfirmation(): void {
+    this.#outage = undefined
+  }
+
+  /**
+   * Returns what the list must do besides connecting again, or undefined if it reaches enough signers.
+   * `isCurrent` says that the remaining signers show that the page has not changed (WATCH-18).
+   */
+  update(signers: readonly Endpoint[], needed: Needed, isCurrent: boolean, now: number): Action | undefined {
     const reached = signers.filter((endpoint) => this.reaches(endpoint)).length
-    const isOutage = reached < needed.pushing
-    if (this.#since !== undefined && this.#partialSince === undefined) this.cutOffAt = now
-    this.#since = isOutage ? (this.#since ?? now) : undefined
-    this.#partialSince = isOutage && reached >= needed.hints ? (this.#partialSince ?? now) : undefined
-    if (this.#since === undefined) return undefined
-    if (now - (this.#partialSince ?? this.#since) < PATIENCE_MS) return 'wait'
-    return this.#partialSince === undefined ? 'warn' : 'use hints'
+    const previous = this.#previous
+    this.#previous = { at: now, reached, isCurrent }
+    if (this.#outage && previous.reached < needed.hints) this.cutOffAt = now
+    if (this.#outage && !previous.isCurrent) {
+      if (previous.reached >= needed.hints) this.#outage.enoughMs += now - previous.at
+      if (previous.reached > 0) this.#outage.anyMs += now - previous.at
+    }
+    if (reached >= needed.pushing) return undefined
+    this.#outage ??= { since: now, enoughMs: 0, anyMs: 0 }
+    const { since, enoughMs, anyMs } = this.#outage
+    if (isCurrent || now - since < PATIENCE_MS) return 'wait'
+    if (enoughMs >= PATIENCE_MS || anyMs >= FEW_SIGNERS_MS) return 'use hints'
+    if (reached < needed.hints) return 'warn'
+    return this.cutOffAt < since ? 'use hints' : 'wait'
   }
 
   describe(signers: readonly Endpoint[]): MusigError {

@@ -154,10 +154,10 @@ export class PushedPage {
   /** Returns false if there is no outage. A list that has no page yet leaves the errors to the hints. */
   #waitOutOutage(candidates: readonly Endpoint[], now: number): boolean {
     const needed = { pushing: this.#needed, hints: this.#byzantineBound + 1 }
-    const action = this.#confirmed && this.#outage.update(candidates, needed, now)
+    const action = this.#confirmed && this.#outage.update(candidates, needed, this.#canWait, now)
     if (!action) return false
     this.#schedule()
-    if (action === 'wait' || this.#canWait) return true
+    if (action === 'wait') return true
     // The signers may have moved, or have been replaced.
     this.context.verifier?.signers.find().catch(ignoreFailure)
     if (action === 'warn') this.events.unreachable(() => this.#outage.describe(candidates))
@@ -211,6 +211,7 @@ export class PushedPage {
       }
     }
     this.#confirmed = entries
+    this.#outage.recordConfirmation()
     this.events.confirmed(entries, new Set(this.#sources.keys()))
   }
 
