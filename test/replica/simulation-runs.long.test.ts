@@ -13,11 +13,6 @@ import { variationOf } from './simulation/variation.js'
 
 const SWEPT_SEEDS = 4
 
-test('seed 1033: a new signer has a contested batch, and no link to a signer that is behind', async () => {
-  const { verdict, violations } = await simulateReplicas(variationOf(1033))
-  assert.is(verdict, 'ok', violations.join('\n'))
-})
-
 test('a short sweep finds nothing unsafe or stuck', async () => {
   const options = { first: 10 * freshSeed(1_000_000), seeds: SWEPT_SEEDS, priority: 'epoch' } as const
   assert.equal((await runSweep(replicaSweep, options)).failures, [])

@@ -1,16 +1,17 @@
 // runs in CI
-/** One run of each focus, which the low seeds of the other short sweeps never draw. */
+/** One run of each focus, which the low seeds of the other short sweeps never draw. None is a regression test. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { FIRST_FOCUSED_SEED, withFocus } from '../../scripts/fault-tests/general/focus.js'
 import { variationOf } from '../../scripts/fault-tests/general/variation.js'
+import { drawsOneThird } from '../../scripts/fault-tests/one-third.js'
 import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
 import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { present } from '../../src/lib/base/errors.js'
 
 const RUNS = [
   ['general', 14, 'new epochs'],
-  ['general', 15, 'recovery'],
+  ['general', 18, 'recovery'],
   ['general', 22, 'a lost store'],
   ['general', 59, 'rollbacks'],
   ['replicas', 1, 'operators and joining peers'],
@@ -22,6 +23,19 @@ for (const [name, offset, focus] of RUNS)
     const { failures, verdicts } = await runSweep(present(SWEEPS[name], 'a sweep'), options)
     assert.equal([failures, verdicts.ok], [[], 1])
   })
+
+function focusOf(seed: number): string {
+  const { focus } = withFocus(variationOf(seed, drawsOneThird(seed)))
+  if (!focus) return 'none'
+  if (focus.losesStore) return 'a lost store'
+  if (focus.renewalShare > 0) return 'new epochs'
+  return focus.tangles > 0 ? 'recovery' : 'rollbacks'
+}
+
+test('each run of general draws the focus that its title names', () => {
+  for (const [name, offset, focus] of RUNS)
+    if (name === 'general') assert.is(focusOf(FIRST_FOCUSED_SEED + offset), focus)
+})
 
 test('most random seeds have a focus, and no lower seed has one', () => {
   const countFrom = (first: number) =>

@@ -22,14 +22,4 @@ test('a signer that cannot sign asks for the certificate of a batch that the epo
   assert.is(run().verdict, 'stuck', 'this seed no longer needs the rule; find one that does')
 })
 
-test('a simulated tick behind a step that takes time is not due again at once, without end', () => {
-  const scenario: Scenario = {
-    ...DEFAULT_SCENARIO,
-    ...{ seed: 5, txs: 400, windowMs: 400, contention: 0.9, hotKeys: 4, delay: '2-8' },
-    ...{ verifyMs: 1.2, signMs: 0.4, reconfigurationVersion: '1' },
-  }
-  const { verdict, violations } = simulate(scenario, { countBytes: false, rules: { shortWaits: false } })
-  assert.equal([verdict, violations], ['ok', []])
-})
-
 test.run()

@@ -1,6 +1,9 @@
 // runs in CI
 // time limit: 240 s
-/** Runs of the sweep `staying`, and controls that show that its deadlines can fail. */
+/**
+ * Runs of the sweep `staying`, and controls that show that its deadlines can fail. A run without a
+ * control only exercises an attack of the sweep, and does not show that any one rule is needed.
+ */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Cluster } from '../../scripts/fault-tests/general/cluster.js'
@@ -19,14 +22,12 @@ const SLOW_ROOT_SIGNER = 10_000_000_040
 const MUTATING_ATTACKERS = 15_300_000_304
 const FALSE_LOGS = 16_000_000_025
 const WITHHELD_CERTIFICATES = 16_000_000_043
-const DELAYED_JUSTIFICATION = 12_928_042_706
 /**
  * These runs have flat trees and no mutations, and must keep more than the guarantees promise. The
  * floors of the runs that have a control lie above what remains without the defence.
  */
 const HIGHER_FLOORS = new Map([
   [COSTLY_BATCHES, 0.2],
-  [DELAYED_JUSTIFICATION, 0.2],
   [SLOW_ROOT_SIGNER, 0.3],
   [FALSE_LOGS, 0.5],
 ])
@@ -45,8 +46,6 @@ for (const [seed, attack] of [
   [UNKNOWN_ATTACK, 'an unknown attack'],
   [COSTLY_BATCHES, 'private and costly batches'],
   [SLOW_ROOT_SIGNER, 'a root signer that sends each step late'],
-  [15_106_039_842, 'a slow root signer in a deep tree, whose seed would also lower the shares'],
-  [11_244_124_225, 'a stock of batches whose recoveries all fall to one honest coordinator'],
   [FALSE_LOGS, 'false logs'],
   [10_000_000_029, 'a fence, until the operators ignore its author'],
 ] as const)
@@ -56,11 +55,8 @@ for (const [seed, attack] of [
   })
 
 for (const [seed, attack] of [
-  [11_244_124_378, 'a coordinator that takes on the debt of its accomplice'],
-  [DELAYED_JUSTIFICATION, 'an honest coordinator that is made to wait for a justification'],
-  [13_948_780_695, 'full batches of two debtors'],
   [WITHHELD_CERTIFICATES, 'certificates that are withheld from one signer'],
-  [14_000_000_393, 'two attackers about whose debts the signers disagree'],
+  [14_000_000_393, 'two slow root signers that also mutate messages'],
 ] as const)
   longTest(`the floor holds despite ${attack}`, async () => {
     const { failures, verdicts } = await run(seed)

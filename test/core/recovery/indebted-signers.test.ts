@@ -45,6 +45,15 @@ test('TIMEOUT-12: the full batch of a debtor is recovered without the long wait 
   assert.ok(delays <= 100, `${delays} delays`)
 })
 
+test('TIMEOUT-12: a debt also shortens a wait that has already begun', () => {
+  const { cluster, writer, putInDebt, write } = withAbandonedBatch(LIMITS.transactionsPerBatch)
+  cluster.submit(writer, cluster.transaction(['k']))
+  cluster.run(10 * DISTANT_MS)
+  putInDebt(ROOT)
+  const delays = write()
+  assert.ok(delays <= 100, `${delays} delays`)
+})
+
 test('DEBT-10, SELECT-1: a silent coordinator in debt is skipped, and ballot 2 waits briefly for it', () => {
   const { first, silent, putInDebt, write } = withAbandonedBatch()
   silent.add(first)
@@ -73,6 +82,16 @@ test('DEBT-10: a coordinator that has to wait for a promise and a justification 
     return delay(sent)
   }
   write()
+  assert.ok(heldUpMs(first) === 0 && heldUpMs(ROOT) > 0, `the coordinator is charged for ${heldUpMs(first)} ms`)
+})
+
+test('DEBT-10: a coordinator owes nothing for a ballot whose requests have not reached a quorum', () => {
+  const { cluster, first, writer, heldUpMs } = withAbandonedBatch()
+  const { delay } = cluster
+  const [abandoned] = present(cluster.signers[writer], 'a signer').journal.undecided
+  cluster.delay = (sent) => (batchIdOf(sent.message) === abandoned ? undefined : delay(sent))
+  cluster.submit(writer, cluster.transaction(['k']))
+  cluster.run(5000)
   assert.ok(heldUpMs(first) === 0 && heldUpMs(ROOT) > 0, `the coordinator is charged for ${heldUpMs(first)} ms`)
 })
 
