@@ -22,7 +22,7 @@ export async function handleEvents<Event>(
   let position = after ?? 0
   let failures = 0
   checkEventNumber(position, '“after”')
-  if (signal?.aborted) return
+  if (signal?.aborted || client.isClosed) return
   const ended = new AbortController()
 
   /** Another process, or a person, may have handled the next events. Returns whether there were any. */

@@ -129,6 +129,39 @@ test('the back end waits for a holder, notices a decision by hand, and goes on a
   assert.is(await decisionOf('late'), true)
 })
 
+test('a client that is already closed ends the loop', async () => {
+  const { client } = service.client()
+  client.close()
+  await handleEvents(client, 'filed', 'company/south', () => {}, {
+    warning: ({ message }) => assert.unreachable(message),
+  })
+})
+
+test('with two back ends, each event takes effect once', async () => {
+  backEnd.kill('SIGKILL')
+  for (const id of ['a', 'b', 'c']) await file(id, await ann.seal(BANK))
+  const clients = [1, 2].map(() => service.client().client)
+  const decided: number[] = []
+  const loops = clients.map((client) => {
+    async function decide({ number, event: { id } }: { number: number; event: { id: string } }) {
+      const payload = { op: 'decide', number, account: ann.account, id, isApproved: true }
+      const outcome = outcomeOf((await client.submitJson(payload, { deps: 'auto', secretKey })).receipt)
+      if (outcome.ok) decided.push(number)
+      return outcome
+    }
+    return handleEvents(client, 'filed', 'company/south', decide, { warning: ({ message }) => (output += message) })
+  })
+  await until(
+    () => `all are decided, not only ${decided}: ${output}`,
+    () => decided.length >= 3,
+    60_000,
+  ).finally(() => {
+    for (const client of clients) client.close()
+  })
+  await Promise.all(loops)
+  assert.equal(decided.sort(), [6, 7, 8])
+})
+
 test('without the signers, a server responds with 503', async () => {
   await service.musig('cluster down')
   const headers = { [PUBLIC_KEY_HEADER]: keyOf('ann'), [ACCOUNT_HEADER]: ann.account }

@@ -1,7 +1,7 @@
 // runs in CI
 /** What the companies keep, copy and destroy after accidents, in races, and beside a hostile partner. */
 
-import { readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -417,6 +417,34 @@ test('a value is unusable only once every holder has answered that it lacks it',
     assert.equal([await open(company, invented), await tryOpen(company, invented)], [undefined, 'UNREACHABLE'])
   ann.submit('remove', { id: 'a' })
   assert.is(await open(south.sealed, terms), undefined)
+})
+
+for (const fault of ['an unreadable file', 'an unmounted volume'])
+  test(`${fault} does not make a value unusable`, async () => {
+    const { north, south, ann } = await Companies.open()
+    const terms = await ann.seal('terms')
+    ann.submit('save', { id: 'a', readers: ['@south'], terms })
+    const open = ({ sealed }: typeof north) =>
+      sealed
+        .open(terms, String)
+        .catch(ignoreUnusable)
+        .catch(() => 'throws')
+    const path = fault === 'an unreadable file' ? join(north.folder, 'values', ...terms.split('#')) : north.folder
+    renameSync(path, `${path}.away`)
+    mkdirSync(path)
+    assert.equal([await open(north), await open(south)], ['throws', 'throws'])
+    rmSync(path, { recursive: true })
+    renameSync(`${path}.away`, path)
+    assert.equal([await open(north), await open(south)], ['terms', 'terms'])
+  })
+
+test('JSON in the place of a file is unusable, as is a file that nobody has', async () => {
+  const { south, ann } = await Companies.open()
+  const file = await ann.sealFile(new File(['text'], 'a.txt'))
+  const files = [file, await ann.seal('text'), `ann@north#${'0'.repeat(64)}`] as (typeof file)[]
+  ann.submit('save', { id: 'a', readers: ['@south'], files })
+  const textOf = async (one: typeof file) => (await south.sealed.openFile(one).catch(ignoreUnusable))?.text()
+  assert.equal(await Promise.all(files.map(textOf)), ['text', undefined, undefined])
 })
 
 test.run()

@@ -7,6 +7,7 @@ const REFUSALS = {
   noPartner: [403, 'REJECTED', 'the server knows no partner with this name and key, or the clocks differ by minutes'],
   notFound: [404, 'NOT_FOUND', 'the sealed value is erased, is in no row, or is not shared with this caller'],
   tooLarge: [413, 'BAD_INPUT', 'the value is too large: the limit is 16 MiB, unless a proxy has a lower one'],
+  damaged: [422, 'UNREACHABLE', 'no holder delivers the sealed value, and this server’s copy is damaged or unreadable'],
   missing: [424, 'UNREACHABLE', 'no holder delivers the sealed value; try again later'],
   // It travels as `missing`, because a server draws this conclusion only from the answers that it got itself.
   absent: [424, 'UNREACHABLE', 'every holder answers that it lacks the sealed value; its owner must seal it again'],
