@@ -30,7 +30,7 @@ export async function measureTransfers(
       const results = await Promise.all(
         signed.map(({ to, transaction }) => client.submit(transaction, { to, timeoutMs })),
       )
-      const failed = results.find(({ verified, receipt }) => !verified || !receipt.ok)
+      const failed = results.find(({ verified, receipt }) => !verified || !receipt?.ok)
       if (failed) throw new Error(`a transaction has failed: ${JSON.stringify(failed)}`)
       return performance.now() - startedAt
     }
