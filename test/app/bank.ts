@@ -33,6 +33,7 @@ const app = defineApp({
     change: anyKey(given<{ steps: (Payout | number)[] }>(), (_, { steps }) =>
       steps.map((step) => (typeof step === 'number' ? payouts.deleteThrough('bank/alfa', step) : payouts.append(step))),
     ),
+    consume: anyKey(given<{ number: number }>(), (_, { number }) => payouts.consume('bank/alfa', number)),
     appendCarelessly: anyKey(given(), () => {
       const event: Payout = { to: 'bank/alfa', ref: 'a' }
       for (const details of [Number.NaN, 1, Number.NaN, 2])

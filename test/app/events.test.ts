@@ -46,6 +46,20 @@ test('one call deletes at most 2,048 events, and says how far it got', async () 
     assert.equal(staff.submit('change', { steps: [9999] }), { ok: true, result: [reached] })
 })
 
+test('only the oldest event can be consumed, and only once it exists', async () => {
+  const { staff } = await openBank()
+  const consume = (number: number) => codeOf(staff.submit('consume', { number }))
+  assert.equal([0, 1].map(consume), ['NOT_NEXT', 'NOT_NEXT'])
+  staff.submit('change', { steps: [...payoutsFrom(1, 66), 62] })
+  assert.equal([62, 64, 63, 63, 64, 65].map(consume), ['NOT_NEXT', 'NOT_NEXT', 'ok', 'NOT_NEXT', 'ok', 'ok'])
+  assert.equal(
+    staff.list('payout', [ALFA]).rows.flatMap((row) => row.events),
+    payoutsFrom(66, 1),
+  )
+  assert.equal([66, 66, 67].map(consume), ['ok', 'NOT_NEXT', 'NOT_NEXT'])
+  assert.equal(staff.list('payout', [ALFA]).rows, [])
+})
+
 test('each scope has its own numbers and readers, also after an upgrade', async () => {
   const { kit, ann } = await openBank()
   const own = { to: ann.account, ref: 'own' }
