@@ -25,6 +25,11 @@ export async function startProvider(port, shops) {
     findAccount: (_context, accountId) => ({ accountId, claims: () => ({ sub: accountId, name: accountId }) }),
     ttl: { AccessToken: 600, Grant: 86_400, IdToken: 600, Interaction: 600, Session: 86_400 },
   })
+  // The provider's forms would otherwise load a font from another site.
+  provider.use((context, next) => {
+    context.set('content-security-policy', "style-src 'unsafe-inline'")
+    return next()
+  })
   const server = provider.listen(port, '127.0.0.1')
   await once(server, 'listening')
   /** @param {string} shop */
