@@ -156,7 +156,8 @@ export class PushedPage {
     const needed = { pushing: this.#needed, hints: this.#byzantineBound + 1 }
     const action = this.#confirmed && this.#outage.update(candidates, needed, this.#canWait, now)
     if (!action) return false
-    this.#schedule()
+    // No page may be due, and no signer left, but the pauses of the others end and the warning falls due.
+    this.#schedule(now + LATE_MS)
     if (action === 'wait') return true
     // The signers may have moved, or have been replaced.
     this.context.verifier?.signers.find().catch(ignoreFailure)
@@ -176,13 +177,13 @@ export class PushedPage {
     }
   }
 
-  #schedule(): void {
+  #schedule(latestAt = Number.POSITIVE_INFINITY): void {
     const [now, since] = [performance.now(), this.#waitingSince]
     const silentAt = Math.min(...Array.from(this.#sources.values(), (source) => this.#silentAt(source)))
     const times = [this.#replaceAt ?? 0, since + LATE_MS, since + STALLED_MS].filter((at) => at > now - 1)
     const dueAt = times.length > 0 ? Math.min(...times) : now + LATE_MS
     clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => this.#adjust(), Math.min(silentAt, dueAt) - now + 1)
+    this.#timer = setTimeout(() => this.#adjust(), Math.min(silentAt, dueAt, latestAt) - now + 1)
   }
 
   #findProgress(now: number): Agreement | undefined {
