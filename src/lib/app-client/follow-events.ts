@@ -29,6 +29,7 @@ export async function* followEvents<Event>(
   log: string,
   scope: Scope,
   { after = 0, signal, ...options }: EventOptions = {},
+  onStarted?: () => void,
 ): AsyncGenerator<NumberedEvent<Event>, void> {
   checkEventNumber(after, '“after”')
   if (signal?.aborted) return
@@ -38,6 +39,7 @@ export async function* followEvents<Event>(
   signal?.addEventListener('abort', end)
   try {
     await reader.start()
+    if (!reader.hasEnded) onStarted?.()
     for (let position = after; !reader.hasEnded; )
       for (const numbered of await reader.next(position)) {
         if (reader.hasEnded) return

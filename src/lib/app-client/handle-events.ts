@@ -21,6 +21,8 @@ export async function handleEvents<Event>(
   const countKey = storedKey(log, [scope])
   let position = after ?? 0
   let failures = 0
+  /** Whether the handler has begun the next event, so that only the end of that event is a recovery. */
+  let hasBegun = false
   checkEventNumber(position, '“after”')
   if (signal?.aborted || client.isClosed) return
   const ended = new AbortController()
@@ -36,6 +38,11 @@ export async function handleEvents<Event>(
 
   function advanceTo(number: number): void {
     position = number
+    hasBegun = false
+    reportRecovery()
+  }
+
+  function reportRecovery(): void {
     if (failures > 0) recovered?.()
     failures = 0
   }
@@ -43,11 +50,12 @@ export async function handleEvents<Event>(
   /** Throws what is worth another attempt, and returns the error of a log that lacks the position. */
   async function follow(): Promise<MusigError | undefined> {
     await skipDeleted()
-    const events = followEvents<Event>(client, log, scope, { ...options, after: position, signal: ended.signal })
+    const from = { ...options, after: position, signal: ended.signal }
+    const events = followEvents<Event>(client, log, scope, from, () => hasBegun || reportRecovery())
     let isHandling = false
     try {
       for await (const numbered of events) {
-        isHandling = true
+        isHandling = hasBegun = true
         throwIfFailure(await handler(numbered))
         isHandling = false
         advanceTo(numbered.number)

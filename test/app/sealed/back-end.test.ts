@@ -5,6 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { mock } from 'node:test'
 import { buildSync } from 'esbuild'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -14,6 +15,7 @@ import { storedKey } from '../../../src/lib/app/keys.js'
 import { handleEvents } from '../../../src/lib/app-client/handle-events.js'
 import { ACCOUNT_HEADER, PUBLIC_KEY_HEADER } from '../../../src/lib/app-client/login-routes.js'
 import { toHex } from '../../../src/lib/base/bytes.js'
+import { MusigError } from '../../../src/lib/base/errors.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { packageFolder } from '../../../src/lib/system/package-folder.js'
 import { until } from '../../until.js'
@@ -135,6 +137,22 @@ test('a client that is already closed ends the loop', async () => {
   await handleEvents(client, 'filed', 'company/south', () => {}, {
     warning: ({ message }) => assert.unreachable(message),
   })
+})
+
+test('a loop that could not start reports its recovery without waiting for an event', async () => {
+  const { client } = service.client()
+  const watch = mock.method(client, 'watch')
+  watch.mock.mockImplementationOnce(() => Promise.reject(new MusigError('UNREACHABLE', 'the signers are down')))
+  const seen: string[] = []
+  const reports = { warning: () => seen.push('warning'), recovered: () => seen.push('recovered') }
+  const loop = handleEvents(client, 'filed', 'company/south', () => seen.push('event'), reports)
+  await until(
+    () => `it has recovered: ${seen}`,
+    () => seen.length > 1,
+    15_000,
+  ).finally(() => client.close())
+  await loop
+  assert.equal(seen, ['warning', 'recovered'])
 })
 
 test('with two back ends, each event takes effect once', async () => {
