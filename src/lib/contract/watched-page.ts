@@ -39,5 +39,5 @@ export function withChanges(entries: readonly PageEntry[], changes: readonly Pag
 }
 
 export function lengthOfEntries(entries: readonly PageChange[]): number {
-  return entries.reduce((sum, [key, text]) => sum + key.length + (text?.length ?? 0), 0)
+  return entries.reduce((sum, entry) => sum + entry[0].length + (entry[1]?.length ?? 0), 0)
 }

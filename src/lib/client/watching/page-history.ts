@@ -70,7 +70,7 @@ export function* findAgreements(histories: readonly PageHistory[], needed: numbe
 }
 
 export function areEqual(a: Entries, b: Entries | undefined): boolean {
-  return a.length === b?.length && a.every(([key, text], i) => text === b[i]?.[1] && key === b[i]?.[0])
+  return a.length === b?.length && a.every((entry, i) => entry[1] === b[i]?.[1] && entry[0] === b[i]?.[0])
 }
 
 function isChange(json: unknown): json is PageChange {

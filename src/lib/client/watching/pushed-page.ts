@@ -89,7 +89,7 @@ export class PushedPage {
   }
 
   get #histories(): PageHistory[] {
-    return Array.from(this.#sources.values(), ({ history }) => history)
+    return [...this.#sources.values()].map(({ history }) => history)
   }
 
   get #graceMs(): number {
@@ -179,7 +179,7 @@ export class PushedPage {
 
   #schedule(latestAt = Number.POSITIVE_INFINITY): void {
     const [now, since] = [performance.now(), this.#waitingSince]
-    const silentAt = Math.min(...Array.from(this.#sources.values(), (source) => this.#silentAt(source)))
+    const silentAt = Math.min(...[...this.#sources.values()].map((source) => this.#silentAt(source)))
     const times = [this.#replaceAt ?? 0, since + LATE_MS, since + STALLED_MS].filter((at) => at > now - 1)
     const dueAt = times.length > 0 ? Math.min(...times) : now + LATE_MS
     clearTimeout(this.#timer)
