@@ -1,4 +1,5 @@
 // runs in CI
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,6 +12,7 @@ import { machineFileName, readMachineCode } from '../../src/lib/execution/machin
 import { captureCommittedState } from '../../src/lib/execution/state-capture.js'
 import { WholeStateRuntime } from '../../src/lib/execution/whole-state/whole-state-runtime.js'
 import { transactionOf } from '../../src/lib/machines/compliance-test-harness.js'
+import { OWN_WORK } from '../../src/lib/system/caller.js'
 
 /** Counts transactions, and exits at the query `kill`. */
 const PROGRAM = `#!${process.execPath}
@@ -51,7 +53,7 @@ for (const path of ['fine', 'kill'])
     try {
       const executor = new Executor(runtime)
       executor.queue.add(batchAt(1))
-      runtime.query(path).catch(() => {})
+      runtime.query(path, undefined, OWN_WORK).catch(() => {})
       for (const height of [2, 3]) executor.queue.add(batchAt(height))
       const state = await captureCommittedState(executor, { machine } as Manifest, true, () => undefined)
       assert.equal([state.header.source.batches, state.type === 'snapshot' && state.snapshot[0]], [1, 1])

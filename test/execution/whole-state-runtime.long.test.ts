@@ -15,7 +15,7 @@ import { type MachineCode, machineFileName, readMachineCode } from '../../src/li
 import type { BatchTasks, Task } from '../../src/lib/execution/machine-runtime.js'
 import type * as Runtime from '../../src/lib/execution/whole-state/whole-state-runtime.js'
 import { positionOf, transactionOf } from '../../src/lib/machines/compliance-test-harness.js'
-import { controllerFor, LOCAL_CALLER } from '../../src/lib/system/caller.js'
+import { controllerFor, LOCAL_CALLER, OWN_WORK } from '../../src/lib/system/caller.js'
 import { until } from '../until.js'
 
 /** Use the built module, because each thread would transpile the sources again. */
@@ -139,14 +139,14 @@ test('slow queries let a batch go first, and those whose client is gone never ru
   client.abort()
   const answered = (await Promise.all(answers)).filter(Boolean).length
   assert.ok(answered < 100)
-  assert.is(await runtime.query('a'), answered + 1)
+  assert.is(await runtime.query('a', undefined, OWN_WORK), answered + 1)
 })
 
 test('each commit shows the state after its batch, although later batches and queries have started', async () => {
   const { runtime, start, commits } = await nodeOf(await codeOf(''))
   const empty = toHex(runtime.digest())
   for (const batch of [['a:1', 'b:2'], [], ['a:3']]) start(batch)
-  const answer = runtime.query('a')
+  const answer = runtime.query('a', undefined, OWN_WORK)
   start(['a:4'])
   assert.is(toHex(runtime.digest()), empty)
   assert.is(await answer, '13')
@@ -199,8 +199,9 @@ for (const [how, recovery] of [
     assert.is(fatal.get('a:!'), `the state machine exited with code 3 (during apply of transaction ${idOf('a:!')})`)
     assert.equal(runtime.held(), [idOf('a:!'), idOf('e:!')])
     assert.equal([commits.length, toHex(runtime.digest()), runtime.canCapture], [1, commits[0]?.digest, false])
-    assert.is(await runtime.query('d'), 'o4o6')
-    for (const path of ['c', 'all']) assert.match(await messageOf(runtime.query(path)), /this node is halted/)
+    assert.is(await runtime.query('d', undefined, OWN_WORK), 'o4o6')
+    for (const path of ['c', 'all'])
+      assert.match(await messageOf(runtime.query(path, undefined, OWN_WORK)), /this node is halted/)
 
     const broken = await codeOf('x', "restore() { throw new Error('no') }", '/3')
     assert.match(await messageOf(runtime.resume(broken, runtime.held())), /failed in restore: no/)
@@ -242,7 +243,10 @@ test('a transaction that ends the state machine only once is not fatal', async (
 test('a query or a check that ends the state machine fails alone', async () => {
   const { runtime, start, results, failures } = await nodeOf(await codeOf(''), { isSigner: true })
   start(['a:1'])
-  assert.match(await messageOf(runtime.query('kill')), /^the state machine exited with code 2 \(during query\)/)
+  assert.match(
+    await messageOf(runtime.query('kill', undefined, OWN_WORK)),
+    /^the state machine exited with code 2 \(during query\)/,
+  )
   start(['a:2'])
   const batch = ['fine', 'kills check', 'bad'].map((payload) => transactionOf({ deps: [], payload }))
   const reasons = [undefined, 'the state machine fails on it', 'bad']
@@ -250,14 +254,14 @@ test('a query or a check that ends the state machine fails alone', async () => {
     batch.map((transaction) => runtime.machine.check(transaction, batch)),
     reasons,
   )
-  assert.is(await runtime.query('a'), '12')
+  assert.is(await runtime.query('a', undefined, OWN_WORK), '12')
   assert.equal([results(), failures], [{ 'a:1': '1', 'a:2': '12' }, []])
   assert.equal(runtime.machine.watch.report().failures, { query: 1, check: 1 })
 })
 
 test('a client’s check that ends the state machine does not make another signer’s batch invalid', async () => {
   const { runtime } = await nodeOf(await codeOf('', '', '/3'), { isSigner: true })
-  const submitted = runtime.check([transactionOf({ deps: [], payload: 'kills check' })])
+  const submitted = runtime.check([transactionOf({ deps: [], payload: 'kills check' })], OWN_WORK)
   // The client's call is sent in a microtask.
   await Promise.resolve()
   assert.is(runtime.machine.check(transactionOf({ deps: [], payload: 'fine' })), undefined)
@@ -268,7 +272,7 @@ test('a stream of reads does not starve execution', async () => {
   const { runtime, start, results } = await nodeOf(await codeOf(''))
   let left = 200
   const read = async () => {
-    while (left-- > 0 && !results()['a:1']) await runtime.keysOf('a')
+    while (left-- > 0 && !results()['a:1']) await runtime.keysOf('a', OWN_WORK)
   }
   const readers = [read(), read()]
   start(['a:1'])
@@ -293,7 +297,7 @@ test('after an upgrade, the snapshot is migrated, and check runs at admission an
   const snapshot = Buffer.from('[["a","old"]]')
   const { runtime, start, results } = await nodeOf(await codeOf('', migrate, '/3'), { snapshot, migrates: true })
   const submitted = ['kills check', 'fine', 'bad'].map((payload) => transactionOf({ deps: [], payload }))
-  assert.equal(await runtime.check(submitted), ['the state machine fails on it', undefined, 'bad'])
+  assert.equal(await runtime.check(submitted, OWN_WORK), ['the state machine fails on it', undefined, 'bad'])
   start(['a:bad', 'a:1'])
   assert.is(Buffer.from(await runtime.snapshot()).toString(), '[["a","new1"]]')
   assert.equal(results(), { 'a:bad': { ok: false, reason: 'bad' }, 'a:1': 'new1' })
@@ -312,7 +316,7 @@ test('a digest that ends the state machine is not called again, and execution go
 test('the node stops rather than continue from a snapshot that restores another state', async () => {
   const { runtime, start, failures } = await nodeOf(await codeOf('', 'restore() {}'), { recovery: { logBytes: 1 } })
   for (const batch of [['a:1'], ['a:2']]) start(batch)
-  await messageOf(runtime.query('kill'))
+  await messageOf(runtime.query('kill', undefined, OWN_WORK))
   await until('the failure', () => failures.length > 0)
   assert.match(failures[0]?.message ?? '', /another digest after restoring its own snapshot/)
 })
@@ -323,7 +327,7 @@ test('a program is not started again from a file that has changed', async () => 
   writeFileSync(file, script, { mode: 0o700 })
   const { runtime, failures } = await nodeOf(await readMachineCode(await machineFileName(file), file))
   writeFileSync(file, `${script}# changed\n`)
-  assert.match(await messageOf(runtime.query('any')), /exited with code 0/)
+  assert.match(await messageOf(runtime.query('any', undefined, OWN_WORK)), /exited with code 0/)
   await until('the failure', () => failures.length > 0)
   assert.match(failures[0]?.message ?? '', /is not the state machine of the manifest/)
 })

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
 import { MAX_WAITING } from '../../../src/lib/execution/waiting-calls.js'
-import { controllerFor, LOCAL_CALLER, serviceCaller, userCaller } from '../../../src/lib/system/caller.js'
+import { controllerFor, LOCAL_CALLER, OWN_WORK, serviceCaller, userCaller } from '../../../src/lib/system/caller.js'
 import { until } from '../../until.js'
 import { Bench, codeOf, newFolder, startPooled, TestBatch } from './runtime-bench.js'
 
@@ -37,19 +37,19 @@ const transactionsOn = (key: string, length: number) =>
 test('queries leave a worker to checks and transactions, are limited, and end with their client', async () => {
   const { runtime, calls, open } = await gatedMachine(2)
   try {
-    const first = runtime.query('a')
+    const first = runtime.query('a', undefined, OWN_WORK)
     await until('the first query', () => calls() === 1)
     const clients = Array.from({ length: MAX_WAITING.reads }, () => controllerFor(LOCAL_CALLER))
     const outcomes = clients.map(({ signal }) => codeIn(runtime.query('a', 0, signal)))
     assert.is(await outcomes.at(-1), 'BUSY')
-    assert.equal(await runtime.check(transactionsOn('a', 1)), [undefined])
+    assert.equal(await runtime.check(transactionsOn('a', 1), OWN_WORK), [undefined])
     const bench = new Bench(runtime)
     bench.start([{ deps: ['a'] }])
     await until('the commit', () => bench.commitAll())
     for (const client of clients) client.abort()
     assert.equal(new Set(await Promise.all(outcomes)), new Set(['AbortError', 'BUSY']))
     open()
-    assert.equal([await first, await runtime.query('a'), calls()], ['answer', 'answer', 2])
+    assert.equal([await first, await runtime.query('a', undefined, OWN_WORK), calls()], ['answer', 'answer', 2])
   } finally {
     await runtime.close()
   }
@@ -67,7 +67,7 @@ test('a dry run overtakes a full line of slow queries, and the slow dry runs of 
       )
     let finished = 0
     const count = (calls: Promise<unknown>[]) => calls.map((call) => call.then(() => finished++, String))
-    await Promise.race(count(Array.from({ length: MAX_WAITING.reads }, () => runtime.query('a'))))
+    await Promise.race(count(Array.from({ length: MAX_WAITING.reads }, () => runtime.query('a', undefined, OWN_WORK))))
     count(dryRuns('slow', MAX_WAITING.reads))
     await Promise.all(dryRuns('quick', 1))
     assert.ok(finished < 200, `${finished}`)
@@ -113,16 +113,32 @@ test('ranges that wait for a busy key leave their seats to other users', async (
 test('waiting checks are limited except for small submissions, and end with their client', async () => {
   const { runtime, calls, open } = await gatedMachine(1)
   try {
-    const first = runtime.check(transactionsOn('slow', 1))
+    const first = runtime.check(transactionsOn('slow', 1), OWN_WORK)
     await until('the first check', () => calls() === 1)
     const client = controllerFor(LOCAL_CALLER)
     const abandoned = codeIn(runtime.check(transactionsOn('slow', MAX_WAITING.checks - 1), client.signal))
-    assert.is(await codeIn(runtime.check(transactionsOn('a', 17))), 'BUSY')
-    const small = runtime.check(transactionsOn('a', 16))
+    assert.is(await codeIn(runtime.check(transactionsOn('a', 17), OWN_WORK)), 'BUSY')
+    const small = runtime.check(transactionsOn('a', 16), OWN_WORK)
     client.abort()
     assert.is(await abandoned, 'AbortError')
     open()
     assert.equal([(await first).length, (await small).length, calls()], [1, 16, 1])
+  } finally {
+    await runtime.close()
+  }
+})
+
+test('a token whose checks fill the queue gives way to another one', async () => {
+  const { runtime, calls, open } = await gatedMachine(1)
+  try {
+    const checkAs = (token: string, key: string, count: number) =>
+      runtime.check(transactionsOn(key, count), controllerFor(serviceCaller(token)).signal)
+    const first = checkAs('greedy', 'slow', 1)
+    await until('the first check', () => calls() === 1)
+    const flood = codeIn(checkAs('greedy', 'a', MAX_WAITING.checks - 1))
+    const modest = checkAs('modest', 'a', 17)
+    open()
+    assert.equal([(await modest).length, (await first).length, await flood], [17, 1, 'BUSY'])
   } finally {
     await runtime.close()
   }

@@ -1,10 +1,12 @@
 /** Tests the runtime of built-in keyed state machines, and its garbage collection. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { InlineKeyedRuntime } from '../../../src/lib/execution/keyed/inline-keyed-runtime.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
 import { InMemoryKeyedMachine } from '../../../src/lib/machines/in-memory-keyed-machine.js'
 import type { KeyedApplication } from '../../../src/lib/machines/keyed-application.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { until } from '../../until.js'
 import { Bench, newFolder, openValues } from './runtime-bench.js'
 import { scriptedMachine, serialMachine } from './scripted-machine.js'
@@ -32,7 +34,7 @@ test('receipts come at once, except behind a garbage collection, which a restart
       bench.batches.map(({ isComplete }) => isComplete),
       [true, true, isRestart, isRestart],
     )
-    const answer = await bench.runtime.query('*')
+    const answer = await bench.runtime.query('*', undefined, OWN_WORK)
     await until('all commits', () => bench.commitAll())
     const serial = new InMemoryKeyedMachine(application)
     for (const { tasks, receipts, collectsGarbageBefore } of bench.batches) {

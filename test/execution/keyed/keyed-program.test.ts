@@ -3,12 +3,14 @@
  * Tests the protocol of keyed programs (reference/outside-the-sandbox.md, *Keyed programs*), and
  * migrations of both kinds of file.
  */
+
 import { appendFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { migrateEntries, migrateSnapshot } from '../../../src/lib/execution/keyed/keyed-migration.js'
 import type { PooledKeyedRuntime } from '../../../src/lib/execution/keyed/pooled-keyed-runtime.js'
 import type { StoredEntry } from '../../../src/lib/machines/keyed-state-machine.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { until } from '../../until.js'
 import { Bench, codeOf, startPooled } from './runtime-bench.js'
 
@@ -89,7 +91,9 @@ test('a program receives the values of its keys, and its writes follow the rules
       failed('invalid'),
       { ok: true, result: { position, values: { a: { x: 2, y: 1 }, b: 'b' } } },
     ])
-    const answers = await Promise.all(['list:c,b', 'list:c', 'a', 'b*'].map((path) => bench.runtime.query(path)))
+    const answers = await Promise.all(
+      ['list:c,b', 'list:c', 'a', 'b*'].map((path) => bench.runtime.query(path, undefined, OWN_WORK)),
+    )
     assert.equal(answers, [
       [['b', 'b']],
       undefined,
@@ -105,8 +109,14 @@ test('a stray print is fatal for its own transaction, and functions that are not
     await bench.runtime.idle()
     assert.equal(batch.finished, [0, 2])
     assert.match(batch.fatal.get(1) ?? '', 'here')
-    assert.equal(await bench.runtime.check(batch.tasks.map(({ transaction }) => transaction)), [])
-    assert.is(await bench.runtime.query('list:a'), undefined)
+    assert.equal(
+      await bench.runtime.check(
+        batch.tasks.map(({ transaction }) => transaction),
+        OWN_WORK,
+      ),
+      [],
+    )
+    assert.is(await bench.runtime.query('list:a', undefined, OWN_WORK), undefined)
   }))
 
 test('no further worker starts from a program file that has changed', async () => {

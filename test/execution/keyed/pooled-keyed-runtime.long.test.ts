@@ -3,12 +3,14 @@
  * Tests what waits for what in the keyed runtime, and fatal and held tasks. A slow task blocks until
  * the test creates a file, so no test depends on a duration.
  */
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import type { PooledRuntimeOptions } from '../../../src/lib/execution/keyed/pooled-keyed-runtime.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { until } from '../../until.js'
 import { Bench, codeOf, newFolder, type Scripted, startPooled, TestBatch } from './runtime-bench.js'
 import { type Script, scriptedMachine, serialMachine } from './scripted-machine.js'
@@ -43,16 +45,16 @@ test('a slow task delays only the tasks and queries that depend on it, even in i
   const second = bench.start([on('z'), on('y'), on('a')])
   await until('the unrelated receipts', () => first.finished.length === 3 && second.finished.length === 2)
   let isAnswered = false
-  const waiting = runtime.query('y').finally(() => (isAnswered = true))
-  assert.ok(await runtime.query('a'))
+  const waiting = runtime.query('y', undefined, OWN_WORK).finally(() => (isAnswered = true))
+  assert.ok(await runtime.query('a', undefined, OWN_WORK))
   const third = bench.start([on('y', { ending: 'delete' })])
   // The range includes the blocked keys, but its page is full before them.
-  assert.equal(((await runtime.query('sum:')) as { keys: string[] }).keys, [...'abcde'])
+  assert.equal(((await runtime.query('sum:', undefined, OWN_WORK)) as { keys: string[] }).keys, [...'abcde'])
   assert.equal([first.finished, second.finished, third.finished, isAnswered], [[0, 2, 5], [0, 2], [], false])
   open()
   assert.ok(await waiting)
   await until('all receipts', () => bench.commitAll())
-  assert.is(await runtime.query('y'), undefined)
+  assert.is(await runtime.query('y', undefined, OWN_WORK), undefined)
 })
 
 test('slow tasks on different keys run at the same time, on no more workers than allowed', async () => {
@@ -69,7 +71,7 @@ test('a range is filled up to its limit although uncommitted tasks have deleted 
   bench.start([on('abcdefgh')])
   await until('the commit', () => bench.commitAll())
   bench.start([on('ac', { ending: 'delete' })])
-  assert.equal(((await bench.runtime.query('sum:')) as { keys: string[] }).keys, [...'bdefg'])
+  assert.equal(((await bench.runtime.query('sum:', undefined, OWN_WORK)) as { keys: string[] }).keys, [...'bdefg'])
 })
 
 test('results that do not fit into the shared memory arrive intact', async () => {
@@ -97,7 +99,7 @@ test('above the limit of uncommitted writes, later batches run only while their 
   // An upgrade waits like this, and must not lift the limit.
   const idle = bench.runtime.idle()
   // The only worker would have run the tasks between these two calls.
-  for (const _ of [1, 2]) await bench.runtime.query('sum:a')
+  for (const _ of [1, 2]) await bench.runtime.query('sum:a', undefined, OWN_WORK)
   assert.equal(second.finished, [])
   bench.commitOne()
   await idle
@@ -115,7 +117,7 @@ test('a repair lifts the limit of uncommitted writes, because the oldest batch i
   const first = bench.start([on('a'), on('b', { pad: 2000 })])
   await until('the first receipt', () => first.finished.length === 1)
   const second = bench.start([on('c', { pad: 9000 })])
-  for (const _ of [1, 2]) await bench.runtime.query('sum:b')
+  for (const _ of [1, 2]) await bench.runtime.query('sum:b', undefined, OWN_WORK)
   await bench.runtime.idle()
   assert.ok(second.isComplete)
 })
@@ -124,15 +126,15 @@ test('a fatal task is named exactly and holds its dependents, which a repair run
   const bench = await newBench({ workers: 2 })
   const { runtime } = bench
   const first = bench.start([on('a'), on('b'), on('b', { ending: 'exit' }), on('a'), on('bc')])
-  const waiting = errorOf(runtime.query('c'))
+  const waiting = errorOf(runtime.query('c', undefined, OWN_WORK))
   await runtime.idle()
   const second = bench.start([on('c'), on('d')])
   await runtime.idle()
   assert.equal([[...first.fatal.keys()], runtime.held()], [[2], [first.txId(2)]])
   assert.match(first.fatal.get(2) ?? '', 'exited with code 7')
-  for (const error of [await waiting, await errorOf(runtime.query('c*'))])
+  for (const error of [await waiting, await errorOf(runtime.query('c*', undefined, OWN_WORK))])
     assert.match(error, `MACHINE_FAILED cannot answer the query: it depends on transaction ${first.txId(2)}`)
-  assert.ok(await runtime.query('d'))
+  assert.ok(await runtime.query('d', undefined, OWN_WORK))
 
   assert.match(await errorOf(runtime.resume(await codeOf('export const apply = 1'), runtime.held())), 'BAD_INPUT')
   assert.equal(runtime.held(), [first.txId(2)])
@@ -175,9 +177,12 @@ test('a check or a query that ends its workers fails alone, and halts nothing', 
   const bench = await newBench({ workers: 1 })
   const { runtime } = bench
   const { tasks } = new TestBatch(0, [on('a'), on('a', { ending: 'exit in check' }), on('a', { ending: 'invalid' })])
-  const reasons = await runtime.check(tasks.map(({ transaction }) => transaction))
+  const reasons = await runtime.check(
+    tasks.map(({ transaction }) => transaction),
+    OWN_WORK,
+  )
   assert.equal(reasons, [undefined, 'the state machine fails on it', 'it is invalid'])
-  assert.match(await errorOf(runtime.query('sum:exit')), /^MACHINE_FAILED .* exited with code 1/)
+  assert.match(await errorOf(runtime.query('sum:exit', undefined, OWN_WORK)), /^MACHINE_FAILED .* exited with code 1/)
   const batch = bench.start([on('a', { ending: 'invalid' })])
   await runtime.idle()
   assert.equal(batch.receipts, [{ ok: false, reason: 'it is invalid' }])
@@ -187,8 +192,8 @@ test('a check or a query that ends its workers fails alone, and halts nothing', 
 test('closing ends the queries that wait, and reports nothing as fatal', async () => {
   const bench = await newBench({ workers: 2 })
   const batch = bench.start([on('a', { waitFor: newGate().waitFor })])
-  const waiting = errorOf(bench.runtime.query('a'))
-  await bench.runtime.query('b')
+  const waiting = errorOf(bench.runtime.query('a', undefined, OWN_WORK))
+  await bench.runtime.query('b', undefined, OWN_WORK)
   await bench.runtime.stop()
   assert.match(await waiting, 'the state machine has stopped')
   assert.is(batch.fatal.size, 0)

@@ -1,9 +1,11 @@
 // runs in CI
 /** In a node's runtime, a query at a limit is complete, and one above it is an error. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import type { StoredEntry } from '../../../src/lib/machines/keyed-state-machine.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { codeOf, openValues, startPooled } from './runtime-bench.js'
 
 const SOURCE = `export const apply = () => ({ ok: true })
@@ -21,7 +23,9 @@ test('a query that exceeds a limit or throws names the cause, and the next one i
   await values.startFrom('1'.repeat(64), () => [small, large])
   const runtime = await startPooled(await codeOf(SOURCE), { values })
   const ask = (range: object) =>
-    runtime.query(JSON.stringify(range)).catch(({ code, message }: MusigError) => `${code} ${message}`)
+    runtime
+      .query(JSON.stringify(range), undefined, OWN_WORK)
+      .catch(({ code, message }: MusigError) => `${code} ${message}`)
   const failures: [object, string][] = [
     [{ prefix: 'a' }, 'reads more than 10000 keys'],
     [{ prefix: 'a', limit: 10_001 }, 'from 1 to 10000'],
@@ -55,10 +59,14 @@ test('a query without keysOf gets all the keys of a prefix, or fails', async () 
   const runtime = await startPooled(await codeOf(source), { values })
   try {
     assert.equal(
-      [await runtime.query('a2'), await runtime.query('a2*'), await runtime.query('a*,a0')],
+      [
+        await runtime.query('a2', undefined, OWN_WORK),
+        await runtime.query('a2*', undefined, OWN_WORK),
+        await runtime.query('a*,a0', undefined, OWN_WORK),
+      ],
       [1, 1111, 10_000],
     )
-    assert.match(await runtime.query('a*').then(String, String), 'reads more than 10000 keys')
+    assert.match(await runtime.query('a*', undefined, OWN_WORK).then(String, String), 'reads more than 10000 keys')
   } finally {
     await runtime.close()
   }

@@ -3,12 +3,14 @@
  * starts, commits, queries and restarts, its receipts, answers and digests are those of a serial
  * execution. The seed decides the transactions and the steps; the timing of the threads varies.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { Receipt } from '../../../src/lib/machines/state-machine.js'
 import { BUFFER_SIZES } from '../../../src/lib/storage/buffer-sizes.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { Bench, codeOf, newFolder, openValues, type Scripted, startPooled, TestBatch } from './runtime-bench.js'
 import { randomScript, scriptedMachine, serialMachine } from './scripted-machine.js'
 
@@ -53,7 +55,7 @@ export async function checkSerialEquivalence(seed: number, workers: number, batc
       return true
     }
     const checkQuery = async (path: string, number: number) => {
-      const answer = JSON.stringify(await bench.runtime.query(path))
+      const answer = JSON.stringify(await bench.runtime.query(path, undefined, OWN_WORK))
       // If a worker must name the keys first, further batches may have started by then.
       const states = expected.slice(number, hasQueries ? bench.batches.length : number + 1)
       assert.ok(

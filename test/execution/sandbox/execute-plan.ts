@@ -1,6 +1,8 @@
 /** A program that executes the plan in its argument with one restart, and prints the outcome. */
+
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { until } from '../../until.js'
 import { Bench, newFolder, openValues, type Scripted, startPooled } from '../keyed/runtime-bench.js'
 
@@ -19,7 +21,7 @@ async function execute({ file, batches, workers, restartAt }: Plan): Promise<obj
     const runtime = await startPooled(code, { workers, spareCores: () => workers, values: await openValues(folder) })
     // The pool grows only while calls wait.
     while (end === batches.length && runtime.workers < workers)
-      await Promise.allSettled(Array.from({ length: 16 }, () => runtime.query('busy')))
+      await Promise.allSettled(Array.from({ length: 16 }, () => runtime.query('busy', undefined, OWN_WORK)))
     const bench = new Bench<typeof runtime, object>(runtime)
     for (const batch of batches.slice(0, end)) bench.start(batch)
     await until('all receipts', () => bench.commitAll())

@@ -1,4 +1,5 @@
 // runs in CI
+
 import { writeFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -12,6 +13,7 @@ import type { StateWithTimers } from '../../../src/lib/machines/keyed-state-mach
 import { withTimeMs } from '../../../src/lib/machines/state-machine.js'
 import { QUICKJS3_RULES, QUICKJS4_RULES, SYNCHRONOUS_RULES } from '../../../src/lib/machines/state-machine-versions.js'
 import { firingOf, timerIn } from '../../../src/lib/machines/timers.js'
+import { OWN_WORK } from '../../../src/lib/system/caller.js'
 import { newFolder, openValues, startPooled } from '../keyed/runtime-bench.js'
 import { loadSandbox } from './load-sandbox.js'
 
@@ -227,7 +229,7 @@ test('a node refuses a client’s firing even without `check`, but not under an 
   const [code, store] = [await readMachineCode(await machineFileName(file), file), await openValues()]
   for (const version of [QUICKJS3_RULES, SYNCHRONOUS_RULES]) {
     const runtime = await startPooled({ ...code, version }, { values: store })
-    const [ordinary, firing] = await runtime.check([callOf('1'), FIRING]).finally(() => runtime.stop())
+    const [ordinary, firing] = await runtime.check([callOf('1'), FIRING], OWN_WORK).finally(() => runtime.stop())
     assert.is(ordinary, undefined)
     assert.is(/only the signers submit/.test(`${firing}`), version === QUICKJS3_RULES)
   }
