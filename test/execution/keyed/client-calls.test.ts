@@ -144,6 +144,28 @@ test('a token whose checks fill the queue gives way to another one', async () =>
   }
 })
 
+test('a small submission is checked even if its token must give way', async () => {
+  const { runtime, calls, open } = await gatedMachine(1)
+  try {
+    const checkAs = (token: string, key: string, count: number) =>
+      runtime.check(transactionsOn(key, count), controllerFor(serviceCaller(token)).signal).then(
+        ({ length }) => length,
+        ({ code }: MusigError) => code,
+      )
+    const first = checkAs('importer', 'slow', 1)
+    await until('the first check', () => calls() === 1)
+    const later = [
+      checkAs('importer', 'a', MAX_WAITING.checks - 1),
+      checkAs('importer', 'a', 16),
+      checkAs('modest', 'a', 17),
+    ]
+    open()
+    assert.equal(await Promise.all([first, ...later]), [1, 'BUSY', 16, 17])
+  } finally {
+    await runtime.close()
+  }
+})
+
 test('a call in the sandbox runs until it has used its budget, however long that takes', async () => {
   const file = join(newFolder(), 'machine.mjs')
   writeFileSync(file, "import 'musig:sandbox?steps=1000000000'\nexport function apply() { for (;;); }")
