@@ -42,8 +42,8 @@ function pruneAtOthers(isPruned = isSaved): void {
   for (const { lies } of cluster.proxies.slice(1)) lies.subscribe = (url) => (isPruned(url) ? 410 : url)
 }
 
-/** Subscribes from the saved cursor. The liar gets little time, and rounds never give up. */
-async function subscribeImpatiently() {
+/** Subscribes from the saved cursor. The liar gets little time by default, and rounds never give up. */
+async function subscribeImpatiently(archivePeriodMs = 1) {
   const { manifest } = cluster.files
   const addresses = cluster.proxies.map(({ url }) => url)
   const nodes = new NodeConnections(resolveOptions({ addresses, manifest, onCulprit() {} }).nodes)
@@ -52,7 +52,7 @@ async function subscribeImpatiently() {
     nodes.order(),
     (result) => received.push(result),
     { after, missed: ({ message }) => gaps.push(message), warning() {} },
-    { stallCheckMs: 300, archivePeriodMs: 1, prunedPatienceMs: 600_000 },
+    { stallCheckMs: 300, archivePeriodMs, prunedPatienceMs: 600_000 },
     { nodes, verifier: new ResultVerifier(nodes, () => manifest), isPinned: false },
   )
   stop = () => {
@@ -98,7 +98,8 @@ test('a server cannot take the history out of a cursor that the witnesses have p
 
 test('if the signers reject a cursor that had no witnesses, the gap names pruning as the cause', async () => {
   replaceHistories('f'.repeat(32))
-  const { received, gaps, hasRestarted } = await subscribeImpatiently()
+  // On a slow machine, the end of the liar's time would restart the subscription first, with another reason.
+  const { received, gaps, hasRestarted } = await subscribeImpatiently(600_000)
   await until('the false cursor is adopted', () => received.some(({ cursor }) => cursor?.includes('f'.repeat(32))))
   cluster.liar.lies.subscribe = () => 410
   cluster.liar.lies.stream = () => ['a message that ends the connection']
