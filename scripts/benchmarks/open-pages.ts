@@ -24,6 +24,8 @@ const { values: flags } = parseArgs({
     stock: { type: 'boolean', default: false },
   },
 })
+/** All pages must connect again, and on a slow machine it takes over a minute to open them. */
+const OUTAGE_LIMIT_MS = 300_000
 const pages = Number(flags.pages)
 const load = { callers: Math.min(100, pages), perSecond: 5, takesStock: flags.stock }
 const interruption = new AbortController()
@@ -51,6 +53,15 @@ await withLibraryShop({ customers: pages }, async (shop) => {
     console.log(`  ${seen.queries} queries, ${seen.warnings} warnings; MiB per signer: ${memory.join(', ')}`)
   }
 
+  /** A page without changes would look right even if it had stopped following. */
+  async function changeAllPages(limitMs?: number): Promise<void> {
+    const changedAt = performance.now()
+    seen.orders = 0
+    await shop.customers[0]?.order(true)
+    await shop.checkPages(limitMs)
+    console.log(`A change of the first article reached all pages in ${Math.round(performance.now() - changedAt)} ms.`)
+  }
+
   await shop.keepPagesOpen(load.callers)
   await measure(`${load.callers} pages`, pause)
   await measure('While the other pages open', () => shop.keepPagesOpen(pages))
@@ -59,14 +70,10 @@ await withLibraryShop({ customers: pages }, async (shop) => {
     deployment.restart(0, { signal: 'SIGKILL' }).then(pause),
   )
   await measure('Afterwards', pause)
-  if (flags.outage) {
-    await Promise.all(deployment.pids().map((_, index) => deployment.restart(index, { signal: 'SIGKILL' })))
-    await measure('After all signers have restarted', pause)
-  }
-  // A page without changes would look right even if it had stopped following.
-  const changedAt = performance.now()
-  seen.orders = 0
-  await shop.customers[0]?.order(true)
-  await shop.checkPages()
-  console.log(`A change of the first article reached all pages in ${Math.round(performance.now() - changedAt)} ms.`)
+  await changeAllPages()
+  if (!flags.outage) return
+  await Promise.all(deployment.pids().map((_, index) => deployment.restart(index, { signal: 'SIGKILL' })))
+  console.log('All signers have restarted.')
+  await changeAllPages(OUTAGE_LIMIT_MS)
+  await measure('After the outage', pause)
 })

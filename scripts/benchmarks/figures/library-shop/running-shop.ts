@@ -33,11 +33,11 @@ export class RunningShop {
   }
 
   /** Waits until all pages show all orders. Throws if they do not, or if one has ever been wrong. */
-  async checkPages(): Promise<void> {
+  async checkPages(limitMs = timeoutMs): Promise<void> {
     const { faults } = this.seen
-    const deadline = performance.now() + timeoutMs
+    const deadline = performance.now() + limitMs
     while (faults.size === 0 && !this.customers.every(({ isCurrent }) => isCurrent)) {
-      if (performance.now() > deadline) faults.add(`a list is still stale after ${timeoutMs} ms`)
+      if (performance.now() > deadline) faults.add(`a list is still stale after ${limitMs} ms`)
       await sleep(50)
     }
     if (faults.size > 0) throw new Error([...faults].join('; '))
