@@ -156,7 +156,7 @@ export class PushedPage {
     const needed = { pushing: this.#needed, hints: this.#byzantineBound + 1 }
     const action = this.#confirmed && this.#outage.update(candidates, needed, this.#canWait, now)
     if (!action) return false
-    // No page may be due, and no signer left, but the pauses of the others end and the warning falls due.
+    // Even without any connection, the list must wake up to try the signers again and to warn its caller.
     this.#schedule(now + LATE_MS)
     if (action === 'wait') return true
     // The signers may have moved, or have been replaced.
