@@ -1,4 +1,5 @@
 /** The load generator with a fake client: what its loops send, when, and what they count. */
+import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
@@ -7,6 +8,7 @@ import { BenchWorkload } from '../../src/lib/bench/benchmark-workload.js'
 import { LoadGenerator } from '../../src/lib/bench/load-generator.js'
 import type { Client, SubmitOptions } from '../../src/lib/client/client.js'
 import type { TransactionResult } from '../../src/lib/contract/transactions.js'
+import type { Transaction } from '../../src/lib/core/model/transaction.js'
 
 const NEVER = new AbortController().signal
 const RESULT = { receipt: { ok: true }, path: 'fast', phases: { '1a': 2 } } as unknown as TransactionResult
@@ -103,6 +105,24 @@ test('an abort ends the loop without waiting for outstanding responses', async (
     const driven = await drive(client, more).run(60_000, controller.signal)
     assert.is(driven.executed, 0)
   }
+})
+
+test('the accounts of a slow cluster are opened with transactions that have not expired', async () => {
+  const settings = { ...BENCH_DEFAULTS, entries: 1, seed: 'test' }
+  const workload = new BenchWorkload({ clusterId: '00'.repeat(32), machine: 'ledger' }, settings)
+  let clockMs = Date.now()
+  let opened = 0
+  const submitAll = async (transactions: readonly Transaction[]) => {
+    clockMs += 20_000
+    opened += transactions.length
+    return transactions.map(({ expiry }) =>
+      1000 * (expiry ?? 0) < clockMs ? new MusigError('BAD_INPUT', 'past its expiry') : RESULT,
+    )
+  }
+  const client = { briefStatus: async () => ({}), submitAll } as unknown as Client
+  const clock = mock.method(Date, 'now', () => clockMs)
+  await new LoadGenerator(client, workload, settings).prepare(() => {}).finally(() => clock.mock.restore())
+  assert.ok(opened > 4_000, `${opened} accounts`)
 })
 
 test('a bug in an open loop ends the loop and is reported', async () => {

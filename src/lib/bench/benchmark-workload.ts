@@ -92,15 +92,12 @@ export class BenchWorkload {
     )
   }
 
-  /**
-   * Returns the transactions that must be executed before the benchmark. They open the ledger's
-   * accounts.
-   */
-  setupTransactions(): Transaction[] {
+  /** Implements `Workload.setupTransactions`. They open the ledger's accounts. */
+  setupTransactions(): (() => Transaction)[] {
     if (this.#machine !== 'ledger') return []
     const own = Array.from({ length: 2 * this.#unsharedPairs }, (_, i) => `${this.#run}.${i}`)
     const hot = Array.from({ length: this.#settings.hotKeys + 1 }, (_, i) => this.#hot(i))
-    return [...own, ...hot].map((account) => this.#signed(openPayload(account, OPENING_BALANCE)))
+    return [...own, ...hot].map((account) => () => this.#signed(openPayload(account, OPENING_BALANCE)))
   }
 
   /**

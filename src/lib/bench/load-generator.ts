@@ -23,8 +23,11 @@ const TOO_MANY_IN_FLIGHT = new MusigError('BUSY', `${MAX_IN_FLIGHT} requests wer
 
 /** The source of a benchmark's transactions. */
 export interface Workload {
-  /** Returns the transactions that must be executed before the benchmark. */
-  setupTransactions?(): Transaction[]
+  /**
+   * Returns a function for each transaction that must be executed before the benchmark. If all were
+   * built at once, the last ones would expire before a slow cluster reaches them.
+   */
+  setupTransactions?(): (() => Transaction)[]
   request(count: number): WorkloadRequest | Promise<WorkloadRequest>
 }
 
@@ -107,7 +110,8 @@ export class LoadGenerator {
     const waiting = this.#traffic.setupTransactions?.() ?? []
     for (let at = 0; at < waiting.length; at += 250) {
       onProgress(`${at} of ${waiting.length} accounts`)
-      const results = await this.#client.submitAll(waiting.slice(at, at + 250), { timeoutMs: TIMEOUT_MS })
+      const transactions = waiting.slice(at, at + 250).map((create) => create())
+      const results = await this.#client.submitAll(transactions, { timeoutMs: TIMEOUT_MS })
       const failed = results.find((result) => result instanceof MusigError)
       if (failed) throw failed
     }
