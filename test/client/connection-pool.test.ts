@@ -97,6 +97,29 @@ test('many clients start their handshakes a few at a time, and skip those that w
   assert.equal([answered.length, sockets.length], [3 * HANDSHAKES_PER_TURN, 3 * HANDSHAKES_PER_TURN])
 })
 
+test('an agent says whether a wanted connection waits for its turn', async () => {
+  const { url } = await connectTo(
+    createServer((socket) => socket.resume()),
+    1,
+  )
+  await new Promise((resolve) => setImmediate(resolve))
+  const agents = Array.from({ length: HANDSHAKES_PER_TURN + 2 }, () => {
+    return new LinkAgent(url, undefined, nodeEd25519.publicKey(SECRET), 600_000)
+  })
+  const awaited = new Set(agents)
+  for (const agent of agents) {
+    stops.push(() => agent.destroy())
+    agent.createConnection({ isAwaited: () => awaited.has(agent) })
+  }
+  awaited.delete(agents[HANDSHAKES_PER_TURN] as LinkAgent)
+  await new Promise((resolve) => process.nextTick(resolve))
+  assert.equal(
+    agents.slice(-3).map(({ isQueued }) => isQueued),
+    [false, false, true],
+  )
+  await until('all have had their turn', () => !agents.some(({ isQueued }) => isQueued))
+})
+
 test('the fake timers of a program’s tests do not stop later handshakes', async () => {
   await new Promise((resolve) => setImmediate(resolve))
   let started = 0

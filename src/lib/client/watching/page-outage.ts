@@ -14,6 +14,13 @@ const PATIENCE_MS = 5_000
  */
 const FEW_SIGNERS_MS = 30_000
 const CONNECTING = 'it has not accepted the connection yet'
+const QUEUED = 'the connection waits behind other handshakes of this process'
+
+/** The signers of a list, and those whose connections it needs and the process has not started yet. */
+interface Candidates {
+  signers: readonly Endpoint[]
+  queued: readonly Endpoint[]
+}
 
 /** How many signers pushing needs, and how many hints need. */
 interface Needed {
@@ -58,8 +65,9 @@ export class PageOutage {
    * Returns what the list must do besides connecting again, or undefined if it reaches enough signers.
    * `isCurrent` says that the remaining signers show that the page has not changed (WATCH-18).
    */
-  update(signers: readonly Endpoint[], needed: Needed, isCurrent: boolean, now: number): Action | undefined {
-    const reached = signers.filter((endpoint) => this.reaches(endpoint)).length
+  update({ signers, queued }: Candidates, needed: Needed, isCurrent: boolean, now: number): Action | undefined {
+    // The connections of hints would join the same queue, behind those that the list already waits for (WATCH-20).
+    const reached = queued.length > 0 ? 0 : signers.filter((endpoint) => this.reaches(endpoint)).length
     const previous = this.#previous
     this.#previous = { at: now, reached, isCurrent }
     if (this.#outage && previous.reached < needed.hints) this.cutOffAt = now
@@ -76,8 +84,11 @@ export class PageOutage {
     return this.cutOffAt < since ? 'use hints' : 'wait'
   }
 
-  describe(signers: readonly Endpoint[]): MusigError {
-    const reasons = signers.flatMap((one) => (this.reaches(one) ? [] : [`${one.name}: ${this.#reasons.get(one)}`]))
+  describe({ signers, queued }: Candidates): MusigError {
+    const reasons = signers.flatMap((one) => {
+      const reason = queued.includes(one) ? QUEUED : this.#reasons.get(one)
+      return reason === undefined ? [] : [`${one.name}: ${reason}`]
+    })
     const summary = 'the watch may be out of date, because too few signers serve it'
     return new MusigError('UNREACHABLE', [summary, ...reasons].join('; '), { isMaybe: false })
   }

@@ -128,6 +128,8 @@ export class PushedPage {
     const [candidates, now] = [this.signers.list(), performance.now()]
     if (this.#replaceAt !== undefined) this.#couldWaitAt = now
     for (const [endpoint, source] of this.#sources) {
+      // The signer is not to blame for this time, and a new attempt would only go to the end of the queue.
+      if (isQueued(endpoint, source)) source.heardAt = now
       if (candidates.includes(endpoint) && now < this.#silentAt(source)) continue
       if (source.servesSince !== undefined) this.#outage.recordFailure(endpoint, 'it has fallen silent')
       this.#leave(endpoint, 'failed')
@@ -154,14 +156,15 @@ export class PushedPage {
   /** Returns false if there is no outage. A list that has no page yet leaves the errors to the hints. */
   #waitOutOutage(candidates: readonly Endpoint[], now: number): boolean {
     const needed = { pushing: this.#needed, hints: this.#byzantineBound + 1 }
-    const action = this.#confirmed && this.#outage.update(candidates, needed, this.#canWait, now)
+    const queued = candidates.filter((endpoint) => this.#isShort && isQueued(endpoint, this.#sources.get(endpoint)))
+    const action = this.#confirmed && this.#outage.update({ signers: candidates, queued }, needed, this.#canWait, now)
     if (!action) return false
     // Even without any connection, the list must wake up to try the signers again and to warn its caller.
     this.#schedule(now + LATE_MS)
     if (action === 'wait') return true
     // The signers may have moved, or have been replaced.
     this.context.verifier?.signers.find().catch(ignoreFailure)
-    if (action === 'warn') this.events.unreachable(() => this.#outage.describe(candidates))
+    if (action === 'warn') this.events.unreachable(() => this.#outage.describe({ signers: candidates, queued }))
     else this.events.stalled()
     return true
   }
@@ -269,6 +272,10 @@ export class PushedPage {
     this.#sources.get(endpoint)?.remove()
     if (this.#sources.delete(endpoint)) this.signers.recordDeparture(endpoint, reason)
   }
+}
+
+function isQueued({ oneShotAgent }: Endpoint, source: Source | undefined): boolean {
+  return source?.history.pages.length === 0 && oneShotAgent !== false && oneShotAgent.isQueued === true
 }
 
 /** A reconfiguration ends all pages at all signers. Without a second try, all lists would query at once. */
