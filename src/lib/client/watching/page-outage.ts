@@ -13,6 +13,11 @@ const PATIENCE_MS = 5_000
  * signers may only be full, or may have been removed by a manifest that the client does not know yet.
  */
 const FEW_SIGNERS_MS = 30_000
+/**
+ * The limit for waiting behind other handshakes. The queue need not ever empty, because signers
+ * that are full or Byzantine make all clients of the process connect again and again.
+ */
+const QUEUE_MS = 300_000
 const CONNECTING = 'it has not accepted the connection yet'
 const QUEUED = 'the connection waits behind other handshakes of this process'
 
@@ -28,14 +33,26 @@ interface Needed {
   hints: number
 }
 
-type Action = 'wait' | 'warn' | 'use hints'
+/** When an outage began, and for how long in all the list has reached signers since then. */
+interface Outage {
+  since: number
+  /** Enough signers for hints. */
+  enoughMs: number
+  /** Any signer. */
+  anyMs: number
+  /** Any signer, including the time in which a connection was queued. */
+  withQueueMs: number
+}
+
+type Action = 'wait' | 'warn' | 'use hints' | 'give up'
 
 export class PageOutage {
   /** The signers that are not reached, each with the reason. */
   readonly #reasons = new Map<Endpoint, string>()
-  /** When it began, and for how long in all the list has reached enough signers for hints, and any signer. */
-  #outage: { since: number; enoughMs: number; anyMs: number } | undefined
-  #previous = { at: 0, reached: 0, isCurrent: false }
+  /** The signers that have answered without a page since the last confirmation. */
+  readonly #refusing = new Set<Endpoint>()
+  #outage: Outage | undefined
+  #previous = { at: 0, reached: 0, answering: 0, isCurrent: false }
   /** When hints last could not have worked. The time before that does not count as a stall. */
   cutOffAt = 0
 
@@ -52,6 +69,11 @@ export class PageOutage {
     this.#reasons.delete(endpoint)
   }
 
+  /** The signer has answered, and has ended the attempt without a page. */
+  recordRefusal(endpoint: Endpoint): void {
+    this.#refusing.add(endpoint)
+  }
+
   reaches(endpoint: Endpoint): boolean {
     return !this.#reasons.has(endpoint)
   }
@@ -59,6 +81,7 @@ export class PageOutage {
   /** Only a confirmed page ends an outage. A signer could otherwise win time by admitting the list again and again. */
   recordConfirmation(): void {
     this.#outage = undefined
+    this.#refusing.clear()
   }
 
   /**
@@ -66,19 +89,23 @@ export class PageOutage {
    * `isCurrent` says that the remaining signers show that the page has not changed (WATCH-18).
    */
   update({ signers, queued }: Candidates, needed: Needed, isCurrent: boolean, now: number): Action | undefined {
+    const answering = signers.filter((endpoint) => this.reaches(endpoint)).length
     // The connections of hints would join the same queue, behind those that the list already waits for (WATCH-20).
-    const reached = queued.length > 0 ? 0 : signers.filter((endpoint) => this.reaches(endpoint)).length
+    const reached = queued.length > 0 ? 0 : answering
     const previous = this.#previous
-    this.#previous = { at: now, reached, isCurrent }
+    this.#previous = { at: now, reached, answering, isCurrent }
     if (this.#outage && previous.reached < needed.hints) this.cutOffAt = now
     if (this.#outage && !previous.isCurrent) {
       if (previous.reached >= needed.hints) this.#outage.enoughMs += now - previous.at
       if (previous.reached > 0) this.#outage.anyMs += now - previous.at
+      if (previous.answering > 0) this.#outage.withQueueMs += now - previous.at
     }
     if (reached >= needed.pushing) return undefined
-    this.#outage ??= { since: now, enoughMs: 0, anyMs: 0 }
-    const { since, enoughMs, anyMs } = this.#outage
+    this.#outage ??= { since: now, enoughMs: 0, anyMs: 0, withQueueMs: 0 }
+    const { since, enoughMs, anyMs, withQueueMs } = this.#outage
     if (isCurrent || now - since < PATIENCE_MS) return 'wait'
+    // Further attempts to push would only keep the queue full, and the hints would never get through it.
+    if (queued.length > 0 && (this.#refusing.size >= needed.hints || withQueueMs >= QUEUE_MS)) return 'give up'
     if (enoughMs >= PATIENCE_MS || anyMs >= FEW_SIGNERS_MS) return 'use hints'
     if (reached < needed.hints) return 'warn'
     return this.cutOffAt < since ? 'use hints' : 'wait'

@@ -41,7 +41,7 @@ export interface PushedPageEvents {
   stalled(): void
   /** Called repeatedly while a list that was pushed reaches too few signers even for hints. */
   unreachable(describe: () => MusigError): void
-  /** Too few signers are left. No event follows. */
+  /** Too few signers are left, or waiting for them is in vain. No event follows. */
   ended(): void
 }
 
@@ -145,12 +145,15 @@ export class PushedPage {
       if (!this.#sources.has(endpoint) && this.#sources.size < wanted) this.#connect(endpoint)
     if (this.#waitOutOutage(candidates, now)) return
     const waitedMs = this.#canWait ? 0 : now - Math.max(this.#waitingSince, this.#couldWaitAt, this.#outage.cutOffAt)
-    if (this.#sources.size < this.#needed || waitedMs >= (this.#isShort ? FIRST_PAGE_MS : HOPELESS_MS)) {
-      this.close()
-      return this.events.ended()
-    }
+    if (this.#sources.size < this.#needed || waitedMs >= (this.#isShort ? FIRST_PAGE_MS : HOPELESS_MS))
+      return this.#end()
     this.#schedule()
     if (waitedMs >= (this.#isShort ? OPENING_MS : STALLED_MS)) this.events.stalled()
+  }
+
+  #end(): void {
+    this.close()
+    this.events.ended()
   }
 
   /** Returns false if there is no outage. A list that has no page yet leaves the errors to the hints. */
@@ -165,6 +168,7 @@ export class PushedPage {
     // The signers may have moved, or have been replaced.
     this.context.verifier?.signers.find().catch(ignoreFailure)
     if (action === 'warn') this.events.unreachable(() => this.#outage.describe({ signers: candidates, queued }))
+    else if (action === 'give up') this.#end()
     else this.events.stalled()
     return true
   }
@@ -248,6 +252,7 @@ export class PushedPage {
     const wasDropped = wasOpen && (source.servesSince === undefined || source.history.pages.length === 0)
     if (wasDropped || error.code !== 'UNREACHABLE' || mayBeAboutKeys(error)) this.#outage.recordAnswer(endpoint)
     else this.#outage.recordFailure(endpoint, error.message)
+    if (this.#outage.reaches(endpoint) && source.history.pages.length === 0) this.#outage.recordRefusal(endpoint)
     const wasSlow =
       !wasOpen && !(error instanceof WatchRefused) && performance.now() - source.heardAt >= SLOW_FAILURE_MS
     this.#leave(endpoint, mayBeAboutKeys(error) ? 'refused' : wasSlow ? 'overloaded' : departureAfterEnd(source))
@@ -258,6 +263,7 @@ export class PushedPage {
     source.heardAt = performance.now()
     if (!update || update.proof) return
     if (source.heardAt - source.recent.since > FLOOD.periodMs) source.recent = { messages: 0, since: source.heardAt }
+    if (update.steps === null && source.history.pages.length === 0) this.#outage.recordRefusal(endpoint)
     // A short message can cause the work for a whole page, so a flood of them would freeze a tab.
     if (++source.recent.messages > FLOOD.messages) this.#leave(endpoint, 'failed')
     else if (update.steps === null) this.#leave(endpoint, departureAfterEnd(source))
