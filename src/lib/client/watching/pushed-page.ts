@@ -233,6 +233,7 @@ export class PushedPage {
       opened: () => this.#outage.recordAnswer(endpoint),
       receive: (update) => this.#receive(endpoint, source, update),
       interrupt: () => {
+        this.#recordIfRefused(endpoint, source)
         this.#outage.recordConnecting(endpoint)
         // A signer must not win time by closing its connection again and again.
         const { waitingSince } = source.history
@@ -252,18 +253,23 @@ export class PushedPage {
     const wasDropped = wasOpen && (source.servesSince === undefined || source.history.pages.length === 0)
     if (wasDropped || error.code !== 'UNREACHABLE' || mayBeAboutKeys(error)) this.#outage.recordAnswer(endpoint)
     else this.#outage.recordFailure(endpoint, error.message)
-    if (this.#outage.reaches(endpoint) && source.history.pages.length === 0) this.#outage.recordRefusal(endpoint)
+    this.#recordIfRefused(endpoint, source)
     const wasSlow =
       !wasOpen && !(error instanceof WatchRefused) && performance.now() - source.heardAt >= SLOW_FAILURE_MS
     this.#leave(endpoint, mayBeAboutKeys(error) ? 'refused' : wasSlow ? 'overloaded' : departureAfterEnd(source))
     this.#adjust()
   }
 
+  /** Called when an attempt ends. */
+  #recordIfRefused(endpoint: Endpoint, { history }: Source): void {
+    if (this.#outage.reaches(endpoint) && history.pages.length === 0) this.#outage.recordRefusal(endpoint)
+  }
+
   #receive(endpoint: Endpoint, source: Source, update: WatchUpdate | undefined): void {
     source.heardAt = performance.now()
     if (!update || update.proof) return
     if (source.heardAt - source.recent.since > FLOOD.periodMs) source.recent = { messages: 0, since: source.heardAt }
-    if (update.steps === null && source.history.pages.length === 0) this.#outage.recordRefusal(endpoint)
+    if (update.steps === null) this.#recordIfRefused(endpoint, source)
     // A short message can cause the work for a whole page, so a flood of them would freeze a tab.
     if (++source.recent.messages > FLOOD.messages) this.#leave(endpoint, 'failed')
     else if (update.steps === null) this.#leave(endpoint, departureAfterEnd(source))
