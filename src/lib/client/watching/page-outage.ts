@@ -107,7 +107,9 @@ export class PageOutage {
     // Further attempts to push would only keep the queue full, and the hints would never get through it.
     if (queued.length > 0 && (this.#refusing.size >= needed.hints || withQueueMs >= QUEUE_MS)) return 'give up'
     if (enoughMs >= PATIENCE_MS || anyMs >= FEW_SIGNERS_MS) return 'use hints'
-    if (reached < needed.hints) return 'warn'
+    if (answering < needed.hints) return 'warn'
+    // The list may have been current until a moment ago, so the age of the outage says nothing.
+    if (queued.length > 0) return withQueueMs >= PATIENCE_MS ? 'warn' : 'wait'
     return this.cutOffAt < since ? 'use hints' : 'wait'
   }
 
