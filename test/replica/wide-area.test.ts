@@ -9,7 +9,7 @@ for (const [n, fanout] of [
   [19, 'auto'],
 ] as const)
   test(`${n} signers with the ${fanout ?? 'default'} fanout need five delays`, async () => {
-    const { healthy, withheld } = await measureWideArea(n, fanout)
+    const { healthy, withheld } = await measureWideArea(n, fanout, 5)
     assert.ok(Math.min(...healthy) >= 4 && Math.max(...healthy) <= 5, `healthy: ${healthy}`)
     assert.ok(Math.max(...withheld) <= 5, `f signers withhold certificates and shares: ${withheld}`)
   })

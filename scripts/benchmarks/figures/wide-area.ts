@@ -13,7 +13,8 @@ import { type Scenario, scenario } from '../../../test/replica/simulation/scenar
 
 /** The time that the virtual network takes for a late message. Here every message is late. */
 const DELAY_MS = 40
-const WRITES = 5
+/** In a deep tree, a withheld certificate costs a random number of catch-up rounds, so a few writes say little. */
+const WRITES = 25
 const ROOT = 0
 const TOLERANCE = '1/3'
 const PAUSE_MS = 100
@@ -28,11 +29,11 @@ export interface WideAreaFigures {
 }
 
 /** Submits one write after another, and waits for each one's result certificate. */
-async function timeWrites(s: Scenario): Promise<number[]> {
+async function timeWrites(s: Scenario, writes: number): Promise<number[]> {
   const replica = s.host(ROOT).replica ?? assert.fail('the root signer does not run')
   const { role, executor, results } = replica
   const delays: number[] = []
-  while (delays.length < WRITES) {
+  while (delays.length < writes) {
     const startedAt = s.cluster.time.now
     const { txId, transaction } = s.client.newWrite([`key:${startedAt}`])
     await role.submit([transaction])
@@ -47,7 +48,7 @@ async function timeWrites(s: Scenario): Promise<number[]> {
   return delays
 }
 
-export async function measureWideArea(n: number, fanout?: Fanout): Promise<WideAreaFigures> {
+export async function measureWideArea(n: number, fanout?: Fanout, writes = WRITES): Promise<WideAreaFigures> {
   const tolerance = parseTolerance(TOLERANCE)
   const { tree, treeBytes } = treeFields('random', fanout ?? defaultFanout(n, tolerance))
   const settings = { n, tolerance: TOLERANCE, fanout: tree.fanout, treeBytes, timing: deploymentTiming(DELAY_MS) }
@@ -60,15 +61,15 @@ export async function measureWideArea(n: number, fanout?: Fanout): Promise<WideA
       if (from === s.host(ROOT).name) sent.push(message.type)
       return message
     }
-    figures.healthy = await timeWrites(s)
-    const perWrite = (pattern: RegExp) => Math.round(sent.filter((type) => pattern.test(type)).length / WRITES)
+    figures.healthy = await timeWrites(s, writes)
+    const perWrite = (pattern: RegExp) => Math.round(sent.filter((type) => pattern.test(type)).length / writes)
     figures.messages = { ordering: perWrite(/^(propose|order|lock|certificate)$/), results: perWrite(/result/) }
 
     // The root signer asks its successors first for their result shares.
     const faulty = Array.from({ length: boundsOf(n, tolerance).crashBound }, (_, i) => s.host(ROOT + 1 + i).name)
     network.tamper = (from, _, message) =>
       faulty.includes(from) && /^certificate$|result-share$/.test(message.type) ? undefined : message
-    figures.withheld = await timeWrites(s)
+    figures.withheld = await timeWrites(s, writes)
     network.tamper = undefined
   })
   return figures
