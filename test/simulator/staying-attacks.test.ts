@@ -56,6 +56,7 @@ for (const [seed, attack] of [
 
 for (const [seed, attack] of [
   [WITHHELD_CERTIFICATES, 'certificates that are withheld from one signer'],
+  [16_000_000_045, 'withheld certificates that keep a signer behind'],
   [14_000_000_393, 'two slow root signers that also mutate messages'],
 ] as const)
   longTest(`the floor holds despite ${attack}`, async () => {

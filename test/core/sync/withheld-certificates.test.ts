@@ -1,0 +1,68 @@
+/** A signer soon gets a certificate that a root signer has sent only to the others (SYNC-29). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import { batchIdOf } from '../../../src/lib/core/model/message.js'
+import { HOP_MS, SmallCluster } from '../small-cluster.js'
+
+const [ROOT, VICTIM, LIAR] = [0, 2, 3]
+
+/** Without early recovery and periodic comparisons, nothing else supplies the certificate in time. */
+function clusterOf() {
+  const cluster = new SmallCluster({
+    ...{ n: 4, tolerance: '1/3', fanout: 4, rules: { shortWaits: false } },
+    timing: { syncIntervalMs: 60_000, recoveryTimeoutMs: 60_000 },
+  })
+  cluster.run(500)
+  return { cluster, journal: present(cluster.signers[VICTIM], 'the victim').journal }
+}
+
+/** Commits a batch at the victim, which then lacks the certificate of the liar's earlier batch. */
+function withhold(cluster: SmallCluster, key: string): string {
+  const { delay } = cluster
+  const earlier = cluster.propose(LIAR, [key]).id
+  cluster.delay = (sent) => {
+    const { from, to, message } = sent
+    const isWithheld = message.type === 'page' || (batchIdOf(message) === earlier && message.type !== 'propose')
+    return from === LIAR && to === VICTIM && isWithheld ? undefined : delay(sent)
+  }
+  cluster.run(1.5 * HOP_MS)
+  const { id } = cluster.propose(ROOT, [key])
+  assert.ok(cluster.runUntil(() => Boolean(cluster.signers[VICTIM]?.journal.waiting.has(id)), 5000))
+  return id
+}
+
+const countSyncs = (cluster: SmallCluster) =>
+  cluster.sent.filter(({ from, message }) => from === VICTIM && message.type === 'sync').length
+
+test('a signer asks the others in turn, so a liar that gets the first request does not stop it', () => {
+  const { cluster, journal } = clusterOf()
+  const later = withhold(cluster, 'k')
+  assert.ok(cluster.runUntil(() => journal.isExecuted(later), 5 * cluster.manifest.timing.catchUpWaitMs))
+})
+
+test('batches that keep waiting cause one round of requests together, and hide no later batch', () => {
+  const { cluster, journal } = clusterOf()
+  const { delay } = cluster
+  let arePagesLost = true
+  cluster.delay = (sent) => (arePagesLost && sent.message.type === 'page' ? undefined : delay(sent))
+  const before = countSyncs(cluster)
+  withhold(cluster, 'k')
+  cluster.propose(ROOT, ['k'])
+  cluster.run(10_000)
+  assert.equal([journal.waiting.size, countSyncs(cluster) - before], [2, 3])
+  arePagesLost = false
+  const later = withhold(cluster, 'other')
+  assert.ok(cluster.runUntil(() => journal.isExecuted(later), 5 * cluster.manifest.timing.catchUpWaitMs))
+})
+
+test('conflicts between honest signers cause no request', () => {
+  const { cluster } = clusterOf()
+  const before = countSyncs(cluster)
+  const ids = [0, 1, 2, 3].map((root) => cluster.propose(root, ['k']).id)
+  assert.ok(cluster.settle(...ids))
+  cluster.run(1000)
+  assert.is(countSyncs(cluster), before)
+})
+
+test.run()
