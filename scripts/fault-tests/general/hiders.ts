@@ -92,10 +92,15 @@ export class FalseLogs implements Observer {
 
 /**
  * They decide their own batches on the attacked key in time, but send the certificates to only some
- * signers. Only the victims charge them for the wait, so their batches keep getting in.
+ * signers. Only the victims charge them for the wait, so their batches keep getting in. They ignore
+ * the recovery ballots that they coordinate, or begin them late and withhold those certificates too.
  */
 export class WithheldCertificates implements Observer {
   readonly #victims: number[]
+  /** How late they send PREPARE for the batches of honest signers, if they send it. */
+  #prepareMs: number | undefined
+  /** The batches of honest signers whose recovery they have coordinated. */
+  readonly #coordinated = new Set<Id | undefined>()
 
   constructor(
     private readonly cluster: Cluster,
@@ -107,6 +112,7 @@ export class WithheldCertificates implements Observer {
   *run(): Script {
     const { cluster, dice } = this
     const pauseMs = dice.pick([50, 100, 300, 1000])
+    this.#prepareMs = dice.pick([undefined, undefined, 600, 900])
     for (const { epoch } = cluster.manifest; cluster.manifest.epoch === epoch; yield pauseMs)
       for (const liar of cluster.byzantine) if (this.#mayPropose(liar)) cluster.submitOwn(liar, [ATTACKED_KEY], 1)
   }
@@ -121,7 +127,13 @@ export class WithheldCertificates implements Observer {
 
   intercept(from: number, to: number, message: Message): boolean {
     if (this.cluster.byzantine.has(to)) return false
-    if (!isOfAttacker(this.cluster, from, batchIdOf(message))) return true
+    const batchId = batchIdOf(message)
+    const isOwn = isOfAttacker(this.cluster, from, batchId)
+    if (!isOwn && message.type === 'prepare' && this.#prepareMs !== undefined) {
+      this.#coordinated.add(batchId)
+      this.cluster.timeline.after(this.#prepareMs, () => this.cluster.inject(from, to, message))
+    }
+    if (!isOwn && !this.#coordinated.has(batchId)) return true
     return !STEPS.has(message.type) && (message.type !== 'certificate' || this.#victims.includes(to))
   }
 }

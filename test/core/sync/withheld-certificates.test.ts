@@ -1,8 +1,9 @@
-/** A signer soon gets a certificate that a root signer has sent only to the others (SYNC-29). */
+/** A signer soon gets a certificate that a root signer has sent only to the others (SYNC-29, SYNC-30). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import { batchIdOf } from '../../../src/lib/core/model/message.js'
+import { coordinatorOf } from '../../../src/lib/core/model/signer-priority.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const [ROOT, VICTIM, LIAR] = [0, 2, 3]
@@ -10,7 +11,7 @@ const [ROOT, VICTIM, LIAR] = [0, 2, 3]
 /** Without early recovery and periodic comparisons, nothing else supplies the certificate in time. */
 function clusterOf() {
   const cluster = new SmallCluster({
-    ...{ n: 4, tolerance: '1/3', fanout: 4, rules: { shortWaits: false } },
+    ...{ n: 4, tolerance: '1/3', fanout: 4, priority: 'epoch', rules: { shortWaits: false } },
     timing: { syncIntervalMs: 60_000, recoveryTimeoutMs: 60_000 },
   })
   cluster.run(500)
@@ -54,6 +55,26 @@ test('batches that keep waiting cause one round of requests together, and hide n
   arePagesLost = false
   const later = withhold(cluster, 'other')
   assert.ok(cluster.runUntil(() => journal.isExecuted(later), 5 * cluster.manifest.timing.catchUpWaitMs))
+})
+
+test('the certificate of a recovery reaches the signer that its coordinator has left out', () => {
+  const { cluster, journal } = clusterOf()
+  const signers = [...cluster.signers.keys()]
+  const root = present(
+    signers.find((initiator) => coordinatorOf(cluster.manifest, { id: '', initiator }, 1) === LIAR),
+    'the root signer whose batches the liar recovers',
+  )
+  const { id } = cluster.propose(root, ['k'])
+  cluster.delay = ({ from, to, message }) =>
+    message.type === 'vote' || (from === LIAR && to === VICTIM && message.type === 'certificate') ? undefined : HOP_MS
+  cluster.run(2 * HOP_MS)
+  for (const signer of cluster.signers) signer?.components.ballots.shortenTimeout(id, 0)
+  assert.ok(cluster.runUntil(() => Boolean(cluster.signers[LIAR]?.journal.isDecided(id))))
+  cluster.run(2 * HOP_MS)
+  assert.ok(journal.isDecided(id))
+  const countCertificates = () => cluster.sent.filter(({ message }) => message.type === 'certificate').length
+  cluster.run(1000)
+  assert.ok(countCertificates() <= 4 * 3, `${countCertificates()} certificates`)
 })
 
 test('conflicts between honest signers cause no request', () => {
