@@ -1,6 +1,6 @@
 // runs in CI
 /** A node that prepares an upgrade reaches the state of one that does not, or fails where that one fails. */
-import { utimesSync, writeFileSync } from 'node:fs'
+import { rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -162,6 +162,8 @@ async function compareWithUnprepared(seed: number, code: MachineCode, thread: Ma
   prepared.replay()
   assert.equal(await prepared.content(), await unprepared.content(), `seed ${seed}`)
   await Promise.all([prepared.values.close(), values.close()])
+  // Deleting hundreds of stores at the exit would take longer than the runner waits for it.
+  for (const { folder } of [prepared, unprepared]) rmSync(folder, { recursive: true })
 }
 
 test('writes, deletions, timers, grants and restarts during a preparation give the state of an unprepared node', async () => {
