@@ -10,10 +10,10 @@ import { promisify } from 'node:util'
 import { present } from '../../../src/lib/base/errors.js'
 import { Client, type ClientOptions } from '../../../src/lib/client/client.js'
 import { ignoreFailure } from '../../../src/lib/client/connections/retry-policy.js'
-import { freePorts } from '../../../src/lib/cluster/local/find-free-ports.js'
 import { readManifest } from '../../../src/lib/core/model/manifest.js'
 import { SINGLE_SIGNER_FLAGS } from '../../../src/lib/system/node-flags.js'
 import { packageFolder } from '../../../src/lib/system/package-folder.js'
+import { freePorts } from '../../../test/free-ports.js'
 
 export const SIGNER_NAMES = ['a', 'b', 'c', 'd']
 const START_MS = 120_000
@@ -93,7 +93,7 @@ export async function withDeployedShop<T>(
 
 /** Returns the addresses of the APIs. */
 async function writeClusterFiles(folder: string, musig: Deployment['musig'], flags: string[]): Promise<string[]> {
-  const ports = await freePorts(2 * SIGNER_NAMES.length, new Set(), folder)
+  const ports = await freePorts(2 * SIGNER_NAMES.length)
   const addresses = ports.slice(SIGNER_NAMES.length).map((port) => `https://127.0.0.1:${port}`)
   writeFileSync(join(folder, 'api.json'), JSON.stringify(addresses.map((url, index) => ({ index, url }))))
   writeFileSync(join(folder, 'operator.token'), randomBytes(32).toString('hex'), { mode: 0o600 })
