@@ -48,6 +48,7 @@ test.before(async () => {
   await cluster.good(['cluster', 'partition', '0-1/2-3'])
   const passphrase = cluster.file('passphrase', 'a long passphrase')
   await cluster.good(['keys', 'gen', '--name', 'mine', '--kind', 'client', '--passphrase-file', passphrase])
+  await cluster.good(['keys', 'gen', '--name', 'unattended', '--kind', 'client'])
 })
 test.after(() => (isLongRun ? cluster.end() : cluster.remove()))
 
@@ -73,7 +74,7 @@ function patterns(): RegExp[] {
   const store = 'clusters/NAME/signers/I/store/'
   const whole = paths
     .filter((path) => path !== store)
-    .map((path) => (/^(keys|clusters)\//.test(path) ? path : store + path))
+    .map((path) => (/^(keys|passphrases|clusters)\//.test(path) ? path : store + path))
   return whole.map((path) => {
     const words = path
       .replaceAll('.', '\\.')
