@@ -220,7 +220,7 @@ if (chromiumPath === undefined) {
       await page.getByRole('heading', { name: 'Signer 1' }).waitFor()
       await button(page, 'Play').click()
       await page.getByText('Why this order').click()
-      await page.getByText('Ranked pairs').first().waitFor()
+      await page.getByText('Scores and paths').first().waitFor()
       await page.evaluate("for (const part of document.querySelectorAll('details')) part.open = true")
       assert.equal(await complaints(page), [])
       assert.equal(await crowding(page), [])

@@ -165,16 +165,13 @@ export function Digests({ viewModel: { order } }: Props) {
   )
 }
 
-/** With more signers than this, the diagram scrolls instead of shrinking, to stay legible. */
-const MAX_SIGNERS_TO_SHRINK = 7
-
-export function OrderDiagram({ playback, viewModel: { batches, why, n } }: Props & { playback: Playback }) {
+export function OrderDiagram({ playback, viewModel: { batches, why } }: Props & { playback: Playback }) {
   if (batches.length === 0) return null
   const isOpen = playback.selection.why === true
   return (
     <details
       id="why"
-      class={n > MAX_SIGNERS_TO_SHRINK ? 'card unshrunk' : 'card'}
+      class="card"
       open={isOpen}
       onToggle={({ currentTarget }) => currentTarget.open !== isOpen && playback.select({ why: currentTarget.open })}
     >
