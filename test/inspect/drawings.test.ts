@@ -19,8 +19,6 @@ import { crossedOut, overlaps, readSvg } from './read-svg.js'
 import { orderOf, sampleOrder, sampleSignature, sampleTree, seedOrder } from './sample-data.js'
 
 const SIZES = isLongRun ? [1, 5, 31, 127] : [1, 5, 31]
-/** The widest drawing has 127 columns of 17 pixels, in which a position with two digits fits, and a legend. */
-const MAX_WIDTH = 2500
 const SEEDS = isLongRun ? [1, 2, 3] : [1]
 
 function* everyDrawing(): Generator<[name: string, svg: string]> {
@@ -45,7 +43,7 @@ test('every SVG is well-formed, self-contained, named for screen readers, and no
   for (const [name, svg] of everyDrawing()) {
     const read = readSvg(svg)
     assert.equal([...overlaps(read), ...crossedOut(read)], [], name)
-    assert.ok(read.texts.length > 0 && read.width > 0 && read.width < MAX_WIDTH, `${name}: ${read.width} wide`)
+    assert.ok(read.texts.length > 0 && read.width > 0 && read.width < 2400, `${name}: ${read.width} wide`)
     assert.equal([read.names[0], read.names[1], read.names[2]], ['svg', 'title', 'desc'], name)
     assert.not.match(
       svg.replace('http://www.w3.org/2000/svg', ''),

@@ -21,7 +21,7 @@ export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[], w
   const order = sorted ? [...all].sort(byArrival) : all
   const signers = order.slice(0, DIAGRAM_LIMITS.orderSigners)
   const diagram = positionDiagram(shape, signers)
-  const hasMatrix = signers.length <= DIAGRAM_LIMITS.matrixSigners
+  const hasMatrix = withMatrix && signers.length <= DIAGRAM_LIMITS.matrixSigners
   const cellWidth = (size: number): number => Math.ceil(textWidth(String(shape.lines.length), size)) + 4
   const step = Math.max(
     8,
@@ -36,7 +36,7 @@ export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[], w
     ...(shape.hidden > 0 ? [`${shape.hidden} more batches not drawn`] : []),
   ].join(' · ')
   const chart = drawLines({ ...diagram, caption }, step, rise)
-  if (!hasMatrix || !withMatrix) return chart
+  if (!hasMatrix) return chart
   const size = cellWidth(POSITION_SIZE) <= step ? POSITION_SIZE : DIGITS
   const below = matrix(shape, signers, chart.scales, chart.bottom + 34, size)
   return { body: [...chart.body, ...below.body], width: Math.max(chart.width, below.width), bottom: below.bottom }
