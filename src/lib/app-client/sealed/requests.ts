@@ -32,6 +32,8 @@ export const SIGNATURE_HEADER = 'musig-sealed'
 const FRAME_BYTES = 8
 /** A page with many files would otherwise exceed the server's limit on its open requests. */
 const MAX_OPEN_REQUESTS = 6
+/** The codes with which Node's `fetch` reports that the other side has closed the connection. */
+const CLOSED_CONNECTION = ['ECONNRESET', 'EPIPE', 'UND_ERR_SOCKET']
 
 export function statementOf({ clusterId, issuer }: Addressee, method: string, claims: string): Uint8Array {
   return utf8(`musig/v1/sealed-request\0${clusterId} ${issuer} ${method} ${claims}`)
@@ -79,7 +81,7 @@ export class HttpTransport implements SealedTransport {
       () => timeout.abort(new Error('it does not respond')),
       patience.waitMs + body.length / patience.bytesPerMs,
     )
-    const response = await fetch(`${url}/sealed`, {
+    const response = await fetchWithRetry(`${url}/sealed`, {
       method,
       headers: { [SIGNATURE_HEADER]: `${claims} ${signature}`, 'content-type': 'application/octet-stream' },
       body: body as Uint8Array<ArrayBuffer>,
@@ -108,6 +110,17 @@ export class HttpTransport implements SealedTransport {
     if (next) next()
     else this.#free++
   }
+}
+
+/**
+ * Sends a request once more if its connection was closed before the response. A server closes idle
+ * connections, and those of refused uploads, which a busy caller would otherwise take for an outage.
+ */
+function fetchWithRetry(url: string, request: RequestInit): Promise<Response> {
+  return fetch(url, request).catch((error: { cause?: { code?: string } }) => {
+    if (!CLOSED_CONNECTION.includes(error.cause?.code ?? '')) throw error
+    return fetch(url, request)
+  })
 }
 
 async function* deliveriesIn(reader: BodyReader, expected: Map<number, Sealed>): AsyncIterable<Delivery> {
