@@ -283,6 +283,18 @@ function timeHistoryOf(run: Run): TimeHistory | undefined {
   return boundMs === 0 ? undefined : { boundMs, startMs: 1000 * START_UNIX_SECONDS, firstArrivals, isBoundRequired }
 }
 
+/**
+ * Returns how many recoveries of one batch the run's duration explains. Fair order starts ballots
+ * after a hop timeout (REPORT-26). They count only at that rate, so that a storm of ballots does
+ * not raise its own limit.
+ */
+function countRecoveries({ world: { recorder, timeline }, manifest: { order, timing } }: Run): number {
+  const timeouts = timeline.now / timing.recoveryTimeoutMs
+  if (order !== 'fair') return timeouts
+  const highestBallot = recorder.orders.reduce((highest, { ballot }) => Math.max(highest, ballot), 0)
+  return Math.max(timeouts, Math.min(highestBallot, timeline.now / timing.hopTimeoutMs))
+}
+
 /** Returns the run's history so far. The accusations are left empty. */
 export function historyOf(run: Run): History {
   const { world, manifest, byzantineSigners, scenario } = run
@@ -326,7 +338,7 @@ export function historyOf(run: Run): History {
     // and on one link after a cut.
     attempts:
       1 +
-      world.timeline.now / manifest.timing.recoveryTimeoutMs +
+      countRecoveries(run) +
       scenario.restarts +
       scenario.partitions +
       scenario.cuts / scenario.n +
