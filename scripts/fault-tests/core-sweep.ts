@@ -16,6 +16,8 @@ interface PlannedRun {
 export interface SweepPlan extends Omit<Sweep, 'run'> {
   /** `size` replaces the number of signers of a run with the tolerance 1/3. */
   runOf(seed: number, isOneThird?: boolean, size?: number): PlannedRun
+  /** Whether a run checks a promise about small clusters, which the rules of large ones need not keep. */
+  needsSmallClusterRules?(seed: number): boolean
   /** Replaces the simulator's `simulate`. */
   simulate?(scenario: Scenario, options: RunOptions): SweptRun
   evaluate(run: PlannedRun, history: History): Pick<Outcome, 'count' | 'traits'>
@@ -42,7 +44,7 @@ export function sweepOfSizes(sizes: readonly number[], plans: readonly SweepPlan
 function runSeed(plan: SweepPlan, seed: number, options: SweepOptions, size?: number): Outcome {
   const { priority, without, trace, isOneThird } = options
   const planned = plan.runOf(seed, isOneThird, size)
-  const trees = treeVariationOf(seed)
+  const trees = { ...treeVariationOf(seed), ...(plan.needsSmallClusterRules?.(seed) && { thresholds: {} }) }
   const histories: History[] = []
   const { verdict, violations, unknown, command, faults } = withTreeThresholds(trees, () =>
     (plan.simulate ?? simulate)(

@@ -118,6 +118,7 @@ const general: SweepPlan = {
 const staying: SweepPlan = {
   description: 'Attackers that stay, with a deadline for a write and for their replacement',
   runOf: (seed) => ({ scenario: stayingVariationOf(seed).scenario, rules: {} }),
+  needsSmallClusterRules: (seed) => stayingPlanOf(seed).isMeasured,
   simulate: simulateStaying,
   goal: 'executed batches',
   evaluate({ scenario }, history) {
