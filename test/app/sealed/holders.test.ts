@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert'
 import type { Account, Reader, Sealed } from '../../../src/app.js'
 import { folderStore, ignoreUnusable } from '../../../src/app-login.js'
 import { publicKeyOf } from '../../../src/app-testing.js'
+import { sealerOf } from '../../../src/lib/app-client/sealed/sealer.js'
 import { inChunks } from '../../../src/lib/base/collections.js'
 import { sha256Id } from '../../../src/lib/base/hash.js'
 import { bundleOf, codeOf, failureOf } from '../notes-kit.js'
@@ -372,6 +373,23 @@ test('simultaneous uploads and a partner’s copies stay within their quotas, an
   ann.submit('remove', { id: 'a' })
   await north.sealed.sync()
   assert.is(await failureOf(() => ann.seal(5)), 'no error')
+})
+
+test('a repeated upload succeeds although it has filled the quota, unless it or the stored copy is damaged', async () => {
+  const { north } = await Companies.open()
+  north.restart({ accountBytes: 2 * 4096 })
+  const uploads = new Map<Sealed, Uint8Array>()
+  const upload = (sealed: Sealed, envelope = uploads.get(sealed) ?? new Uint8Array()) => {
+    uploads.set(sealed, uploads.get(sealed) ?? envelope)
+    return north.holder.put(sealed, { bytes: envelope.length, chunks: [envelope] })
+  }
+  const ann = sealerOf('ann@north', { put: upload, async *get() {} })
+  const [first, second] = [await ann.seal(1), await ann.seal(2)]
+  await Promise.all([upload(first), upload(second)])
+  assert.match(await failureOf(() => ann.seal(3)), 'quota')
+  assert.match(await failureOf(() => upload(first, uploads.get(second))), 'does not match')
+  await folderStore(north.folder).put(first, [uploads.get(second) ?? new Uint8Array()])
+  assert.match(await failureOf(() => upload(first)), 'quota')
 })
 
 test('a person keeps an existing account, and is someone new after its erasure', async () => {

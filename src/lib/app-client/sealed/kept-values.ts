@@ -23,13 +23,14 @@ export class KeptValues {
 
   constructor(readonly store: SealedStore) {}
 
-  /** Throws a `Refusal` for a false envelope, or for a full quota before it reads anything. */
+  /** Throws a `Refusal` for a false envelope, or for a full quota before it reads a new value. */
   async put(sealed: Sealed, { bytes, chunks }: Envelope, quota?: Quota): Promise<void> {
     const charge = Math.max(bytes, MIN_CHARGED_BYTES)
     const reserved = quota ? this.#reserve(quota.name, charge) : 0
     try {
-      if (quota && reserved + (await this.store.usage(quota.name)) > quota.bytes) throw new Refusal('full')
-      await this.store.put(sealed, verifying(sealed, chunks))
+      const fits = !quota || reserved + (await this.store.usage(quota.name)) <= quota.bytes
+      if (fits) await this.store.put(sealed, verifying(sealed, chunks))
+      else if (!(await this.#isRepeated(sealed, chunks))) throw new Refusal('full')
       this.unchecked.add(sealed)
     } finally {
       if (quota) this.#reserve(quota.name, -charge)
@@ -60,6 +61,15 @@ export class KeptValues {
       const head = heads.get(sealed)
       return !head || (head.bytes === head.start.length && !isEnvelopeOf(sealed, head.start, sha256Id(head.start)))
     })
+  }
+
+  /** Whether the value is stored already. An upload whose response was lost must not be charged twice. */
+  async #isRepeated(sealed: Sealed, chunks: Envelope['chunks']): Promise<boolean> {
+    if (!(await this.store.heads([sealed])).has(sealed)) return false
+    // The upload is read first, or a request without a body could make the server hash a large value.
+    for await (const _ of verifying(sealed, chunks));
+    for await (const _ of this.intact([sealed])) return true
+    return false
   }
 
   async #digestOf(sealed: Sealed, head: Head): Promise<string> {
