@@ -15,6 +15,7 @@ import { SubmissionError } from '../../src/lib/client/submitting/submit-new.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { checkMachineFile } from '../../src/lib/execution/state-machine-loader.js'
 import { asError, type Lies, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
+import { waitAtNode } from '../wait-at-node.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
 /** A registry in which the key of a new invoice follows from a stored number. */
@@ -154,7 +155,7 @@ test('each lie costs only time, and a sequence number stays valid', async () => 
     const { client, culprits } = cluster.connect()
     const { receipt, attempts, txId } = await client.submitJson({ op: 'add', book: 'alone', sequence }, auto)
     // A signer that lags would cost the next client another attempt.
-    for (const from of cluster.proxies.keys()) await cluster.writer.wait(txId, { from, timeoutMs })
+    for (const from of cluster.proxies.keys()) await waitAtNode(cluster.writer, txId, from)
     assert.equal(receipt, { ok: true, result: { number: sequence + 1 } }, name)
     assert.is(attempts, name === 'none' || name === 'few' ? 2 : 1, name)
     assert.is(culprits.length, ['tooMany', 'reserved', 'fence', 'long', 'malformed'].includes(name) ? 1 : 0, name)

@@ -23,6 +23,7 @@ import { resultsDigest } from '../../src/lib/protocols/results/proof.js'
 import { putDocument } from '../node/cluster-fixture.js'
 import { type Lies, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
 import { until } from '../until.js'
+import { waitAtNode } from '../wait-at-node.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 
 type Part = StreamedResults & Partial<ReceiptProofFields>
@@ -130,7 +131,7 @@ function linkForgery(txId: string, manifest: Manifest, signed: number[], claimed
 }
 
 export async function assertTrue(result: ClientResult, transaction: Transaction, what = ''): Promise<void> {
-  assert.is(covered(result), covered(await cluster.writer.wait(idOf(transaction), { from: 1 })), what)
+  assert.is(covered(result), covered(await waitAtNode(cluster.writer, idOf(transaction), 1)), what)
   assert.ok(result.verified, what)
 }
 
@@ -353,6 +354,7 @@ export function testStallsAndFallbacks(): void {
   test('wait and show return the true result, whatever the first signer says', async () => {
     const transaction = put()
     const { txId } = await cluster.writer.submit(transaction)
+    await waitAtNode(cluster.writer, txId, 0)
     const other = (await cluster.put('other', {})).txId
     const change =
       (fields: object): Respond =>

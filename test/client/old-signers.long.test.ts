@@ -12,6 +12,7 @@ import { documentKey, putPayload } from '../../src/lib/machines/json-document-st
 import { bench, cluster } from '../cluster/reconfiguration-fixture.js'
 import { hasRelease, startOldCluster } from '../old-release.js'
 import { until } from '../until.js'
+import { waitAtNode } from '../wait-at-node.js'
 
 const SIGNERS = [0, 1, 2, 3, 4]
 const timeoutMs = 60_000
@@ -47,7 +48,7 @@ async function useEverySigner(clusterFile: string, id: string): Promise<void> {
         assert.equal([value, verified], [{ id, version: to + 1, document: to }, true])
       }
       for (const from of SIGNERS)
-        assert.equal(verifiedPartOf(await client.wait(result.txId, { from, timeoutMs })), verifiedPartOf(result))
+        assert.equal(verifiedPartOf(await waitAtNode(client, result.txId, from)), verifiedPartOf(result))
 
       const queued = await client.submit(put(`${id}-queued`, to), { to, timeoutMs, wait: 'none' })
       assert.is((await client.wait(queued.txId, { timeoutMs })).verified, true)

@@ -6,6 +6,7 @@ import type { Json } from '../../src/lib/machines/deterministic-json.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../node/cluster-fixture.js'
 import { LyingProxy } from '../node/lying-proxy.js'
 import { startSigner } from '../node/signers-fixture.js'
+import { waitAtNode } from '../wait-at-node.js'
 import { webSocketFor } from './transport.js'
 
 export type ProxiedCluster = Awaited<ReturnType<typeof startProxiedCluster>>
@@ -53,7 +54,7 @@ export async function startProxiedCluster(
     /** Writes a document behind the proxies, and waits until all signers have executed that. */
     async put(id: string, content: Json) {
       const result = await writer.submit(putDocument(manifest, id, content), { to: 1, timeoutMs: 60_000 })
-      await Promise.all(addresses.map((_, from) => writer.wait(result.txId, { from })))
+      await Promise.all(addresses.map((_, from) => waitAtNode(writer, result.txId, from)))
       return result
     },
     async stop() {

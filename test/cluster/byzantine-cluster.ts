@@ -21,6 +21,7 @@ import { judgeEvidence } from '../../src/lib/inspect/verification/verify-evidenc
 import { LiveCluster } from '../commands/live-cluster.js'
 import { freePorts } from '../free-ports.js'
 import { until } from '../until.js'
+import { waitAtNode } from '../wait-at-node.js'
 
 /** Timeout for executing a transaction on a busy machine when every batch needs a recovery. */
 const PATIENCE_MS = 60_000
@@ -202,9 +203,8 @@ export class LyingCluster extends LiveCluster {
   /** Waits until every required transaction is executed. */
   async settle(): Promise<void> {
     const client = this.#mustRun()
-    const [from] = this.honest
-    for (const txId of this.#owed)
-      assert.is((await client.wait(txId, { from, timeoutMs: PATIENCE_MS })).status, 'executed')
+    const [from = 0] = this.honest
+    for (const txId of this.#owed) assert.is((await waitAtNode(client, txId, from, PATIENCE_MS)).status, 'executed')
   }
 
   /**

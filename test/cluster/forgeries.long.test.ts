@@ -19,6 +19,7 @@ import { FORGED_RECEIPT } from '../../src/lib/node/signer/forgery/forgeries.js'
 import { jsonOf } from '../commands/musig.js'
 import { putDocument } from '../node/cluster-fixture.js'
 import { until } from '../until.js'
+import { waitAtNode } from '../wait-at-node.js'
 import { LyingCluster } from './byzantine-cluster.js'
 
 /** A new client reads from signer 0 first. */
@@ -83,7 +84,7 @@ const essence = ({ txId, status, batchId, position, receipt }: TransactionResult
   JSON.parse(JSON.stringify({ txId, status, batchId, position, receipt }))
 
 async function assertTrueResult(result: object, txId = (result as TransactionResult).txId): Promise<void> {
-  const truth = await open(false).wait(txId, { from: HONEST, timeoutMs })
+  const truth = await waitAtNode(open(false), txId, HONEST, timeoutMs)
   assert.equal(essence(result as TransactionResult), essence(truth))
   assert.is((result as { verified?: boolean }).verified, true)
 }
@@ -147,7 +148,7 @@ forgery('false-rejection', async () => {
     .submit(transaction, { to: LIAR, timeoutMs })
     .catch((error: unknown) => error)
   assert.ok(error instanceof MusigError && error.code === 'REJECTED' && error.definite, String(error))
-  assert.is((await open().wait(txId, { from: HONEST, timeoutMs })).status, 'executed')
+  assert.is((await waitAtNode(open(), txId, HONEST, timeoutMs)).status, 'executed')
   await assertTrueResults()
 })
 

@@ -12,6 +12,7 @@ import * as assert from 'uvu/assert'
 import TxSubmit from '../../src/commands/tx/submit.js'
 import { findId } from '../../src/lib/node/api/reads/response-builders.js'
 import { longTest } from '../long-run.js'
+import { waitAtNode } from '../wait-at-node.js'
 import { LiveCluster, type TxDocument } from './live-cluster.js'
 import { behindLosers } from './lossy-proxy.js'
 import { jsonOf } from './musig.js'
@@ -330,7 +331,9 @@ test('conflicting transactions through all signers at once get one order at ever
   }
   const client = cluster.client()
   const places = await Promise.all(
-    [0, 1, 2, 3].map((from) => Promise.all(all.map(async ({ txId }) => (await client.wait(txId, { from })).position))),
+    [0, 1, 2, 3].map((from) =>
+      Promise.all(all.map(async ({ txId }) => (await waitAtNode(client, txId, from)).position)),
+    ),
   )
   client.close()
   for (const seen of places) assert.equal(seen, places[0])

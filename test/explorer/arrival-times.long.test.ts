@@ -8,6 +8,7 @@ import { chromiumPath } from '../library/chromium.js'
 import { complaints } from '../library/complaints.js'
 import { crowding } from '../library/crowding.js'
 import { skipped } from '../skip.js'
+import { waitAtNode } from '../wait-at-node.js'
 import { OpenedExplorer } from './opened.js'
 
 const explorer = new OpenedExplorer()
@@ -35,7 +36,7 @@ test('tx why and inspect order give the same arrival times, and a batch id still
   const [, txId = '', next = ''] = txIds
   // Wait until the queried signer has the next transaction too.
   const client = cluster.client()
-  await client.wait(next, { from: 0 }).finally(() => client.close())
+  await waitAtNode(client, next, 0).finally(() => client.close())
   const why = await cluster.document(['tx', 'why', txId, '--from', '0'])
   const times = why['arrivalTimes'] as ArrivalTimes
   assert.equal([times.transaction.txId, times.after?.txId], [txId, next])

@@ -58,6 +58,9 @@ test('peers answer every read over HTTP across two epochs, and never with an old
   }
 
   try {
+    // A signer whose links opened after the short retention period would need a snapshot.
+    for (const from of signers.keys())
+      await until('all are connected', async () => (await client.status({ from })).connected.length === 4)
     await write()
     await Promise.all([keepWriting(), ...peers.flatMap((peer) => [keepReading(peer, false), keepReading(peer, true)])])
     console.log(`${reads} reads and ${written} writes up to epoch ${epoch()}`)

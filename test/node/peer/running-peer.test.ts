@@ -78,6 +78,7 @@ test('a peer syncs from an empty store, follows new batches, and resumes where i
   await level(first)
   await put('d0', 7)
   await level(first)
+  await until('the peer is connected to all', async () => (await peerStatus(first)).connected.length === N)
   const status = await peerStatus(first)
   assert.equal([status.role, status.health, status.behind, status.behindMs], ['peer', 'level', 0, 0])
   assert.equal(status.connected, [0, 1, 2, 3, 4])
