@@ -10,6 +10,9 @@ import type { GuardParts } from './guard-parts.js'
 import { inquireAboutCommitted } from './inquiries.js'
 import { countValidBatches } from './rollback-point.js'
 
+/** For how many recovery timeouts a rollback waits for slow signers that could prevent it. */
+const SLOW_SIGNER_TIMEOUTS = 4
+
 /** What the comparisons have shown so far. */
 export interface Findings {
   /** For each signer that agrees with the local log, the local batches that it lacks. */
@@ -91,7 +94,12 @@ export class LogVerdict {
     const { now, manifest } = this.ctx
     this.#doubtedAt ??= now
     if (this.parts.notices.awaitsAnyBatch && now < this.#doubtedAt + manifest.timing.recoveryTimeoutMs) return true
-    return !findings.isOverdue && unconfirmed.some((batchId) => this.#mayBeDeniedFalsely(batchId, findings))
+    if (!unconfirmed.some((batchId) => this.#mayBeDeniedFalsely(batchId, findings))) return false
+    // Until the rest of a quorum has responded, slow signers may still confirm the batch. That wait
+    // is limited too, because they may be dead, or unable to respond before this signer helps them.
+    const mayHearMore = findings.missingBySigner.length + findings.contradicting < manifest.quorum - 1
+    const patienceMs = SLOW_SIGNER_TIMEOUTS * manifest.timing.recoveryTimeoutMs
+    return !findings.isOverdue || (mayHearMore && now < this.#doubtedAt + patienceMs)
   }
 
   /**

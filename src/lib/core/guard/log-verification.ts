@@ -40,6 +40,8 @@ import { ComputationQueue } from './time-sliced-task-queue.js'
 const DIGEST_MS_PER_KEY = 0.2
 /** The digest of this many keys needs no more time than any other response. */
 const KEYS_WITHOUT_EXTRA_TIME = 10_000
+/** An unanswered latency probe is repeated at doubling intervals, so an earlier run leaves only a few. */
+const MAX_LATE_PROBES = 8
 
 /** The progress of the log comparison with one other signer. */
 interface ComparisonState {
@@ -50,6 +52,8 @@ interface ComparisonState {
    */
   keys?: PagedHeights
   next: number
+  /** The number of empty HEADS messages that were taken for answers to latency probes. */
+  ignoredResponses: number
   /** The batches that this signer has executed and the other signer has not. */
   missing: Set<Id>
   /** Present once the other signer has reported its log hashes for all requested keys. */
@@ -222,7 +226,7 @@ export class LogVerification {
   }
 
   #compareKeys(signer: number, keys: PagedHeights): void {
-    const comparison: ComparisonState = { keys, next: 0, missing: new Set() }
+    const comparison: ComparisonState = { keys, next: 0, ignoredResponses: 0, missing: new Set() }
     this.#comparisons.set(signer, comparison)
     this.#continueComparison(signer, comparison)
   }
@@ -249,6 +253,10 @@ export class LogVerification {
     const comparison = this.#comparisonWith(from)
     // Before any keys are requested, this answers a latency probe of an earlier run (LINK-15).
     if (!comparison.keys || comparison.certificates) return
+    // After the fallback to keys, such an answer would seem to deny every batch. It always precedes
+    // LOGS. But LOGS may never come, so only the first few empty responses are ignored.
+    const mayAnswerProbe = heads.size === 0 && this.#pendingDigestRequests.has(from)
+    if (mayAnswerProbe && comparison.ignoredResponses++ < MAX_LATE_PROBES) return
     const page = this.#page(comparison)
     // A response with keys outside the current page is a duplicate response to an earlier request.
     const requestedKeys = new Set(page.map(([key]) => key))
@@ -336,7 +344,7 @@ export class LogVerification {
   }
 
   #comparisonWith(signer: number): ComparisonState {
-    return getOrAdd(this.#comparisons, signer, () => ({ next: 0, missing: new Set() }))
+    return getOrAdd(this.#comparisons, signer, () => ({ next: 0, ignoredResponses: 0, missing: new Set() }))
   }
 
   #page({ keys, next }: ComparisonState): [key: string, height: number][] {
