@@ -47,7 +47,6 @@ class CoreCluster implements Cluster {
   readonly observers = new Set<Observer>()
   readonly absent = new Set<number>()
   readonly lostStores = new Set<number>()
-  readonly rolledBack = new Set<number>()
   readonly violations: Violation[] = []
   readonly byzantine: ReadonlySet<number>
   readonly timeline: Timeline
@@ -117,7 +116,6 @@ class CoreCluster implements Cluster {
 
   /** A rollback erases a fork from the history, so a signer that was never faulty must not need one. */
   #checkRollback(host: number): void {
-    this.rolledBack.add(host)
     const wasCorrect = !this.byzantine.has(host) && !this.#disturbed.has(host)
     if (this.variation.isSynchronous && this.manifest.epoch === 0 && host < this.variation.scenario.n && wasCorrect)
       this.report({ id: 'A1', text: `signer ${host} rolls back although it was never faulty` })
@@ -309,23 +307,6 @@ function reasonToWait(cluster: CoreCluster): string | undefined {
   return intact.length < quorum ? 'the quorum needs a signer that has lost its records' : undefined
 }
 
-/**
- * Whether the quorum needs a signer that has rolled back a batch which too few others still hold to
- * report it as final (protocol/waiting.md).
- */
-function needsPrunedBatch(cluster: CoreCluster): boolean {
-  const { quorum, syncByzantineBound } = cluster.manifest
-  const running = honestHosts(cluster).flatMap((host) => (cluster.world.hosts[host]?.isUp ? host : []))
-  const isPrunedTooWidely = (batchId: Id): boolean => {
-    const pruning = running.filter((host) => cluster.journalOf(host)?.prunedBatchOf(batchId)).length
-    return pruning > 0 && running.length - 1 - pruning <= syncByzantineBound
-  }
-  const stranded = running.filter(
-    (host) => cluster.rolledBack.has(host) && [...(cluster.journalOf(host)?.undecided ?? [])].some(isPrunedTooWidely),
-  )
-  return stranded.length > 0 && running.length - stranded.length < quorum
-}
-
 export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?: Moves): SweptRun {
   const isOneThird = scenario.tolerance === '1/3'
   const size = isOneThird && !ONE_THIRD_SIZES.includes(scenario.n) ? scenario.n : undefined
@@ -362,12 +343,8 @@ function simulateCourse(sweep: string, play: typeof course, variation: Variation
     const history = cluster.history()
     options.history?.(history)
     const found = [...cluster.violations, ...findViolations(history)]
-    let violations = found.filter((violation) => !cluster.isAboutValueAtPeer(violation, history))
+    const violations = found.filter((violation) => !cluster.isAboutValueAtPeer(violation, history))
     const unknown = violations.length < found.length ? ['a peer kept a replaced value'] : []
-    if (violations.some(({ id }) => id === 'L1') && needsPrunedBatch(cluster)) {
-      violations = violations.filter(({ id }) => id !== 'L1')
-      unknown.push('the quorum needs a signer that has rolled back a pruned batch')
-    }
     if (found.length === 0 && history.signers.every(({ executed }) => executed.length === 0)) {
       const reason = reasonToWait(cluster)
       if (reason) unknown.push(reason)
