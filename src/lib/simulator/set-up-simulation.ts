@@ -285,14 +285,14 @@ function timeHistoryOf(run: Run): TimeHistory | undefined {
 
 /**
  * Returns how many recoveries of one batch the run's duration explains. Fair order starts ballots
- * after a hop timeout (REPORT-26). They count only at that rate, so that a storm of ballots does
- * not raise its own limit.
+ * after a hop timeout, but only once for each signer (REPORT-26). They count only at that rate and
+ * up to that number, so that a storm of ballots does not raise its own limit.
  */
-function countRecoveries({ world: { recorder, timeline }, manifest: { order, timing } }: Run): number {
+function countRecoveries({ world: { recorder, timeline }, manifest: { n, order, timing } }: Run): number {
   const timeouts = timeline.now / timing.recoveryTimeoutMs
   if (order !== 'fair') return timeouts
   const highestBallot = recorder.orders.reduce((highest, { ballot }) => Math.max(highest, ballot), 0)
-  return Math.max(timeouts, Math.min(highestBallot, timeline.now / timing.hopTimeoutMs))
+  return Math.max(timeouts, Math.min(highestBallot, n, timeline.now / timing.hopTimeoutMs))
 }
 
 /** Returns the run's history so far. The accusations are left empty. */
