@@ -7,6 +7,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../../src/lib/cluster/status/collect-status.js'
+import { until } from '../../until.js'
 import { NetworkBench } from '../network-fixture.js'
 
 const bench = new NetworkBench(5)
@@ -33,7 +34,7 @@ test('two halves: nothing commits, also after a restart; once healed everything 
   await bench.cluster('heal')
   for (const txId of waiting) await bench.executed(txId)
   await bench.agreed()
-  assert.equal(await bench.states(), Array(5).fill('ready'))
+  await until('all are ready', async () => (await bench.states()).join() === Array(5).fill('ready').join())
 })
 
 test('bad input gives a one-line error and changes nothing', async () => {
