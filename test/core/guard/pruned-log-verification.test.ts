@@ -38,7 +38,8 @@ test('RESTART-10: one signer’s NOTICE does not stop a signer that restarted wi
   const order = signOrder(FAKE, manifest, link, { batchId: id, ballot: 0, value, proof })
   const round = { type: 'order', ...digestsOf(manifest, order) } as const
   cluster.inject(LIAR, RESTARTED, { type: 'notice', batchId: id, ballot: 0, heights: new Map(), round })
-  cluster.run(manifest.timing.recoveryTimeoutMs + 20 * DELTA_MS)
+  // It first waits for the two signers that are down (RESTART-9).
+  cluster.run(5 * manifest.timing.recoveryTimeoutMs)
   assert.is(cluster.recordsOf(RESTARTED, 'forget')[0]?.stands, 1)
 
   for (const signer of DOWN) cluster.restart(signer)
