@@ -134,6 +134,7 @@ export type {
 export { accountKey, Ledger, openPayload, transferPayload } from './lib/machines/ledger.js'
 export type { Draft } from './lib/machines/parse-operation-payloads.js'
 export type { Position, Receipt, StateMachine } from './lib/machines/state-machine.js'
+export type { Disclosure, ProvedSealedValue } from './lib/protocols/results/disclosed-values.js'
 export type { PrunedTree } from './lib/protocols/results/fact-tree.js'
 export type { Proof } from './lib/protocols/results/proof.js'
 export type { ProofFile, ProvedValue, ReceiptClaim, ValuesClaim } from './lib/protocols/results/proof-file.js'

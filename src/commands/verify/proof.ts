@@ -1,13 +1,16 @@
 /** `musig verify proof`: verifies a proof file offline, using only the genesis manifest. */
 
 import { Flags } from '@oclif/core'
+import { sha256Id } from '../../lib/base/hash.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
+import { fileArg, fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { verifiedManifest } from '../../lib/cluster/load-and-verify-manifests.js'
+import { saveDisclosedFile } from '../../lib/cluster/save-disclosed-files.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { numbersAfter } from '../../lib/inspect/drawing/signer-numbers.js'
 import { proofVerdictText } from '../../lib/inspect/verification/format-proof-verdict.js'
+import type { ProvedSealedValue } from '../../lib/protocols/results/disclosed-values.js'
 import { readProofFile } from '../../lib/protocols/results/proof-file.js'
 import { verifyProofFile } from '../../lib/protocols/results/verify-proof-file.js'
 
@@ -15,7 +18,7 @@ export default class VerifyProof extends MusigCommand {
   static override summary =
     'Verify a proof file offline, using only the genesis manifest. It proves a receipt, or the value of a key.'
   static override description =
-    'Takes a file from tx show --proof or query --proof. Verifies the manifest’s proofs of possession, the reconfigurations in the file, and that more signers than may be Byzantine have signed the result. The proof of a transaction shows its position in the order and its receipt, which may say that it failed. For an operation of musig-paxos/app that was submitted with an id, it also shows the time that the application has recorded. The proof of a key shows its value at a height, and not that this value is still the latest. Without --manifest, the genesis manifest is read from the cluster’s folder; no signer is contacted. Exit code 1: the proof is invalid. Exit code 2: it is malformed.'
+    'Takes a file from tx show --proof or query --proof. Verifies the manifest’s proofs of possession, the reconfigurations in the file, and that more signers than may be Byzantine have signed the result. The proof of a transaction shows its position in the order and its receipt, which may say that it failed. For an operation of musig-paxos/app that was submitted with an id, it also shows the time that the application has recorded. The proof of a key shows its value at a height, and not that this value is still the latest. Sealed values that the proof discloses are checked against their references in the row, and shown. Without --manifest, the genesis manifest is read from the cluster’s folder; no signer is contacted. Exit code 1: the proof is invalid. Exit code 2: it is malformed.'
   static override examples = [
     '<%= config.bin %> tx show 3f2a91 --proof proof.json && <%= config.bin %> verify proof proof.json',
     '<%= config.bin %> verify proof proof.json --manifest manifest.json --json',
@@ -24,6 +27,7 @@ export default class VerifyProof extends MusigCommand {
   static override args = { file: fileArg({ description: 'The proof file, - for stdin.', required: true }) }
   static override flags = {
     manifest: fileFlag({ description: 'The cluster’s genesis manifest (epoch 0).' }),
+    save: folderFlag({ description: 'Save the sealed files that a valid proof discloses in this folder.' }),
     bls: Flags.option({ description: 'The BLS implementation to verify with.', options: ['blst', 'noble'] as const })(),
     ...clusterFlag,
   }
@@ -38,6 +42,23 @@ export default class VerifyProof extends MusigCommand {
     if (!verdict.valid) this.markCheckFailed()
     const numbers = verdict.valid ? numbersAfter(genesis, file.reconfigurations) : undefined
     this.draw((options) => proofVerdictText(verdict, options, numbers))
-    return verdict
+    if (!verdict.valid) return verdict
+    const disclosed = verdict.type === 'values' ? verdict.sealed : undefined
+    const hasFiles = disclosed?.some(({ file }) => file) ?? false
+    if (hasFiles && flags.save === undefined) this.log('To save the sealed files, add --save DIR.')
+    if (!hasFiles && flags.save !== undefined) this.warn('the proof discloses no file, so nothing is saved')
+    if (!disclosed) return verdict
+    const sealed = []
+    for (const one of disclosed) sealed.push(await this.#saveAndDescribe(one, flags.save))
+    return { ...verdict, sealed }
+  }
+
+  /** The JSON has a file's size and digest in the place of its content. */
+  async #saveAndDescribe({ file, ...rest }: ProvedSealedValue, folder: string | undefined): Promise<object> {
+    if (!file) return rest
+    const path = folder === undefined ? null : await saveDisclosedFile(folder, rest.reference, file)
+    if (path !== null) this.log(`Saved ${path}`)
+    const { name, type, content } = file
+    return { ...rest, file: { name, type, bytes: content.length, sha256: sha256Id(content), path } }
   }
 }

@@ -2,8 +2,9 @@
 import { createHash } from 'node:crypto'
 import type { Sealed } from '../../app/sealed/references.js'
 import { sha256Id } from '../../base/hash.js'
+import { isEnvelopeOf } from '../../base/sealed-envelope.js'
 import { Refusal } from './refusals.js'
-import { type Envelope, isEnvelopeOf } from './sealer.js'
+import type { Envelope } from './sealer.js'
 import { type Head, MIN_CHARGED_BYTES, type SealedStore } from './store.js'
 
 /** `name` is an owner or an issuer. */

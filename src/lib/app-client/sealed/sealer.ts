@@ -1,12 +1,21 @@
-/**
- * Seals and opens values, in a page, a server or a test. A reference has the digest of the value's
- * *envelope*: the line `musig-sealed-1 OWNER SALT FILE`, and the content. `FILE` is `null` for JSON.
- */
+/** Seals, opens and discloses values, in a page, a server or a test. */
 import { isSealed, type Owner, ownerOf, type Sealed, type SealedFile } from '../../app/sealed/references.js'
-import { concat, concatAll, equalBytes, fromUtf8, toHex, utf8 } from '../../base/bytes.js'
+import { concat, concatAll, toHex, utf8 } from '../../base/bytes.js'
 import { getOrAdd, inChunks } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { randomBytes } from '../../base/random-bytes.js'
+import {
+  DISCLOSURE_LIMITS,
+  envelopeStart,
+  harmlessLabel,
+  isEnvelopeOf,
+  jsonIn,
+  MAX_NAME_LENGTH,
+  SALT_BYTES,
+  splitEnvelope,
+} from '../../base/sealed-envelope.js'
+import { type Disclosure, placeOf } from '../../protocols/results/disclosed-values.js'
+import type { ProofFile } from '../../protocols/results/proof-file.js'
 import { Refusal, WrongForm } from './refusals.js'
 
 /**
@@ -22,6 +31,18 @@ export interface Sealer {
   open<Value>(sealed: Sealed<Value>, parse: (value: unknown) => Value): Promise<Value>
   /** The file's name is safe in a path. A type that could run scripts becomes `application/octet-stream`. */
   openFile(sealed: SealedFile): Promise<File>
+}
+
+/** Shows sealed values to someone who cannot open them. */
+export interface Discloser {
+  /**
+   * Opens these values, and adds them to the proof of the row that has them. Anyone who gets the result can
+   * read them, and no erasure reaches that copy. Absent fields are skipped. It throws like `open`.
+   *
+   * @example
+   * const proof = await app.disclose(await app.prove('booking', key), [booking.contact])
+   */
+  disclose(proof: ProofFile, values: readonly (Sealed | undefined)[]): Promise<ProofFile>
 }
 
 /** An envelope in transit, of which only a small part need be in memory. */
@@ -42,16 +63,8 @@ export interface SealedTransport {
 const MAX_CONTENT_BYTES = 16 * 2 ** 20
 export const MAX_ENVELOPE_BYTES = MAX_CONTENT_BYTES + 4096
 export const MAX_VALUES_PER_REQUEST = 200
-const MAX_NAME_LENGTH = 255
-const SALT_BYTES = 32
-const NEWLINE = 10
 
-/** An object URL has the page's origin, so HTML or SVG in it could sign with the reader's key. */
-const HARMLESS_TYPE = /^(image\/(png|jpeg|gif|webp|avif)|application\/pdf|text\/plain)$/
-/** A web server or a desktop decides by the name whether to run a file. */
-const HARMLESS_NAME = /\.(png|jpe?g|gif|webp|avif|heic|tiff?|pdf|txt|csv|json|docx|xlsx|pptx|od[tsp]|zip|mp[34]|bin)$/i
-
-export function sealerOf(owner: Owner, transport: SealedTransport): Sealer {
+export function sealerOf(owner: Owner, transport: SealedTransport): Sealer & Discloser {
   const request = groupRequests(transport)
 
   async function put<Value>(file: { name: string; type: string } | null, content: Uint8Array): Promise<Sealed<Value>> {
@@ -63,15 +76,19 @@ export function sealerOf(owner: Owner, transport: SealedTransport): Sealer {
     return sealed
   }
 
-  async function get<Result>(sealed: Sealed, decode: (file: unknown, content: Uint8Array) => Result): Promise<Result> {
+  async function envelopeOf(sealed: Sealed): Promise<Uint8Array> {
     if (!isSealed(sealed)) throw new MusigError('BAD_INPUT', 'only the reference from a sealed field can be opened')
     const envelope = await request(sealed)
     if (!isEnvelopeOf(sealed, envelope, await digestOf(envelope)))
       throw new MusigError('CHECK_FAILED', `the server has sent something other than ${sealed}`)
+    return envelope
+  }
+
+  async function get<Result>(sealed: Sealed, decode: (file: unknown, content: Uint8Array) => Result): Promise<Result> {
+    const envelope = await envelopeOf(sealed)
     try {
-      const fileAt = envelopeStart(ownerOf(sealed)).length + 2 * SALT_BYTES
-      const contentAt = envelope.indexOf(NEWLINE) + 1
-      return await decode(jsonIn(envelope.subarray(fileAt, contentAt)), envelope.subarray(contentAt))
+      const { file, content } = splitEnvelope(sealed, envelope)
+      return await decode(file, content)
     } catch {
       throw new WrongForm(ownerOf(sealed))
     }
@@ -91,13 +108,40 @@ export function sealerOf(owner: Owner, transport: SealedTransport): Sealer {
       return get(sealed, (_file, content) => parse(jsonIn(content)))
     },
     openFile: (sealed) => get(sealed, harmlessFile),
+    disclose: (proof, values) => withDisclosures(proof, values, envelopeOf),
   }
 }
 
-/** The digest covers the owner, so nobody can repeat another's digest and later supply that content. */
-export function isEnvelopeOf(sealed: Sealed, firstBytes: Uint8Array, digest: string): boolean {
-  const start = envelopeStart(ownerOf(sealed))
-  return sealed.endsWith(`#${digest}`) && equalBytes(firstBytes.subarray(0, start.length), start)
+async function withDisclosures(
+  proof: ProofFile,
+  values: readonly (Sealed | undefined)[],
+  envelopeOf: (sealed: Sealed) => Promise<Uint8Array>,
+): Promise<ProofFile> {
+  if (proof.type !== 'values' || !Array.isArray(values))
+    throw new MusigError('BAD_INPUT', 'disclose needs the proof of a row, from prove, and a list of its references')
+  const rows = proof.values.map(({ key, text }) => ({ key, value: JSON.parse(text ?? 'null') }))
+  const earlier = proof.sealed ?? []
+  const isNew = (sealed: Sealed | undefined): sealed is Sealed =>
+    sealed !== undefined && !earlier.some(({ reference }) => reference === sealed)
+  const references = [...new Set(values)].filter(isNew)
+  for (const reference of references)
+    if (!placeOf(reference, rows))
+      throw new MusigError(
+        'BAD_INPUT',
+        `no sealed field of the proved row has ${reference}; prove the row itself and not an index entry, and read it again if it has changed`,
+      )
+  const disclose = async (reference: Sealed): Promise<Disclosure> => ({
+    reference,
+    envelope: toHex(await envelopeOf(reference)),
+  })
+  const sealed = [...earlier, ...(await Promise.all(references.map(disclose)))]
+  const bytes = sealed.reduce((sum, { envelope }) => sum + envelope.length / 2, 0)
+  if (sealed.length > DISCLOSURE_LIMITS.values || bytes > DISCLOSURE_LIMITS.bytes)
+    throw new MusigError(
+      'BAD_INPUT',
+      `these ${sealed.length} values have ${bytes} bytes, but a proof can disclose at most ${DISCLOSURE_LIMITS.values} values with ${DISCLOSURE_LIMITS.bytes / 2 ** 20} MiB; make several proofs`,
+    )
+  return sealed.length === 0 ? proof : { ...proof, sealed }
 }
 
 export async function bytesOf(chunks: Envelope['chunks']): Promise<Uint8Array> {
@@ -143,29 +187,14 @@ function groupRequests(transport: SealedTransport): (sealed: Sealed) => Promise<
     })
 }
 
-function envelopeStart(owner: Owner): Uint8Array {
-  return utf8(`musig-sealed-1 ${owner} `)
-}
-
 function checkSize(bytes: number): void {
   if (bytes > MAX_CONTENT_BYTES)
     throw new MusigError('BAD_INPUT', `the value has ${bytes} bytes, but a sealed one can have at most 16 MiB`)
 }
 
-function jsonIn(bytes: Uint8Array): unknown {
-  return JSON.parse(fromUtf8(bytes) ?? '')
-}
-
 function harmlessFile(file: unknown, content: Uint8Array): File {
-  const { name, type } = file as { name: string; type: string }
-  const plainName = name.slice(-MAX_NAME_LENGTH).replace(/[/\\:<>"|?*\p{Cc}\p{Bidi_Control}]|^[.-]/gu, '_')
-  return new File(
-    [content as Uint8Array<ArrayBuffer>],
-    HARMLESS_NAME.test(plainName) ? plainName : `${plainName}.bin`,
-    {
-      type: HARMLESS_TYPE.test(type) ? type : 'application/octet-stream',
-    },
-  )
+  const { name, type } = harmlessLabel(file)
+  return new File([content as Uint8Array<ArrayBuffer>], name, { type })
 }
 
 /** A `File`, a `Map` or `NaN` would silently be sealed as `{}` or `null`. */

@@ -2,6 +2,7 @@
 import { fromHex, fromUtf8, shorten, utf8Length } from '../../base/bytes.js'
 import { type Painted, plain, type TextOptions } from '../../base/sanitize-output.js'
 import { wrapWhole } from '../../base/terminal-width.js'
+import type { ProvedSealedValue } from '../../protocols/results/disclosed-values.js'
 import type {
   ProofSigners,
   ProofVerdict,
@@ -83,11 +84,12 @@ function limited(text: string, bytes = utf8Length(text)): string {
   return text.length > MAX_CHARACTERS ? `${shorten(text, MAX_CHARACTERS)} (${bytes} bytes; --json prints all)` : text
 }
 
-function valueRows({ values }: ProvedValues): Row[] {
+function valueRows({ values, sealed = [] }: ProvedValues): Row[] {
   return [
     ...values.flatMap(({ key, epoch, height, value }): Row[] => [
       ['key', `${key}, at height ${height} in epoch ${epoch}`],
       ['value', value === null ? 'none' : limited(JSON.stringify(value))],
+      ...sealed.filter((one) => one.key === key).map(sealedRow),
     ]),
     [
       'not proved',
@@ -96,6 +98,13 @@ function valueRows({ values }: ProvedValues): Row[] {
         : 'that the values are still the latest, or held at the same time',
     ],
   ]
+}
+
+function sealedRow({ fields, value, file }: ProvedSealedValue): Row {
+  const content = file
+    ? `the file ${JSON.stringify(file.name)} (${file.type}, ${count(file.content.length, 'byte')})`
+    : limited(JSON.stringify(value))
+  return ['sealed', `${fields.join(' and ')}: ${content}`]
 }
 
 function signerRows({ clusterId, epoch, signers, n, needed, reconfigurations }: ProofSigners): Row[] {

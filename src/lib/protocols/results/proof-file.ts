@@ -1,9 +1,10 @@
 /**
  * Defines the proof file, which proves a receipt or the values of keys to anyone who has the
- * genesis manifest (reference/proof-verifier.md). A signature covers every field.
+ * genesis manifest (reference/proof-verifier.md). A signature covers every field, or its digest.
  */
 import type { Id } from '../../base/bytes.js'
 import {
+  bytes,
   fromJson,
   id,
   list,
@@ -18,9 +19,11 @@ import {
 } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { jsonText } from '../../base/sanitize-output.js'
+import { DISCLOSURE_LIMITS } from '../../base/sealed-envelope.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { epochCodec } from '../../core/model/signed-statement-digests.js'
 import { unsignedTransactionCodec } from '../../core/model/transaction.js'
+import type { Disclosure } from './disclosed-values.js'
 import { type Proof, readProof } from './proof.js'
 
 const SCHEMA = 1
@@ -55,6 +58,8 @@ export interface ReceiptClaim {
 export interface ValuesClaim {
   type: 'values'
   values: ProvedValue[]
+  /** Sealed values of these rows, if `disclose` has added any. */
+  sealed?: Disclosure[]
 }
 
 /** The content of a proof file. Nothing in it can be relied on before `verifyProof` accepts it. */
@@ -68,6 +73,7 @@ export type ProofFile = (ReceiptClaim | ValuesClaim) & {
 
 const keyCodec = text(LIMITS.keyBytes, 1)
 const textCodec = nullable(text(MAX_TEXT_BYTES, 1))
+const disclosureCodec = object({ reference: text(128, 1), envelope: bytes({ max: DISCLOSURE_LIMITS.bytes }) })
 const commonFields = {
   schema: uint(SCHEMA),
   clusterId: id,
@@ -83,10 +89,13 @@ const fileCodec = tagged({
     position: mapOf(keyCodec, uint(), LIMITS.keysPerTransaction),
     receipt: textCodec,
   }),
-  values: object({
-    ...commonFields,
-    values: list(object({ key: keyCodec, epoch: epochCodec, height: uint(), text: textCodec }), MAX_VALUES),
-  }),
+  values: object(
+    {
+      ...commonFields,
+      values: list(object({ key: keyCodec, epoch: epochCodec, height: uint(), text: textCodec }), MAX_VALUES),
+    },
+    { sealed: list(disclosureCodec, DISCLOSURE_LIMITS.values) },
+  ),
 })
 
 /**

@@ -11,6 +11,7 @@ import type { Crypto } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { followChain } from '../../core/model/reconfiguration-chain.js'
 import { transactionId, unsignedTransactionCodec } from '../../core/model/transaction.js'
+import { checkDisclosures, type ProvedSealedValue } from './disclosed-values.js'
 import type { Fact } from './facts.js'
 import { resultThreshold, validateProof } from './proof.js'
 import type { ProofFile, ReceiptClaim, ValuesClaim } from './proof-file.js'
@@ -42,6 +43,8 @@ export interface ProvedValues {
   type: 'values'
   /** `value` is null if the key had no value. */
   values: { key: string; epoch: number; height: number; value: Json }[]
+  /** The sealed values of these rows that the file discloses, if any. */
+  sealed?: ProvedSealedValue[]
 }
 
 /** Who vouches for the content of a valid proof file. */
@@ -134,9 +137,10 @@ function payloadAsJson(hex: string): unknown {
   }
 }
 
-function provedValues({ values }: ValuesClaim): ProvedValues {
+function provedValues({ values, sealed }: ValuesClaim): ProvedValues {
   if (new Set(values.map(({ key }) => key)).size < values.length) fail('the file lists a key twice')
-  return { type: 'values', values: values.map(({ text, ...at }) => ({ ...at, value: parse(text) })) }
+  const rows = values.map(({ text, ...at }) => ({ ...at, value: parse(text) }))
+  return { type: 'values', values: rows, ...(sealed && { sealed: checkDisclosures(rows, sealed) }) }
 }
 
 function parse(text: string | null): Json {
