@@ -8,6 +8,8 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
   const saved = useSealed(app, member.row?.contact, Contact.parse)
   const photo = useSealed(app, member.row?.photo)
   const setContact = useSubmit(app, 'setContact')
+  const removal = useSubmit(app, 'setContact')
+  const { contact: savedContact, photo: savedPhoto } = member.row ?? {}
   const [changes, setChanges] = useState<Partial<Contact>>({})
   const isBusy = setContact.status === 'sending'
   const contact = { name: '', address: '', ...saved.value, ...changes }
@@ -41,6 +43,14 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
         <p className="detail">
           We keep these details. When you book, the lending shop gets them until that booking ends.
         </p>
+        {savedContact && savedPhoto && (
+          <Button
+            disabled={removal.status === 'sending'}
+            onClick={() => removal.submit({ contact: savedContact, photo: null })}
+          >
+            Remove photo
+          </Button>
+        )}
       </div>
       <form
         className="fields"
@@ -66,6 +76,7 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
         {error && `Error: ${error.message}`}
       </p>
       <Feedback of={setContact} success="Your contact is saved." />
+      {!(savedPhoto && removal.outcome?.ok) && <Feedback of={removal} success="Your photo is removed." />}
     </Card>
   )
 }
