@@ -18,8 +18,9 @@ import { main, ready, root } from '../build/ready.mjs'
 const PAGE_TIME_LIMIT_MS = 1_200_000
 
 /**
- * The README runs first, because it installs the package for the other pages. Its commands above
- * this heading run the tests and are skipped.
+ * The README runs first, because it installs the package for the other pages. Above its section on
+ * installing, the first block needs that installation and runs after it. The other blocks there run
+ * the tests, and are skipped.
  */
 const [README, INSTALL_HEADING] = ['README.md', '\n## Install']
 const SKIPPED = [
@@ -55,12 +56,20 @@ function pagesWithCommands() {
  */
 function scriptOf(page) {
   const text = textOf(page)
-  const start = page === README ? text.indexOf(INSTALL_HEADING) : 0
-  return [...text.slice(start).matchAll(/^```(sh|js)\n(.*?)^```$/gms)]
-    .map(([, language, code = '']) =>
-      language === 'sh' ? checkExitCodes(code) : `node --input-type=module <<'PROGRAM'\n${code}PROGRAM\n`,
-    )
-    .join('')
+  if (page !== README) return blocksOf(text).join('')
+  const [opening] = blocksOf(text)
+  const [installation, ...rest] = blocksOf(text.slice(text.indexOf(INSTALL_HEADING)))
+  return [installation, opening, ...rest].join('')
+}
+
+/**
+ * Returns each code block of a text as shell commands.
+ * @param {string} text
+ */
+function blocksOf(text) {
+  return [...text.matchAll(/^```(sh|js)\n(.*?)^```$/gms)].map(([, language, code = '']) =>
+    language === 'sh' ? checkExitCodes(code) : `node --input-type=module <<'PROGRAM'\n${code}PROGRAM\n`,
+  )
 }
 
 /**
