@@ -18,12 +18,14 @@ const orders = table('order', ({ account, number }: Order) => [account, number])
   ({ account, number }) => [[account, MAX_ORDERS - number]],
 )
 
-const orderInput = z.object({
-  article: z.string().regex(/^[a-z0-9-]{1,24}$/),
-  quantity: z.int().min(1).max(100),
-  note: z.string().max(200),
-  takesStock: z.boolean(),
-})
+const orderInput = z.compile(
+  z.object({
+    article: z.string().regex(/^[a-z0-9-]{1,24}$/),
+    quantity: z.int().min(1).max(100),
+    note: z.string().max(200),
+    takesStock: z.boolean(),
+  }),
+)
 
 const order = signedIn(orderInput, ({ account }, { article: id, quantity, note, takesStock }) => {
   const article = articles.get('public', id) ?? fail('NO_ARTICLE', 'there is no such article', 'article')
