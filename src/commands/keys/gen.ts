@@ -10,7 +10,12 @@ import { toHex } from '../../lib/base/bytes.js'
 import { MusigError, shellWord } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { passphraseFlag, regionFlag } from '../../lib/cli/keyring-flag.js'
-import { canPrompt, promptForSecret, readNewPassphrase } from '../../lib/cli/passphrase-prompt.js'
+import {
+  canPrompt,
+  promptForOptionalPassphrase,
+  promptForSecret,
+  readNewPassphrase,
+} from '../../lib/cli/passphrase-prompt.js'
 import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
 import { readTextInput } from '../../lib/cli/read-input.js'
 import { privateFolder } from '../../lib/cli/user-data-folder.js'
@@ -40,7 +45,7 @@ import { readPrivateFile, writePrivateFile } from '../../lib/system/private-file
 export default class KeysGen extends MusigCommand {
   static override summary = 'Generate keys: BLS keys for signers, ed25519 keys for clients.'
   static override description =
-    'A signer’s key is stored as an EIP-2335 keystore, encrypted with a passphrase. Without a terminal or --passphrase-file, the passphrase is a random one, which is stored in the folder “passphrases” under --home, where later commands find it. The key that authenticates the signer’s links is derived from it. NAME.pub.json, in the same folder, holds the public data: the public key, the proof of possession and the signed link key. Secrets are never printed.'
+    'A signer’s key is stored as an EIP-2335 keystore, encrypted with a passphrase. If you press Enter at the prompt, or there is neither a terminal nor --passphrase-file, the passphrase is a random one, which is stored in the folder “passphrases” under --home, where later commands find it. The key that authenticates the signer’s links is derived from it. NAME.pub.json, in the same folder, holds the public data: the public key, the proof of possession and the signed link key. Secrets are never printed.'
   static override examples = [
     '<%= config.bin %> keys gen',
     '<%= config.bin %> keys gen --name alice',
@@ -202,7 +207,7 @@ export default class KeysGen extends MusigCommand {
     const passphraseFile = protection?.generated?.path
     if (passphraseFile !== undefined)
       this.note(
-        `There is no terminal to ask for a passphrase, so a random one encrypts the ${publicFiles.length === 1 ? 'key' : 'keys'}. Commands find it by themselves. Back it up apart from the keys: ${passphraseFile}`,
+        `A random passphrase encrypts the ${publicFiles.length === 1 ? 'key' : 'keys'}. Commands find it by themselves. Back it up apart from the keys: ${passphraseFile}`,
       )
     return {
       keys: publicFiles.map((publicFile) => ({
@@ -221,15 +226,17 @@ interface Protection {
   generated?: { path: string; isNew: boolean }
 }
 
-/** Reads the passphrase from the file or the terminal. Without either, it is a generated one. */
+/** Reads the passphrase from the file or the terminal. If neither gives one, it is a generated one. */
 async function protectionOf(
   ring: Keyring,
   names: readonly string[],
   file: string | undefined,
   home: string,
 ): Promise<Protection> {
-  const prompt = `Passphrase for ${names.length === 1 ? `the new key ${names[0]}` : `all ${names.length} new keys`}`
-  if (file || canPrompt()) return { passphrase: await readNewPassphrase(file, prompt) }
+  const prompt = `Passphrase for ${names.length === 1 ? names[0] : `${names.length} keys`}`
+  if (file) return { passphrase: await readNewPassphrase(file, prompt) }
+  const typed = canPrompt() ? await promptForOptionalPassphrase(prompt) : undefined
+  if (typed !== undefined) return { passphrase: typed }
   // A deployment stores one passphrase, so the keys of a folder share theirs.
   const { keys } = await ring.list()
   const [existing] = keys.flatMap((key) => generatedPassphraseOf(home, key.file) ?? [])
@@ -237,7 +244,7 @@ async function protectionOf(
   if (isInside(path, ring.folder))
     throw new MusigError(
       'BAD_INPUT',
-      `there is no terminal to ask for a passphrase, and a generated one would be stored with the keys, in ${ring.folder}; give --passphrase-file or another --out`,
+      `no passphrase was given, and a generated one would be stored with the keys, in ${ring.folder}; give --passphrase-file or another --out`,
     )
   privateFolder(home)
   const passphrase = existing ? await readNewPassphrase(existing, prompt) : await generatePassphrase(path)

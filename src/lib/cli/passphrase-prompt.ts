@@ -38,9 +38,20 @@ export async function readNewPassphrase(file: string | undefined, prompt: string
   const passphrase = file
     ? passphraseIn(await readSecret(file), file)
     : await promptForPassphrase(`${prompt} (${MIN_PASSPHRASE_CHARACTERS} characters or more)`)
+  return acceptNewPassphrase(passphrase, !file)
+}
+
+/** Like `readNewPassphrase` on a terminal, but returns undefined if the user only presses Enter. */
+export async function promptForOptionalPassphrase(prompt: string): Promise<string | undefined> {
+  const choices = `${MIN_PASSPHRASE_CHARACTERS} characters or more; Enter for a random one`
+  const passphrase = await promptForSecret('passphrase', `${prompt} (${choices})`, 'give --passphrase-file')
+  return passphrase === '' ? undefined : acceptNewPassphrase(passphrase, true)
+}
+
+async function acceptNewPassphrase(passphrase: string, isTyped: boolean): Promise<string> {
   checkNewPassphrase(passphrase)
   if (passphrase !== passphrase.trim()) printWarning('the passphrase begins or ends with a space, which belongs to it')
-  if (!file && (await promptForPassphrase('The same again')) !== passphrase)
+  if (isTyped && (await promptForPassphrase('The same again')) !== passphrase)
     throw new MusigError('BAD_INPUT', 'the two passphrases differ: nothing was written')
   return passphrase
 }
