@@ -288,6 +288,14 @@ test('if the second batch has a fast quorum, the sentence says what the first on
   assert.match(sentence(5, 2), /31 of 31 saw it first, but only 3 of the votes on \w+ say so;/)
 })
 
+test('if the votes on the two batches lean different ways, the sentence adds them up', () => {
+  const data = withPhase3({ ...slow(0), votes: 27 }, { ...slow(0), votes: 31 }, { before: [6, 13], support: [34, 24] })
+  assert.match(
+    orderSentences(data)[0] ?? '',
+    /21 of the 27 votes on (\w+) and 13 of the 31 votes on \w+ put \1 first\. Together, that is 34 votes against 24;/,
+  )
+})
+
 test('the sentences about a batch concern its nearest conflicting batches, whatever lies between them', () => {
   const data = seedOrder()
   const apart = {

@@ -123,8 +123,9 @@ function explainPair(data: OrderData, first: OrderLine, second: OrderLine): stri
     ? `${fastQuorumOf(data)} are enough to skip ${slowRoundsText(data)}.`
     : `${fastQuorumOf(data)} are needed to skip ${slowRoundsText(data)}${phase3Text(data, first.batch, second.batch)}.`
   if (support > against && 2 * pair.before[1] <= voters && first.batch.votes > 0) {
-    const others = `${first.batch.votes - pair.before[0]} of the ${first.batch.votes} votes on ${first.name}`
-    return `${start} only ${saw}, but with ${others} that is the majority; ${end}`
+    const onFirst = `${first.batch.votes - pair.before[0]} of the ${first.batch.votes} votes on ${first.name}`
+    const onSecond = `${pair.before[1]} of the ${voters} votes on ${second.name}`
+    return `${start} ${onFirst} and ${onSecond} put ${first.name} first. Together, that is ${support} votes against ${against}; on each batch, ${end}`
   }
   if (support > against || pair.decisive) return `${start} ${saw}; ${end}`
   const named = second.batch.predecessors.includes(first.batch.id)
