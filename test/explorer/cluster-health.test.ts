@@ -83,6 +83,7 @@ test('after an obsolete repair, a restart is advised only if the others go on', 
 
 test('a stall names what waits for whom, and an eviction is advised only if it can succeed', () => {
   const adviceOn = (overview: Overview) => healthOf(overview).warnings.join('\n')
+  assert.match(adviceOn(sampleOverview(15, { proved: [9, 2, 3, 4] })), /^[^\n]*signers 2–4, 9 .* replace 2-4,9\)$/)
   assert.match(adviceOn(sampleOverview(7, { proved: [3] })), /musig cluster replace 3.*musig cluster evict 3/)
   assert.not.match(adviceOn(sampleOverview(7, { proved: [3], down: [1] })), /cluster evict/)
   const { status, ...rest } = sampleOverview(7, { proved: [3], down: [3] })

@@ -8,6 +8,7 @@ import { excerpt, trimPasted } from '../base/normalize-user-input.js'
 /** No cluster has more nodes, and a mistyped range must not fill the memory. */
 const MAX_RANGE = 10_000
 const RANGE = /^(peer:)?(\d{1,9})[-–](\d{1,9})$/
+const SEVERAL = /^\d+[-–,][-–,\d]+$/
 
 /** A signer or peer, by its index. */
 export type NodeRef = number | { peer: number }
@@ -22,12 +23,17 @@ export const nodeArg = Args.custom<NodeRef>({ parse: async (typed) => parseNode(
 /** A signer in an argument: `3` or `signer 3`. */
 export const signerArg = Args.custom<number>({ parse: async (typed) => parseSigner(typed) })
 
+/** Like `signerArg`, but also takes several numbers, as in `0,3-5`. */
+export const signersArg = Args.custom<number[]>({
+  parse: async (typed) => (SEVERAL.test(typed) ? parseSigners(typed) : [parseSigner(typed)]),
+})
+
 /** Like `signerArg`, but text that looks like neither a number nor a peer is a signer's name. */
 export const signerOrNameArg = Args.custom<number | string>({ parse: async (typed) => parseSignerOrName(typed) })
 
 /** Like `signerOrNameArg`, but also takes several numbers, as in `0,3-5`. */
 export const signersOrNameFlag = Flags.custom<(number | string)[]>({
-  parse: async (typed) => (/^\d+[-–,][-–,\d]+$/.test(typed) ? parseSigners(typed) : [parseSignerOrName(typed)]),
+  parse: async (typed) => (SEVERAL.test(typed) ? parseSigners(typed) : [parseSignerOrName(typed)]),
 })
 
 function parseSignerOrName(typed: string): number | string {

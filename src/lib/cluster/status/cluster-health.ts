@@ -3,7 +3,7 @@
  * commits is not called healthy while a signer is down, cut off or provably faulty.
  */
 
-import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
+import { signerRanges, signersArgument, signersText } from '../../inspect/drawing/signer-numbers.js'
 import { type DisruptionSource, disruptionLines } from '../../inspect/faults/describe-disruption.js'
 import { stateName } from '../../inspect/faults/state-names.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
@@ -188,15 +188,18 @@ function causesOf(signers: readonly SignerHealth[], status: ClusterStatus): stri
 }
 
 /** Advises an eviction only if the cluster can order it, and keeps a quorum afterwards. */
-function evictionAdvice(status: ClusterStatus, signer: number, voters: readonly number[]): string {
+function evictionAdvice(status: ClusterStatus, faulty: readonly number[], voters: readonly number[]): string {
   const at = clusterFlagSuffix(status.cluster)
-  const fact = `There is evidence against signer ${signer} (musig inspect faults${at})`
-  const others = voters.filter((voter) => voter !== signer).length
+  const fact = `There is evidence against ${signersText(faulty)} (musig inspect faults${at})`
+  const [subject, object, possessive] = faulty.length === 1 ? ['it', 'it', 'its'] : ['they', 'them', 'their']
+  // Signers leave one at a time, so the other faulty ones still vote when the first one leaves.
+  const others = voters.length - Number(faulty.every((signer) => voters.includes(signer)))
   if (!(status.ready || status.halted) || others < Math.min(status.quorum, status.n - 1))
-    return `${fact}; it can be evicted once a quorum of the other signers makes progress`
-  return isRemoteCluster(status)
-    ? `${fact}; propose its replacement or eviction with: musig manifest propose${at}`
-    : `${fact}; replace it (musig cluster replace ${signer}${at}), or evict it (musig cluster evict ${signer}${at})`
+    return `${fact}; ${subject} can be evicted once a quorum of the other signers makes progress`
+  if (isRemoteCluster(status))
+    return `${fact}; propose ${possessive} replacement or eviction with: musig manifest propose${at}`
+  const evict = faulty.length === 1 ? `, or evict it (musig cluster evict ${faulty[0]}${at})` : ''
+  return `${fact}; replace ${object} (musig cluster replace ${signersArgument(faulty)}${at})${evict}`
 }
 
 function warningsOf(
@@ -226,7 +229,7 @@ function warningsOf(
       ? [`To start the signers that are down, run: ${start}${clusterFlagSuffix(status.cluster)}`]
       : []),
     ...hidden.map((signer) => `The others have a link to signer ${signer}, so its key runs in another process.`),
-    ...faulty.map((signer) => evictionAdvice(status, signer, voters)),
+    ...(faulty.length > 0 ? [evictionAdvice(status, faulty, voters)] : []),
     ...nonVotingWarnings(status, undefined, faulty),
     ...clockWarnings(status),
     ...limitLines(status.limitWarnings),

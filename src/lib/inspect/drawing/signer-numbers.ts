@@ -59,6 +59,11 @@ export function signerRanges(signers: readonly number[]): string {
     .join(', ')
 }
 
+/** Formats signer numbers as one argument of a command, such as "0-3,7". */
+export function signersArgument(signers: readonly number[]): string {
+  return signerRanges(signers).replaceAll('–', '-').replaceAll(' ', '')
+}
+
 /** Names signers by their numbers: "signer 3", "signers 0–3, 7". */
 export function signersText(signers: readonly number[]): string {
   return `signer${new Set(signers).size === 1 ? '' : 's'} ${signerRanges(signers)}`
