@@ -49,7 +49,7 @@ test('at 80 columns, only a path or a command makes a line longer', async () => 
     const { stdout } = await bench.process(command.split(' '), { env: { COLUMNS: '80' } })
     const tooLong = stdout.split('\n').filter((line) => line.length > 80 && !line.includes(bench.folder))
     assert.equal(tooLong, [])
-    assert.match(stdout, command === 'cluster up' ? /^ {2}musig cluster status$/m : /\b[0-9a-f]{64}$/m)
+    assert.match(stdout, command === 'cluster up' ? /^Next:\s+musig tx /m : /\b[0-9a-f]{64}$/m)
   }
 })
 

@@ -62,7 +62,7 @@ test('every part is shown with its command, and the evidence verifies with the c
 })
 
 test('an interrupted demo says so, exits with 130 and leaves nothing behind', async () => {
-  for (const moment of ['Signer processes', '2. Six accounts']) {
+  for (const moment of ['Start the cluster', '2. Six accounts']) {
     const { code, text } = await demo(moment)
     assert.is(code, 130, text)
     assert.match(text, /Interrupted: stopping the cluster/)
