@@ -17,6 +17,7 @@ import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
 import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { FailedSeeds } from './failed-seeds.js'
+import { FIRST_SEED_WITH_LATENCIES } from './general/staying-course.js'
 import { runSweep, type Sweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
 import { SWEEPS } from './sweeps.js'
 import { FIRST_SEED_WITH_VARIED_TREES } from './tree-variation.js'
@@ -24,6 +25,8 @@ import { FIRST_SEED_WITH_VARIED_TREES } from './tree-variation.js'
 const RULES = Object.keys({ ...ALL_RULES, ...ALL_RESULT_RULES })
 /** How many runs pass between two progress lines. */
 const PROGRESS_RUNS = 100
+/** Lower seeds lack some variations. */
+const FIRST_FRESH_SEED = Math.max(FIRST_SEED_WITH_VARIED_TREES, FIRST_SEED_WITH_LATENCIES)
 
 function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions; json: boolean } {
   const { values, positionals } = parseArgs({
@@ -45,7 +48,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   const minutes = Number(values.minutes ?? Number.POSITIVE_INFINITY)
   if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes} must be a positive number`)
   const [first, seeds] = [
-    Number(values.first ?? chosenSeed(randomInt(FIRST_SEED_WITH_VARIED_TREES, 2 * FIRST_SEED_WITH_VARIED_TREES))),
+    Number(values.first ?? chosenSeed(randomInt(FIRST_FRESH_SEED, 2 * FIRST_FRESH_SEED))),
     Number(values.seeds ?? (values.minutes ? 2 ** 32 : 100)),
   ]
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || first < 0 || seeds < 1)

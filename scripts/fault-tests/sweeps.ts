@@ -8,7 +8,7 @@ import { coreSweep, type SweepPlan, sweepOfSizes } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral, simulateStaying } from './general/core-cluster.js'
 import { drawsPacer, drawsPreparer, nthPreparedSeed, withFocus } from './general/focus.js'
-import { stayingPlanOf, stayingVariationOf } from './general/staying-course.js'
+import { latencyOf, stayingPlanOf, stayingVariationOf } from './general/staying-course.js'
 import { variationOf } from './general/variation.js'
 import { drawsOneThird, LARGE_SIZES, MEDIUM_SIZES } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
@@ -131,6 +131,7 @@ const staying: SweepPlan = {
         [`${n} signers`]: true,
         'an unknown attack': jammedType !== undefined,
         'a floor on the throughput': plan.isMeasured,
+        'a floor with hops under 10 ms': latencyOf(scenario.seed).hopMs < 10,
         'slow root signers': isSlow,
         'false logs': plan.hiding === 'false logs',
         'withheld certificates': plan.hiding === 'withheld certificates',

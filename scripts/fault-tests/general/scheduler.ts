@@ -10,7 +10,7 @@ import { DELTA_MS, type Variation } from './variation.js'
 
 const AT_ONCE_MS = 0.5
 /** Δ also covers the disk writes and signatures that a message waits for. */
-const LATE_MS = DELTA_MS - 5
+export const LATE_MS = DELTA_MS - 5
 const MAX_HELD_MS = 3000
 
 /** The responses without which a restarted signer may never vote again. */
@@ -25,6 +25,8 @@ export class Scheduler {
   areMutationsPaused = false
   /** Whether every message is late. */
   isStalling = false
+  /** The delay of a late message. */
+  lateMs = LATE_MS
   /** Selects further messages that are dropped, whoever sends them. */
   isJammed: ((to: number, message: Message) => boolean) | undefined
   /** The batches of the running contest, about which the attackers are always silent. */
@@ -80,13 +82,13 @@ export class Scheduler {
       this.areAttackersSilent || this.#contested.includes(batchId ?? '') || this.abandoned.has(batchId ?? '')
     if (isSilenced && this.byzantine.has(from) && !LOG_RESPONSES.has(message.type)) return undefined
     if (isSilenced && this.byzantine.has(to) && IGNORED.has(message.type)) return undefined
-    if (this.isStalling || (this.#lateShare === 1 && this.#heldShare === 0)) return LATE_MS
+    if (this.isStalling || (this.#lateShare === 1 && this.#heldShare === 0)) return this.lateMs
     const phase = this.#isByType ? message.type : `${batchId?.slice(0, 8)} ${message.type} ${to}`
     return getOrAdd(this.#delays, phase, () => {
       // With dice for each phase, one message more or less does not change the rest of the run.
       const dice = new Dice(`${this.#salt} ${phase}`)
       if (batchId !== undefined && dice.chance(this.#heldShare)) return dice.upTo(MAX_HELD_MS)
-      return dice.chance(this.#lateShare) ? LATE_MS : AT_ONCE_MS
+      return dice.chance(this.#lateShare) ? this.lateMs : AT_ONCE_MS
     })
   }
 }

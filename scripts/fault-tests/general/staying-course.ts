@@ -4,6 +4,7 @@
  * runs also check how much of the throughput remains.
  */
 import { present } from '../../../src/lib/base/errors.js'
+import { deploymentTiming } from '../../../src/lib/cluster/default-timeouts.js'
 import { isFence } from '../../../src/lib/core/model/dependency-keys.js'
 import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
 import { Adversary } from './adversary.js'
@@ -15,7 +16,7 @@ import { FalseLogs, WithheldCertificates } from './hiders.js'
 import { Monitor } from './monitor.js'
 import { Pacer } from './pacer.js'
 import { obtainFence } from './preparer.js'
-import type { Scheduler } from './scheduler.js'
+import { LATE_MS, type Scheduler } from './scheduler.js'
 import { ATTACKED_KEY, Stayer } from './stayer.js'
 import { SlowRoots, ThroughputFloor } from './throughput-floor.js'
 import { type Variation, variationOf } from './variation.js'
@@ -29,6 +30,18 @@ const CUT_MS = 9000
 /** Lower seeds never draw the attacks of `hiders.ts`, because tests refer to their runs. */
 const FIRST_SEED_WITH_HIDERS = 15_400_000_000
 const HIDERS = { 'false logs': FalseLogs, 'withheld certificates': WithheldCertificates }
+/** Lower seeds measure with hops of 45 ms and the local timeouts, because tests refer to their runs. */
+export const FIRST_SEED_WITH_LATENCIES = 17_000_000_000
+/** The promise begins at 5 ms, where the fixed waits weigh most. */
+const HOPS_MS = [5, 5, 5, 6, 8, 12, 20, 45, 100]
+
+/** Returns the one-way latency of a measured run, and the `--distance` of its manifest. */
+export function latencyOf(seed: number): { hopMs: number; distanceMs: number } {
+  if (seed < FIRST_SEED_WITH_LATENCIES || !stayingPlanOf(seed).isMeasured) return { hopMs: LATE_MS, distanceMs: 0 }
+  const dice = new Dice(`latency/${seed}`)
+  const hopMs = dice.pick(HOPS_MS)
+  return { hopMs, distanceMs: dice.pick([0, hopMs, 2 * hopMs]) }
+}
 
 export function stayingPlanOf(seed: number) {
   const dice = new Dice(`staying/${seed}`)
@@ -64,6 +77,7 @@ export function stayingPlanOf(seed: number) {
 export function stayingVariationOf(seed: number): Variation {
   const { n, hasMutations, isCostly, isMeasured, slowStepMs } = stayingPlanOf(seed)
   const broad = variationOf(seed, true, n)
+  const timing = deploymentTiming(latencyOf(seed).distanceMs)
   return {
     ...broad,
     scenario: {
@@ -76,7 +90,7 @@ export function stayingVariationOf(seed: number): Variation {
     },
     hasShares: true,
     // The batches of a slow root signer would never fit a lowered share, so its attack would not happen.
-    ...{ timing: {}, limits: {}, thresholds: isCostly && slowStepMs === undefined ? { rootShare: 32 } : {} },
+    ...{ timing, limits: {}, thresholds: isCostly && slowStepMs === undefined ? { rootShare: 32 } : {} },
     moves: { ...broad.moves, hasMutations },
   }
 }
@@ -91,6 +105,8 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   const work = new CostlyWork(cluster, plan.isCostly)
   cluster.observers.add(work)
   if (plan.isCostly) spawn(cluster, work.run())
+  const { hopMs } = latencyOf(scenario.seed)
+  scheduler.lateMs = hopMs
   scheduler.heal()
   // Mutations would lower the healthy throughput, and the floor with it.
   scheduler.areMutationsPaused = plan.isMeasured
@@ -101,7 +117,7 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   const floor = plan.isMeasured && new ThroughputFloor(cluster, dice.pick(honestHosts(cluster)))
   // With equal delays, two measurements differ only by the attack.
   scheduler.isStalling = plan.isMeasured
-  if (floor) yield* floor.measureHealthy()
+  if (floor) yield* floor.measureHealthy(hopMs)
   scheduler.areMutationsPaused = false
   const slowRoots = plan.slowStepMs !== undefined && new SlowRoots(cluster, plan.slowStepMs)
   const onlyAttack = plan.hiding ? new HIDERS[plan.hiding](cluster, dice) : slowRoots

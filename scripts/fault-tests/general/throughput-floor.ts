@@ -13,10 +13,10 @@ import { ATTACKED_KEY } from './stayer.js'
 export const FLOOR = { share: 0.1 }
 const HEALTHY_MS = 3000
 /**
- * In a tree with two levels, the fast path and the certificate's way to a majority take six hops,
- * which allows 3.7 writes a second. Far fewer would lower the floor.
+ * In a tree with two levels, the fast path and the certificate's way to a majority take six hops.
+ * A much slower healthy write would lower the floor. With hops of 45 ms, this is three writes a second.
  */
-const MIN_HEALTHY_PER_SECOND = 3
+const MAX_HEALTHY_HOPS = 1000 / (3 * 45)
 /** The attackers' first long hold-up is forgiven, so the measurement begins after it. */
 const WARM_UP_MS = 15_000
 const ATTACKED_MS = 40_000
@@ -46,9 +46,9 @@ export class ThroughputFloor implements Observer {
     cluster.observers.add(this)
   }
 
-  *measureHealthy(): Script {
+  *measureHealthy(hopMs: number): Script {
     this.#healthyPerSecond = yield* this.#measure(0, HEALTHY_MS)
-    if (this.#healthyPerSecond >= MIN_HEALTHY_PER_SECOND) return
+    if (this.#healthyPerSecond >= 1000 / (MAX_HEALTHY_HOPS * hopMs)) return
     const text = `${this.#healthyPerSecond.toFixed(1)} writes a second before the attack are too few for a floor`
     this.cluster.report({ id: 'BUG', text })
   }

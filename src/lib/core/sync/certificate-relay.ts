@@ -1,0 +1,73 @@
+/**
+ * Passes certificates on to signers from which they may have been withheld (SYNC-30 and SYNC-31).
+ * A Byzantine signer can hide a batch or its certificate from one signer, whose results the clients
+ * need. That signer would find each one only after the fixed waits of log synchronization, which
+ * between close signers take as long as ten writes.
+ */
+import type { Id } from '../../base/bytes.js'
+import { isLargeCluster } from '../model/large-cluster.js'
+import type { MessageOf } from '../model/message.js'
+import type { SignerContext } from '../shared-signer-state.js'
+
+/** The largest cluster for which the guarantees promise a floor. Requests cost up to n² messages a batch. */
+const MAX_SIGNERS = 7
+/** How long a request holds. An attacker gains one wait each time that it runs out. */
+export const RELAY_MS = 10_000
+/** Earlier releases take this for a request for no batch, and do nothing. */
+const REQUEST: MessageOf<'fetch'> = { type: 'fetch', ids: [] }
+
+export class CertificateRelay {
+  /** When the request of each signer runs out. */
+  readonly #relaysUntil = new Map<number, number>()
+  #requestedAt = Number.NEGATIVE_INFINITY
+
+  /** `isWaiting` says whether a batch still waits for the certificates of earlier ones. */
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly isWaiting: (batchId: Id) => boolean,
+  ) {}
+
+  /** Asks the other signers to pass their certificates on, if this wait lasts longer than usual. */
+  onWaiting(batchId: Id): void {
+    const { timers, now, usualWaitMs } = this.ctx
+    if (!this.#mayRequest) return
+    timers.setIfEarlier(`relay ${batchId}`, now + usualWaitMs / 2, () => {
+      if (!this.#mayRequest || !this.isWaiting(batchId)) return
+      this.#requestedAt = this.ctx.now
+      for (const signer of this.ctx.connected) this.ctx.sendImmediately(signer, REQUEST)
+    })
+  }
+
+  get #mayRequest(): boolean {
+    const { now, upcalls } = this.ctx
+    return this.#hasRequests && now >= this.#requestedAt + RELAY_MS / 2 && !upcalls.certificates.isFarBehind
+  }
+
+  get #hasRequests(): boolean {
+    const { hasLockRound, n } = this.ctx.manifest
+    return hasLockRound && n <= MAX_SIGNERS
+  }
+
+  onRequest(from: number): void {
+    if (this.#hasRequests) this.#relaysUntil.set(from, this.ctx.now + RELAY_MS)
+  }
+
+  /** Passes on a certificate that this signer has just committed. `from` has sent or assembled it. */
+  onCommitted(message: MessageOf<'certificate'>, from: number, wasInRecovery: boolean): void {
+    const { manifest, connected, self, now, upcalls } = this.ctx
+    // A signer that the coordinator has left out would wait for another ballot, and charge an honest
+    // signer for that time. In a large cluster, these messages would undo what the ballot's tree saves.
+    if (wasInRecovery && manifest.hasLockRound && !isLargeCluster(manifest) && from !== self) {
+      for (const to of connected) if (to !== from) this.ctx.send(to, message)
+      return
+    }
+    if (this.#relaysUntil.size === 0 || upcalls.certificates.isFarBehind) return
+    for (const [to, until] of this.#relaysUntil) {
+      if (now >= until) this.#relaysUntil.delete(to)
+      if (now >= until || to === from || !connected.has(to)) continue
+      // A certificate that this signer has assembled can hold an accept that is not durable yet.
+      if (from === self) this.ctx.send(to, message)
+      else this.ctx.sendImmediately(to, message)
+    }
+  }
+}
