@@ -70,7 +70,7 @@ export class AcceptConditions implements AcceptRules {
    * a signer that holds it as final sends it in response to the NOTICE of any such ballot.
    */
   mayBeFinal({ batchId, ballot }: Order): boolean {
-    const announced = [...(this.parts.notices.get(batchId)?.announcedAt.keys() ?? [])]
+    const announced = [...(this.parts.notices.get(batchId)?.announced.keys() ?? [])]
     const hasHeardAll = announced.some((later) => later > ballot && this.#answeredAt(batchId, later) <= this.ctx.now)
     return !hasHeardAll || this.parts.unevaluated.of(batchId).length > 0
   }
@@ -86,9 +86,9 @@ export class AcceptConditions implements AcceptRules {
 
   /** Returns when the wait for objections to this signer's NOTICE ends (GUARD-7). */
   #answeredAt(batchId: Id, ballot: number): number {
-    const announcedAt = this.parts.notices.get(batchId)?.announcedAt.get(ballot)
-    if (announcedAt === undefined || !this.ctx.rules.noticeWait) return Number.NEGATIVE_INFINITY
-    return this.parts.waits.answeredAt(announcedAt)
+    const wait = this.parts.notices.get(batchId)?.announced.get(ballot)
+    if (!wait || !this.ctx.rules.noticeWait) return Number.NEGATIVE_INFINITY
+    return this.parts.waits.answeredAt(wait)
   }
 
   /**
@@ -100,18 +100,17 @@ export class AcceptConditions implements AcceptRules {
    * therefore asks about W once its wait for the ballot is over, and waits another 2Δ (GUARD-33).
    */
   #inquireAboutVoiding({ batch, committed }: KnownBatch, ballot: number): number {
-    const { journal, manifest, now, rules } = this.ctx
-    const inquiredAt = this.parts.notices.get(batch.id)?.voidInquiries
+    const { journal, rules } = this.ctx
+    const waits = this.parts.notices.get(batch.id)?.voidInquiries
     let answeredAt = Number.NEGATIVE_INFINITY
-    if (!inquiredAt || committed || !rules.voidingLocksInquired) return answeredAt
+    if (!waits || committed || !rules.voidingLocksInquired) return answeredAt
     for (const named of journal.pendingOn(batch.keys)) {
       const other = journal.get(named)
       for (const voiding of other?.provisional ? batchesVoiding(this.ctx, other, other.provisional) : []) {
         const provisional = journal.get(voiding)?.provisional
         if (!provisional) continue
-        const key = `${ballot}/${voiding}`
-        if (!inquiredAt.has(key)) this.parts.inquiries.askAll(voiding, provisional.certificate)
-        answeredAt = Math.max(answeredAt, getOrAdd(inquiredAt, key, () => now) + 2 * manifest.deltaMs)
+        const ask = () => this.parts.inquiries.askAll(voiding, provisional.certificate)
+        answeredAt = Math.max(answeredAt, getOrAdd(waits, `${ballot}/${voiding}`, ask).endsAt)
       }
     }
     return answeredAt

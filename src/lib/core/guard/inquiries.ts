@@ -10,17 +10,19 @@ import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { Rechecks } from './rechecks.js'
+import { ResponseWait } from './response-wait.js'
 import type { UnevaluatedVotes } from './unevaluated-votes.js'
 
 type Question = MessageOf<'inquire'>['items'][number]
 
-const MAX_DEADLINES = 16_384
+const MAX_WAITS = 16_384
 
 export class Inquiries {
-  /** For each batch whose certificate arrived late, the time by which the others have responded. */
-  readonly #deadlines = new Map<Id, number>()
+  /** For each batch whose certificate arrived late, the wait for the responses of the others. */
+  readonly #waits = new Map<Id, ResponseWait>()
   /** The questions that go to all signers after the current event, by batch. */
   readonly #queued = new Map<Id, Question>()
+  #queuedWait: ResponseWait | undefined
 
   constructor(
     private readonly ctx: SignerContext,
@@ -35,29 +37,33 @@ export class Inquiries {
    * during the replacing ballot, and so has seen no NOTICE against it (GUARD-20).
    */
   open(certificate: Certificate): void {
-    const { journal, manifest, now, rules } = this.ctx
+    const { journal, rules } = this.ctx
     const { batchId } = certificate
-    if (!rules.lateDoubted || this.#deadlines.has(batchId) || journal.get(batchId)?.provisional) return
-    dropOldest(this.#deadlines.set(batchId, now + 2 * manifest.deltaMs), MAX_DEADLINES)
-    this.askAll(batchId, certificate)
+    if (!rules.lateDoubted || this.#waits.has(batchId) || journal.get(batchId)?.provisional) return
+    dropOldest(this.#waits.set(batchId, this.askAll(batchId, certificate)), MAX_WAITS)
   }
 
   isOpen(batchId: Id): boolean {
-    return this.ctx.now < (this.#deadlines.get(batchId) ?? 0)
+    return this.#waits.get(batchId)?.isOver === false
   }
 
   /** Asks all signers for anything that overrides the certificate held for a batch, if any. */
-  askAll(about: Id, held: Certificate | undefined): void {
+  askAll(about: Id, held: Certificate | undefined): ResponseWait {
     const { timers, now } = this.ctx
+    this.#queuedWait ??= new ResponseWait(this.ctx)
+    const wait = this.#queuedWait
     this.#queued.set(about, questionAbout(about, held))
     timers.set('inquire', now, () => {
       const questions = [...this.#queued.values()]
       this.#queued.clear()
+      this.#queuedWait = undefined
       send(this.ctx, this.ctx.connected, questions)
-      const dueAt = this.ctx.now + 2 * this.ctx.manifest.deltaMs
-      for (const { batchId } of questions)
-        timers.set(`inquired ${batchId}`, dueAt, () => this.rechecks.recheck(batchId))
+      wait.begin(() => {
+        for (const { batchId } of questions)
+          timers.set(`inquired ${batchId}`, wait.endsAt, () => this.rechecks.recheck(batchId))
+      })
     })
+    return wait
   }
 
   /**
@@ -67,7 +73,7 @@ export class Inquiries {
    */
   concern(batchId: Id): boolean {
     return (
-      this.#deadlines.has(batchId) ||
+      this.#waits.has(batchId) ||
       this.certificates.awaitsHistory(batchId) ||
       this.unevaluated.of(batchId).length > 0 ||
       this.ctx.journal.get(batchId)?.provisional !== undefined
@@ -88,7 +94,7 @@ export class Inquiries {
   }
 
   discard(batchId: Id): void {
-    this.#deadlines.delete(batchId)
+    this.#waits.delete(batchId)
   }
 }
 

@@ -4,23 +4,24 @@
  */
 import type { SignerContext } from '../shared-signer-state.js'
 import type { Rechecks } from './rechecks.js'
+import { ResponseWait } from './response-wait.js'
 
 /** How long a link may take to open, in Δ: a dial-back request, TCP, TLS and the handshake. */
 export const LINK_OPENING_DELTAS = 16
 
 export class LinkWaits {
-  /** The earliest time at which certificates may become final after a start or a reconnection. */
-  finalityResumesAt = 0
   /** Whether this signer has not been connected to a quorum since its start in this epoch. */
   awaitsQuorum = false
+  /** The pause of finality after the latest start or reconnection. */
+  #latestPause: ResponseWait | undefined
   /** The signers whose connections have begun or extended the running pause of finality. */
   readonly #pausedBy = new Set<number>()
   /** The signers that have had no link since this signer's start in this epoch. */
   readonly #unlinked = new Set<number>()
   /** When those signers begin to count as cut off. */
   #linksDueAt = Number.NEGATIVE_INFINITY
-  /** When the latest link opened that this signer was waiting for. */
-  #linkedAt = Number.NEGATIVE_INFINITY
+  /** The wait for responses on the latest link that this signer was waiting for. */
+  #latestLink: ResponseWait | undefined
 
   constructor(
     private readonly ctx: SignerContext,
@@ -41,6 +42,11 @@ export class LinkWaits {
     this.awaitsQuorum = isInSignerSet && manifest.quorum > 1 && rules.quorumAwaited
   }
 
+  /** The earliest time at which certificates may become final after a start or a reconnection. */
+  get finalityResumesAt(): number {
+    return this.#latestPause?.endsAt ?? 0
+  }
+
   awaitsLinkTo(signer: number): boolean {
     return this.#unlinked.has(signer) && this.ctx.now < this.#linksDueAt
   }
@@ -53,16 +59,16 @@ export class LinkWaits {
    * Returns the time by which every correct signer has responded to a NOTICE. While a link is
    * awaited, it returns the time at which to ask again.
    */
-  answeredAt(announcedAt: number): number {
+  answeredAt(notice: ResponseWait): number {
     const roundTripMs = 2 * this.ctx.manifest.deltaMs
-    const answeredAt = Math.max(announcedAt, this.#linkedAt) + roundTripMs
+    const answeredAt = Math.max(notice.endsAt, (this.#latestLink ?? notice).endsAt)
     if (this.#unlinked.size === 0) return answeredAt
     return Math.max(answeredAt, Math.min(this.#linksDueAt, this.ctx.now + roundTripMs))
   }
 
   /** Returns whether this signer pauses finality to hear what the other one has to repeat. */
   onConnected(signer: number): boolean {
-    if (this.awaitsLinkTo(signer)) this.#linkedAt = this.ctx.now
+    if (this.awaitsLinkTo(signer)) this.#latestLink = new ResponseWait(this.ctx).begin()
     this.#unlinked.delete(signer)
     const isPausing = this.#grantPause(signer)
     if (isPausing) this.#pause()
@@ -88,10 +94,10 @@ export class LinkWaits {
 
   /** Keeps certificates provisional for one round trip, so that missed notices can arrive first. */
   #pause(): void {
-    const { now, manifest, timers, rules } = this.ctx
+    const { timers, rules } = this.ctx
     if (!rules.settling) return
-    this.finalityResumesAt = now + 2 * manifest.deltaMs
-    timers.set('settled', this.finalityResumesAt, () => this.#recheck())
+    this.#latestPause = new ResponseWait(this.ctx)
+    this.#latestPause.begin(() => timers.set('settled', this.finalityResumesAt, () => this.#recheck()))
   }
 
   /**
@@ -100,6 +106,8 @@ export class LinkWaits {
    */
   #recheck(): void {
     const { timers, now, manifest } = this.ctx
+    // A later pause may have been waiting for the disk when this timer was set.
+    if (now < this.finalityResumesAt) return timers.set('settled', this.finalityResumesAt, () => this.#recheck())
     if (this.awaitsAnyLink)
       timers.set('settled', Math.min(this.#linksDueAt, now + 2 * manifest.deltaMs), () => this.#recheck())
     this.rechecks.recheckAll()

@@ -8,6 +8,7 @@ import type { SignerContext } from '../shared-signer-state.js'
 import { maxLateSigners } from './finality-conditions.js'
 import type { GuardParts } from './guard-parts.js'
 import { inquireAboutCommitted } from './inquiries.js'
+import { ResponseWait } from './response-wait.js'
 import { countValidBatches } from './rollback-point.js'
 
 /** For how many recovery timeouts a rollback waits for slow signers that could prevent it. */
@@ -26,8 +27,8 @@ export interface Findings {
 }
 
 export class LogVerdict {
-  /** For each batch about which all signers were asked, the time by which they have responded. */
-  readonly #answeredByAllAt = new Map<Id, number>()
+  /** For each batch about which all signers were asked, the wait for their responses. */
+  readonly #waits = new Map<Id, ResponseWait>()
   /** When a certificate was first found not to be final. */
   #doubtedAt: number | undefined
 
@@ -37,7 +38,7 @@ export class LogVerdict {
   ) {}
 
   onConnected(signer: number): void {
-    inquireAboutCommitted(this.ctx, signer, this.#answeredByAllAt.keys())
+    inquireAboutCommitted(this.ctx, signer, this.#waits.keys())
   }
 
   judge(findings: Findings): 'verified' | 'pending' | Rollback {
@@ -81,7 +82,7 @@ export class LogVerdict {
    * so many responses that one comes from neither kind, or must have asked every signer.
    */
   #hasHeardEnough(unconfirmed: readonly Id[], { missingBySigner, sufficient }: Findings): boolean {
-    const isAnswered = (batchId: Id) => (this.#answeredByAllAt.get(batchId) ?? Number.POSITIVE_INFINITY) <= this.ctx.now
+    const isAnswered = (batchId: Id) => this.#waits.get(batchId)?.isOver === true
     return missingBySigner.length >= sufficient + maxLateSigners(this.ctx) || unconfirmed.every(isAnswered)
   }
 
@@ -115,9 +116,10 @@ export class LogVerdict {
   }
 
   #inquireOfAll(batchIds: readonly Id[]): void {
-    const { connected, now, manifest } = this.ctx
-    const unasked = batchIds.filter((batchId) => !this.#answeredByAllAt.has(batchId))
-    for (const batchId of unasked) this.#answeredByAllAt.set(batchId, now + 2 * manifest.deltaMs)
-    for (const signer of connected) inquireAboutCommitted(this.ctx, signer, unasked)
+    const unasked = batchIds.filter((batchId) => !this.#waits.has(batchId))
+    if (unasked.length === 0) return
+    const wait = new ResponseWait(this.ctx).begin()
+    for (const batchId of unasked) this.#waits.set(batchId, wait)
+    for (const signer of this.ctx.connected) inquireAboutCommitted(this.ctx, signer, unasked)
   }
 }

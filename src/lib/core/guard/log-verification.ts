@@ -30,6 +30,7 @@ import { CertificateComparison } from './certificate-comparison.js'
 import type { GuardParts } from './guard-parts.js'
 import { inquireAboutCommitted } from './inquiries.js'
 import { LogVerdict } from './log-verdict.js'
+import { ResponseWait } from './response-wait.js'
 import { countValidBatches } from './rollback-point.js'
 import { ComputationQueue } from './time-sliced-task-queue.js'
 
@@ -58,16 +59,16 @@ interface ComparisonState {
   missing: Set<Id>
   /** Present once the other signer has reported its log hashes for all requested keys. */
   certificates?: CertificateComparison
-  /** When the other signer was first asked about the batches that it lacks. */
-  inquiredAt?: number
+  /** The wait that began when the other signer was first asked about the batches that it lacks. */
+  inquiry?: ResponseWait
   /** The latest complete result, which stands while the comparison is repeated. */
   result?: ComparisonResult
 }
 
 interface ComparisonResult {
   missing: ReadonlySet<Id>
-  /** The time by which the other signer has responded about the missing batches. */
-  answeredAt: number
+  /** The wait for the other signer's response about the missing batches. */
+  inquiry: ResponseWait
   isPartial: boolean
 }
 
@@ -281,15 +282,14 @@ export class LogVerification {
 
   #continueComparison(signer: number, comparison: ComparisonState): void {
     if (comparison.next < (comparison.keys?.size ?? 0)) return this.#sendRequest(signer)
-    comparison.inquiredAt ??= this.ctx.now
+    comparison.inquiry ??= new ResponseWait(this.ctx).begin()
     if (!comparison.certificates) {
       inquireAboutCommitted(this.ctx, signer, comparison.missing)
       comparison.certificates = new CertificateComparison(this.ctx, this.parts.digests, this.#uncompared(comparison))
     }
-    const { missing, certificates, result, inquiredAt } = comparison
+    const { missing, certificates, result, inquiry } = comparison
     if (!certificates.isDone) return this.#sendRequest(signer)
-    const answeredAt = inquiredAt + (missing.size > 0 ? 2 * this.ctx.manifest.deltaMs : 0)
-    comparison.result = { missing, answeredAt, isPartial: certificates.isPartial || result?.isPartial === true }
+    comparison.result = { missing, inquiry, isPartial: certificates.isPartial || result?.isPartial === true }
     const confirming = this.#results.filter((one) => one.missing.size === 0)
     // A NOTICE may still be on its way over a new link, unless that signer has responded too.
     const hasHeardAll =
@@ -450,7 +450,7 @@ export class LogVerification {
     const { timers, now } = this.ctx
     const contradicting = this.#divergentSigners.size
     if (contradicting >= this.#requiredConfirmations) return this.#rollBackContradicted()
-    const completed = this.#results.filter(({ answeredAt }) => answeredAt <= now)
+    const completed = this.#results.filter(({ missing, inquiry }) => missing.size === 0 || inquiry.isOver)
     const sufficient = this.#sufficientConfirmations(completed)
     if (!this.#areEnough(completed, sufficient)) return
     // No certificate is final during a pause. The evaluation follows right at its end, because a

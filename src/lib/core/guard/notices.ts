@@ -10,22 +10,22 @@ import { heightsOn } from '../model/arrival-view.js'
 import type { MessageOf } from '../model/message.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { Rechecks } from './rechecks.js'
+import type { ResponseWait } from './response-wait.js'
 
 /** What this signer knows about the slow-path rounds of one batch from NOTICE messages. */
 export interface NoticeState {
   /** The notice of the highest ballot seen so far, including its proof. */
   highest: MessageOf<'notice'>
   /**
-   * For each ballot, the time at which this signer first saw proof that the ballot had started, and
-   * announced the ballot by broadcasting NOTICE.
+   * For each ballot that this signer has announced by broadcasting NOTICE, the wait for objections.
    */
-  announcedAt: Map<number, number>
+  announced: Map<number, ResponseWait>
   /**
    * For each signer, the ballots whose notices this signer has responded to on the current link.
    */
   respondedTo: Pick<ConnectionMap<Set<number>>, 'get' | 'set'>
-  /** When this signer asked about a certificate that voids another, by `ballot/its batch id`. */
-  voidInquiries: Map<string, number>
+  /** The waits of the inquiries about certificates that void others, by `ballot/its batch id`. */
+  voidInquiries: Map<string, ResponseWait>
 }
 
 const MAX_EXEMPTIONS = 16_384
@@ -59,12 +59,12 @@ export class Notices {
   /** Whether this signer has already seen a valid proof that this ballot's round started. */
   hasSeenProof(batchId: Id, ballot: number): boolean {
     const noticed = this.#noticed.get(batchId)
-    return noticed !== undefined && (noticed.highest.ballot === ballot || noticed.announcedAt.has(ballot))
+    return noticed !== undefined && (noticed.highest.ballot === ballot || noticed.announced.has(ballot))
   }
 
   /** Whether this signer has broadcast its NOTICE for this ballot. */
   hasAnnounced(batchId: Id, ballot: number): boolean {
-    return this.#noticed.get(batchId)?.announcedAt.has(ballot) === true
+    return this.#noticed.get(batchId)?.announced.has(ballot) === true
   }
 
   highestOf(batchId: Id): MessageOf<'notice'> | undefined {
@@ -87,7 +87,7 @@ export class Notices {
     const { rules, connections } = this.ctx
     const noticed = getOrAdd(this.#noticed, notice.batchId, () => ({
       highest: notice,
-      announcedAt: new Map(),
+      announced: new Map(),
       respondedTo: rules.noticeAnsweredAgain ? new ConnectionMap<Set<number>>(connections, 'latest') : new Map(),
       voidInquiries: new Map(),
     }))
