@@ -104,6 +104,24 @@ test('the start event is delivered first, and only once', async () => {
   )
 })
 
+test('a step is reported as sent once all its messages have left, also those that follow the request', async () => {
+  const { steppable, store, sent, receive } = await setUp()
+  const reports = () => steppable.events.flatMap((event) => (event.type === 'sent' ? [event.task] : []))
+  receive({ type: 'report-sent', task: 1 }, promise(1), send(1))
+  receive({ type: 'report-sent', task: 2 }, { type: 'send', to: 1, message: fetch(2), isPassedOn: true })
+  await turn()
+  assert.equal([reports(), sent()], [[2], ['1:2']])
+  store.appends[0]?.resolve()
+  await turn()
+  assert.equal(
+    [reports(), sent()],
+    [
+      [2, 1],
+      ['1:2', '1:1'],
+    ],
+  )
+})
+
 test('the transport reopens a link when the core asks for that', async () => {
   const { transport, receive } = await setUp()
   const reopened: number[] = []
