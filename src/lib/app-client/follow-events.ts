@@ -8,11 +8,14 @@ import {
   type NumberedEvent,
   positionProblem,
 } from '../app/event-rows.js'
-import { type Key, type Scope, storedKey } from '../app/keys.js'
+import { type Scope, storedKey } from '../app/keys.js'
 import { MusigError } from '../base/errors.js'
-import type { Client } from '../client/client.js'
+import type { QueryOptions } from '../client/client.js'
 import { platform } from '../client/platform/node.js'
 import type { WatchOptions } from '../client/watching/watch.js'
+import { VersionMismatch } from './form-check.js'
+import { readIfPresent } from './read-if-present.js'
+import type { RowReader } from './row-reader.js'
 
 /** Options of `AppClient.events` and `handleEvents`. */
 export interface EventOptions extends Omit<WatchOptions, 'from'> {
@@ -25,7 +28,7 @@ export interface EventOptions extends Omit<WatchOptions, 'from'> {
 const RETRY_MS = 1_000
 
 export async function* followEvents<Event>(
-  client: Client,
+  rows: RowReader,
   log: string,
   scope: Scope,
   { after = 0, signal, ...options }: EventOptions = {},
@@ -33,9 +36,9 @@ export async function* followEvents<Event>(
 ): AsyncGenerator<NumberedEvent<Event>, void> {
   checkEventNumber(after, '“after”')
   if (signal?.aborted) return
-  const reader = new EventReader<Event>(client, log, scope, options)
+  const reader = new EventReader<Event>(rows, log, scope, options)
   const end = () => reader.end()
-  const removeListener = client.onClose(end)
+  const removeListener = rows.client.onClose(end)
   signal?.addEventListener('abort', end)
   try {
     await reader.start()
@@ -64,7 +67,7 @@ class EventReader<Event> {
   #wake: (() => void) | undefined
 
   constructor(
-    private readonly client: Client,
+    private readonly rows: RowReader,
     private readonly log: string,
     private readonly scope: Scope,
     private readonly options: WatchOptions,
@@ -78,7 +81,9 @@ class EventReader<Event> {
       this.#count = count
       this.#wake?.()
     }
-    this.#stopWatch = await this.client.watch([storedKey(this.log, [this.scope])], onCount, this.options)
+    await this.rows.requireKnownForm(this.log, this.scope, { timeoutMs: this.options.timeoutMs })
+    if (this.hasEnded) return
+    this.#stopWatch = await this.rows.client.watch([storedKey(this.log, [this.scope])], onCount, this.options)
   }
 
   end(): void {
@@ -93,7 +98,9 @@ class EventReader<Event> {
     if (!this.#isPositionChecked) await this.#checkPosition(position)
     else if (this.#count <= position) await this.#wait()
     else {
-      const events = eventsAfter(position, await this.#read<EventRow<Event>>(eventRowKey(this.scope, position + 1)))
+      const key = eventRowKey(this.scope, position + 1)
+      const row = await this.#read((options) => this.rows.get<EventRow<Event>>(this.log, key, options))
+      const events = eventsAfter(position, row)
       if (events.length > 0) return events
       await this.#checkPosition(position)
       throw new MusigError('NOT_FOUND', `the log “${this.log}” has lost its event ${position + 1}; was it dropped?`)
@@ -103,21 +110,23 @@ class EventReader<Event> {
 
   async #checkPosition(position: number): Promise<void> {
     this.#isPositionChecked = true
-    const problem = positionProblem(this.log, position, await this.#read<EventCount>([this.scope]))
+    // No migration changes the form of the count.
+    const countKey = storedKey(this.log, [this.scope])
+    const count = await this.#read((options) => readIfPresent<EventCount>(this.rows.client, countKey, options))
+    const problem = positionProblem(this.log, position, count)
     if (problem) throw new MusigError('NOT_FOUND', problem)
   }
 
   /** The read is linearizable, or one signer could prove an old row, whose events would seem to be lost. */
-  async #read<Value>(key: Key): Promise<Value | undefined> {
+  async #read<Value>(read: (options: QueryOptions) => Promise<Value>): Promise<Value> {
     const { timeoutMs, recovered, warning = ({ message }) => platform.warn(message) } = this.options
     for (let hasWarned = false; ; hasWarned = true) {
       try {
-        const value = await this.client.query(storedKey(this.log, key), { fresh: true, timeoutMs })
+        const value = await read({ fresh: true, timeoutMs })
         if (hasWarned) recovered?.()
-        return value as Value
+        return value
       } catch (error) {
-        if (!(error instanceof MusigError) || this.hasEnded) throw error
-        if (error.code === 'NOT_FOUND') return undefined
+        if (!(error instanceof MusigError) || error instanceof VersionMismatch || this.hasEnded) throw error
         if (!hasWarned) warning(new MusigError(error.code, `events are delayed: ${error.message}`, { cause: error }))
         const timer = setTimeout(() => this.#wake?.(), RETRY_MS)
         await this.#wait()

@@ -4,20 +4,22 @@ import type { Failure } from '../app/failures.js'
 import { type Scope, storedKey } from '../app/keys.js'
 import { MusigError, reasonOf } from '../base/errors.js'
 import { safeReason } from '../base/sanitize-output.js'
-import type { Client } from '../client/client.js'
 import { platform } from '../client/platform/node.js'
 import { type EventOptions, followEvents } from './follow-events.js'
+import { VersionMismatch } from './form-check.js'
 import { readIfPresent } from './read-if-present.js'
 import { pauseAfter } from './retries.js'
+import type { RowReader } from './row-reader.js'
 
 export async function handleEvents<Event>(
-  client: Client,
+  rows: RowReader,
   log: string,
   scope: Scope,
   handler: (numbered: NumberedEvent<Event>) => unknown,
   options: EventOptions = {},
 ): Promise<void> {
   const { after, signal, timeoutMs, recovered, warning = ({ message }) => platform.warn(message) } = options
+  const { client } = rows
   const countKey = storedKey(log, [scope])
   let position = after ?? 0
   let failures = 0
@@ -47,11 +49,11 @@ export async function handleEvents<Event>(
     failures = 0
   }
 
-  /** Throws what is worth another attempt, and returns the error of a log that lacks the position. */
+  /** Throws what is worth another attempt, and returns the error of a log that lacks the position or has another form. */
   async function follow(): Promise<MusigError | undefined> {
     await skipDeleted()
     const from = { ...options, after: position, signal: ended.signal }
-    const events = followEvents<Event>(client, log, scope, from, () => hasBegun || reportRecovery())
+    const events = followEvents<Event>(rows, log, scope, from, () => hasBegun || reportRecovery())
     let isHandling = false
     try {
       for await (const numbered of events) {
@@ -61,6 +63,7 @@ export async function handleEvents<Event>(
         advanceTo(numbered.number)
       }
     } catch (error) {
+      if (!isHandling && error instanceof VersionMismatch) return error
       if (isHandling || !(error instanceof MusigError) || error.code !== 'NOT_FOUND') throw error
       if (!(await skipDeleted())) return error
     }
@@ -80,8 +83,8 @@ export async function handleEvents<Event>(
   signal?.addEventListener('abort', end)
   try {
     while (!ended.signal.aborted) {
-      const gap = await follow().catch(warnAndPause)
-      if (gap) throw gap
+      const problem = await follow().catch(warnAndPause)
+      if (problem) throw problem
     }
   } finally {
     removeListener()

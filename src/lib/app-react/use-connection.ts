@@ -19,13 +19,13 @@ export type Connection<A extends App> =
  * @example
  * const { status, app } = useConnection<Shop>()
  */
-export function useConnection<A extends App>(options: ConnectPageOptions = {}): Connection<A> {
+export function useConnection<A extends App>(options: ConnectPageOptions<A> = {}): Connection<A> {
   // Unlike a memo, state survives a hot reload, and with it the client and all components below.
   const [connection] = useState(() => connectionState<A>(options))
   return useExternalState(connection)
 }
 
-function connectionState<A extends App>(options: ConnectPageOptions): ExternalState<Connection<A>> {
+function connectionState<A extends App>(options: ConnectPageOptions<A>): ExternalState<Connection<A>> {
   return new ExternalState<Connection<A>>({ status: 'loading' }, (publish, signal) => {
     async function connect(): Promise<() => void> {
       const app = await connectPage<A>({

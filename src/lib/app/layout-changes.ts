@@ -30,7 +30,15 @@ export function explainLostTable(table: string, version: number): string {
 /** Keeps the record of a migration that the code no longer has, because a merge may bring it back. */
 export function layoutAfterUpgrade(stored: Layout, next: Layout): Layout {
   const applied = appliedMigrations(stored, next) ?? []
-  return { ...next, migrations: [...applied, ...(next.migrations ?? []).filter((one) => !includes(applied, one))] }
+  const added = (next.migrations ?? []).filter((one) => !includes(applied, one))
+  return { ...next, migrations: [...applied, ...added, ...narrowedIndexes(stored, next)] }
+}
+
+/** An index loses fields without a migration, and a reader that starts later could not find that out. */
+function narrowedIndexes(stored: Layout, next: Layout): Migration[] {
+  return Object.entries(stored.indexes)
+    .filter(([name, fields]) => fields.some((field) => !next.indexes[name]?.includes(field)))
+    .map(([name]) => ({ type: 'convert', table: name, version: next.dataVersion }))
 }
 
 function dueMigrations(stored: Layout, { migrations = [] }: Layout): Migration[] {

@@ -2,10 +2,10 @@
 import { isDescending, type Key, type KeyPart, type ListRange, listPrefix, type Page } from './keys.js'
 
 /**
- * `PREFIX*LIMIT`, then possibly `<LAST:` with the last part to include, and then possibly `,AFTER`. A
- * page reads only keys that begin as its path does, so the grant of the path covers them.
+ * `PREFIX*LIMIT`, then possibly `@VERSION`, then possibly `<LAST:` with the last part to include, and then
+ * possibly `,AFTER`. A page reads only keys that begin as its path does, so the grant of the path covers them.
  */
-export const PAGE_PATH = /^(in:[^*]*)\*([1-9]\d*)(?:<([^*:]*):)?(?:,(.+))?$/s
+export const PAGE_PATH = /^(in:[^*]*)\*([1-9]\d*)(?:@(\d+))?(?:<([^*:]*):)?(?:,(.+))?$/s
 export const MAX_PAGE_ROWS = 200
 const DEFAULT_PAGE_ROWS = 100
 /** No rest of a key sorts after this text, because a key has at most 128 bytes. */
@@ -29,6 +29,11 @@ export function pagePath(name: string, start: Key, range: ListRange<KeyPart> = {
   return `${path},${beforeFirst && sortsAfter(beforeFirst, after) ? beforeFirst : after}`
 }
 
+/** Returns a path that has no answer unless the application has this `dataVersion`. */
+export function withVersion(path: string, dataVersion: number | undefined): string {
+  return dataVersion === undefined ? path : path.replace(/\*\d+/, `$&@${dataVersion}`)
+}
+
 /** Returns the first and the last part to include, in the order of the list. */
 function boundsOf({ startsWith, min, max }: ListRange<KeyPart>): (KeyPart | undefined)[] {
   if (startsWith && (min ?? max) !== undefined)
@@ -48,7 +53,7 @@ function textBefore(text: string): string {
 }
 
 export function pageOf<Row>(path: string, values: ReadonlyMap<string, Row>): Page<Row> {
-  const [, prefix = '', limitText, last] = PAGE_PATH.exec(path) ?? []
+  const [, prefix = '', limitText, , last] = PAGE_PATH.exec(path) ?? []
   const limit = Number(limitText)
   const count = last === undefined ? values.size : countThrough(last, [...values.keys()], prefix)
   const next = count > limit ? [...values.keys()][limit - 1] : undefined
@@ -77,6 +82,6 @@ function sortsAfter(a: string, b: string): boolean {
 /** Explains why the query of a page has no answer. */
 export function explainMissingList(name: string, path: string): string {
   const problem = `the application has no list “${name}”; if an upgrade has removed it, reload the page or update the client`
-  if (PAGE_PATH.exec(path)?.[3] === undefined) return problem
+  if (PAGE_PATH.exec(path)?.[4] === undefined) return problem
   return `${problem}, and if the application is too old for ranges, build it again`
 }

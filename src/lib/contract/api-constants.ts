@@ -116,6 +116,7 @@ export const HTTP_STATUS: Record<ActiveErrorCode, number> = {
   BUSY: 503,
   CHECK_FAILED: 422,
   REJECTED: 422,
+  VERSION_MISMATCH: 409,
   UNREACHABLE: 503,
   NO_QUORUM: 503,
   TIMED_OUT: 504,

@@ -14,6 +14,7 @@ import { outcomeOf } from '../../../src/lib/app/failures.js'
 import { storedKey } from '../../../src/lib/app/keys.js'
 import { handleEvents } from '../../../src/lib/app-client/handle-events.js'
 import { ACCOUNT_HEADER, PUBLIC_KEY_HEADER } from '../../../src/lib/app-client/login-routes.js'
+import { RowReader } from '../../../src/lib/app-client/row-reader.js'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
@@ -105,10 +106,15 @@ test('a failed outcome is tried again, a signal ends the loop, and a wrong posit
   const seen: unknown[] = []
   const handler = ({ number }: { number: number }) => (number === 2 ? stop.abort() : { ok: seen.push(number) > 1 })
   const reports = { warning: () => seen.push('warning'), recovered: () => seen.push('recovered') }
-  await handleEvents(client, 'filed', 'company/south', handler, { ...reports, signal: stop.signal })
+  await handleEvents(new RowReader(client), 'filed', 'company/south', handler, { ...reports, signal: stop.signal })
   assert.equal(seen, [1, 'warning', 1, 'recovered'])
-  assert.match(await failureOf(() => handleEvents(client, 'filed', 'company/south', handler, { after: 3 })), 'only 2')
-  await handleEvents(client, 'filed', 'company/south', () => ({ ok: false }), { warning: () => client.close() })
+  assert.match(
+    await failureOf(() => handleEvents(new RowReader(client), 'filed', 'company/south', handler, { after: 3 })),
+    'only 2',
+  )
+  await handleEvents(new RowReader(client), 'filed', 'company/south', () => ({ ok: false }), {
+    warning: () => client.close(),
+  })
 })
 
 test('unusable values block nothing, and a repeat changes nothing', async () => {
@@ -134,7 +140,7 @@ test('the back end waits for a holder, notices a decision by hand, and goes on a
 test('a client that is already closed ends the loop', async () => {
   const { client } = service.client()
   client.close()
-  await handleEvents(client, 'filed', 'company/south', () => {}, {
+  await handleEvents(new RowReader(client), 'filed', 'company/south', () => {}, {
     warning: ({ message }) => assert.unreachable(message),
   })
 })
@@ -145,7 +151,7 @@ test('a loop that could not start reports its recovery without waiting for an ev
   watch.mock.mockImplementationOnce(() => Promise.reject(new MusigError('UNREACHABLE', 'the signers are down')))
   const seen: string[] = []
   const reports = { warning: () => seen.push('warning'), recovered: () => seen.push('recovered') }
-  const loop = handleEvents(client, 'filed', 'company/south', () => seen.push('event'), reports)
+  const loop = handleEvents(new RowReader(client), 'filed', 'company/south', () => seen.push('event'), reports)
   await until(
     () => `it has recovered: ${seen}`,
     () => seen.length > 1,
@@ -167,7 +173,9 @@ test('with two back ends, each event takes effect once', async () => {
       if (outcome.ok) decided.push(number)
       return outcome
     }
-    return handleEvents(client, 'filed', 'company/south', decide, { warning: ({ message }) => (output += message) })
+    return handleEvents(new RowReader(client), 'filed', 'company/south', decide, {
+      warning: ({ message }) => (output += message),
+    })
   })
   await until(
     () => `all are decided, not only ${decided}: ${output}`,

@@ -1,0 +1,48 @@
+/**
+ * The query that tells a client at which versions the form of rows has changed (reference/data-versions.md).
+ * Users may not read the layout, so the query has only this part of it.
+ */
+import { type Layout, SCOPED_PREFIX, type Scope, storedKey } from './keys.js'
+
+export type DataForms = {
+  dataVersion: number
+  /** Each table or index with a version at which it was converted, renamed or removed. */
+  changes: [name: string, version: number][]
+  /** `changes` may lack what happened up to this version. */
+  completeAfter: number
+  /** Whether the path of a page can name a `dataVersion`. */
+  hasVersionedPages: boolean
+}
+
+/** No key has a star, so an older bundle answers with an empty listing. */
+const PATH_END = ':*forms*'
+
+/** Every such path has the same answer. It begins like a list, so that the grant of that list covers it. */
+export function formsPath(name: string, scope: Scope): string {
+  return storedKey(name, [scope]) + PATH_END
+}
+
+export function isFormsPath(path: string): boolean {
+  return path.startsWith(SCOPED_PREFIX) && path.endsWith(PATH_END)
+}
+
+/**
+ * The code may have lost the migrations of earlier versions, and only the stored layout still names them.
+ * A cluster without initial values has none.
+ */
+export function formsOf(running: Layout, stored: Layout | undefined, hasVersionedPages: boolean): DataForms {
+  const { dataVersion } = running
+  const changes: DataForms['changes'] = []
+  for (const { table, version, to } of [...(stored?.migrations ?? []), ...(running.migrations ?? [])]) {
+    changes.push([table, version])
+    if (to !== undefined) changes.push([to, version])
+  }
+  return { dataVersion, changes, completeAfter: stored?.migrations ? 0 : dataVersion - 1, hasVersionedPages }
+}
+
+/** Returns the latest version at which a table or an index may have changed. An index copies its table's fields. */
+export function lastChangeOf({ changes, completeAfter }: DataForms, name: string): number {
+  const [table] = name.split('.')
+  const own = changes.filter(([changed]) => changed === name || changed === table)
+  return Math.max(completeAfter, ...own.map(([, version]) => version))
+}
