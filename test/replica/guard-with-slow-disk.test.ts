@@ -12,7 +12,7 @@ function slowDownDisk(s: Scenario, signer: number): void {
   const { store } = s.replica(signer)
   const append = store.append.bind(store)
   store.append = async (records) => {
-    await s.advance(WRITE_MS)
+    await new Promise<void>((resolve) => s.cluster.time.after(WRITE_MS, resolve))
     return append(records)
   }
 }

@@ -89,15 +89,15 @@ test('a verifying subscriber receives every transaction once', () =>
     assert.is(s.cluster.totals['streamed transactions'], 3)
   }))
 
-/** Subscribes without verification, at signer 0 first. Returns the ids and the gaps in their order. */
-async function subscribeUnverified(s: Scenario): Promise<string[]> {
+/** Subscribes without verification at the first so many signers. Returns the ids and the gaps in their order. */
+async function subscribeUnverified(s: Scenario, nodes: number): Promise<string[]> {
   const api = new VirtualApi(s.cluster)
   const real = { ...platform }
   Object.assign(platform, api.platform)
   const restoreGlobals = virtualizeGlobals(s.cluster.time, new Dice('subscriber'))
   const seen: string[] = []
   const options = { missed: ({ message }: Error) => seen.push(message), warning: () => {} }
-  const subscription = new Subscription(api.endpoints.slice(0, 5), ({ txId }) => seen.push(txId), options)
+  const subscription = new Subscription(api.endpoints.slice(0, nodes), ({ txId }) => seen.push(txId), options)
   s.cluster.cleanUps.push(() => {
     subscription.close()
     Object.assign(platform, real)
@@ -107,20 +107,24 @@ async function subscribeUnverified(s: Scenario): Promise<string[]> {
   return seen
 }
 
-test('a subscriber that believes its node receives the transaction before the rollback, and not again', () =>
-  scenario(GUARDED, async (s) => {
-    const seen = await subscribeUnverified(s)
-    const writes = [await s.commit(0), await executeAlone(s)]
-    assert.is(seen.length, 2)
-    const endRecovery = await rollBack(s)
-    endRecovery()
-    writes.push(await s.commit(1))
-    await s.expect('the subscriber gets the next write', () => seen.length >= writes.length)
-    await s.advance(5000)
-    assert.equal(
-      seen,
-      writes.map(({ txId }) => txId),
-    )
-  }))
+for (const [nodes, where] of [
+  [1, 'has no other node'],
+  [5, 'can move to another node'],
+] as const)
+  test(`an unverified subscriber that ${where} receives the transaction before the rollback, and not again`, () =>
+    scenario(GUARDED, async (s) => {
+      const seen = await subscribeUnverified(s, nodes)
+      const writes = [await s.commit(0), await executeAlone(s)]
+      assert.is(seen.length, 2)
+      const endRecovery = await rollBack(s)
+      endRecovery()
+      writes.push(await s.commit(1))
+      await s.expect('the subscriber gets the next write', () => seen.length >= writes.length)
+      await s.advance(5000)
+      assert.equal(
+        seen,
+        writes.map(({ txId }) => txId),
+      )
+    }))
 
 test.run()
