@@ -68,5 +68,7 @@ export interface Transport {
   send(to: number, frame: Uint8Array, isPushed?: boolean): void
   /** Closes the link to a signer, and lets it open again. Both ends are told of both changes. */
   reopen?(signer: number): void
+  /** The time on the system clock at which the oldest frame arrived that is not handled yet. */
+  readonly waitingSince?: number | undefined
   stop(): Promise<void>
 }

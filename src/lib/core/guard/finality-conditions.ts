@@ -71,7 +71,7 @@ export class FinalityConditions {
   #mayYetHearNotice({ batch, committed }: KnownBatch): boolean {
     // Only log verification asks about a committed batch, and it waits for responses by itself.
     if (this.waits.awaitsQuorum && !committed) return true
-    return this.ctx.now < this.waits.finalityResumesAt || this.inquiries.isOpen(batch.id)
+    return this.ctx.heardUntil < this.waits.finalityResumesAt || this.inquiries.isOpen(batch.id)
   }
 
   /** Whether a ballot has been announced whose result would replace the certificate. */

@@ -48,11 +48,11 @@ export class LinkWaits {
   }
 
   awaitsLinkTo(signer: number): boolean {
-    return this.#unlinked.has(signer) && this.ctx.now < this.#linksDueAt
+    return this.#unlinked.has(signer) && this.ctx.heardUntil < this.#linksDueAt
   }
 
   get awaitsAnyLink(): boolean {
-    return this.#unlinked.size > 0 && this.ctx.now < this.#linksDueAt
+    return this.#unlinked.size > 0 && this.ctx.heardUntil < this.#linksDueAt
   }
 
   /**
@@ -105,9 +105,9 @@ export class LinkWaits {
    * No event reports that, so the check repeats.
    */
   #recheck(): void {
-    const { timers, now, manifest } = this.ctx
+    const { timers, now, heardUntil, manifest } = this.ctx
     // A later pause may have been waiting for the disk when this timer was set.
-    if (now < this.finalityResumesAt) return timers.set('settled', this.finalityResumesAt, () => this.#recheck())
+    if (heardUntil < this.finalityResumesAt) return timers.set('settled', this.finalityResumesAt, () => this.#recheck())
     if (this.awaitsAnyLink)
       timers.set('settled', Math.min(this.#linksDueAt, now + 2 * manifest.deltaMs), () => this.#recheck())
     this.rechecks.recheckAll()

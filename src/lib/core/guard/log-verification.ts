@@ -293,7 +293,7 @@ export class LogVerification {
     const confirming = this.#results.filter((one) => one.missing.size === 0)
     // A NOTICE may still be on its way over a new link, unless that signer has responded too.
     const hasHeardAll =
-      this.#results.length >= this.ctx.connected.size || this.ctx.now >= this.parts.waits.finalityResumesAt
+      this.#results.length >= this.ctx.connected.size || this.ctx.heardUntil >= this.parts.waits.finalityResumesAt
     if (hasHeardAll && this.#areEnough(confirming, this.#requiredConfirmations)) this.#reportVerified()
   }
 
@@ -447,7 +447,7 @@ export class LogVerification {
   }
 
   #evaluate(): void {
-    const { timers, now } = this.ctx
+    const { timers, heardUntil } = this.ctx
     const contradicting = this.#divergentSigners.size
     if (contradicting >= this.#requiredConfirmations) return this.#rollBackContradicted()
     const completed = this.#results.filter(({ missing, inquiry }) => missing.size === 0 || inquiry.isOver)
@@ -456,7 +456,8 @@ export class LogVerification {
     // No certificate is final during a pause. The evaluation follows right at its end, because a
     // Byzantine signer could reconnect, and so begin another pause, before each regular one.
     const { finalityResumesAt } = this.parts.waits
-    if (now < finalityResumesAt) return timers.set('compare after pause', finalityResumesAt, () => this.#evaluate())
+    if (heardUntil < finalityResumesAt)
+      return timers.set('compare after pause', finalityResumesAt, () => this.#evaluate())
     const missingBySigner = completed.map(({ missing }) => missing)
     const verdict = this.#verdict.judge({ missingBySigner, sufficient, contradicting, isOverdue: this.#isOverdue })
     if (verdict === 'verified') this.#reportVerified()

@@ -25,6 +25,6 @@ export class ResponseWait {
   }
 
   get isOver(): boolean {
-    return this.ctx.now >= this.endsAt
+    return this.ctx.heardUntil >= this.endsAt
   }
 }
