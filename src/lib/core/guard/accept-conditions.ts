@@ -20,14 +20,14 @@ export class AcceptConditions implements AcceptRules {
 
   findObstacle(known: KnownBatch, order: Order): AcceptObstacle | undefined {
     const { batchId, ballot } = order
-    const { now, rules } = this.ctx
+    const { heardUntil, rules } = this.ctx
     // This signer has missed the PREPARE, so it has asked nobody for objections. The coordinator
     // will send the PREPARE again (GUARD-8).
     if (!known.committed && ballot > 0 && !this.parts.notices.hasAnnounced(batchId, ballot))
       return { type: 'unannounced' }
     const answeredAt = this.#answeredAt(batchId, ballot)
-    const until = now < answeredAt ? answeredAt : this.#inquireAboutVoiding(known, ballot)
-    if (now < until) return { type: 'wait', until }
+    const until = heardUntil < answeredAt ? answeredAt : this.#inquireAboutVoiding(known, ballot)
+    if (heardUntil < until) return { type: 'wait', until }
     const binding = rules.locksBind ? bindingOf(this.ctx, known) : undefined
     return binding && !this.#isAllowedBy(binding, order, known)
       ? { type: 'contradicted', by: binding.certificate }
@@ -71,7 +71,9 @@ export class AcceptConditions implements AcceptRules {
    */
   mayBeFinal({ batchId, ballot }: Order): boolean {
     const announced = [...(this.parts.notices.get(batchId)?.announced.keys() ?? [])]
-    const hasHeardAll = announced.some((later) => later > ballot && this.#answeredAt(batchId, later) <= this.ctx.now)
+    const hasHeardAll = announced.some(
+      (later) => later > ballot && this.#answeredAt(batchId, later) <= this.ctx.heardUntil,
+    )
     return !hasHeardAll || this.parts.unevaluated.of(batchId).length > 0
   }
 
