@@ -3,12 +3,12 @@
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { DocumentLoad } from '../../../scripts/benchmarks/reconfiguration-pause/document-load.js'
 import { Client } from '../../../src/lib/client/client.js'
 import type { SignerSetChange } from '../../../src/lib/cluster/reconfiguration/reconfigure-local-cluster.js'
 import { jsonOf } from '../../commands/musig.js'
 import { until } from '../../until.js'
 import { bench, cluster } from '../reconfiguration-fixture.js'
+import { DocumentLoad } from './document-load.js'
 
 const folder = join(bench.home, 'clusters', 'default')
 

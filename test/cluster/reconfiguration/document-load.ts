@@ -22,16 +22,10 @@ const GIVE_UP_MS = 600_000
 const ATTEMPT_MS = 10_000
 
 /** Creates `count` documents, each under its own dependency key. */
-export async function fillDocuments(
-  client: Client,
-  manifest: Manifest,
-  count: number,
-  signal?: AbortSignal,
-): Promise<void> {
+export async function fillDocuments(client: Client, manifest: Manifest, count: number): Promise<void> {
   let created = 0
   async function submitBatches(): Promise<void> {
     while (created < count) {
-      signal?.throwIfAborted()
       const end = Math.min(count, created + LIMITS.keysPerBatch)
       const transactions: Transaction[] = []
       while (created < end) {
@@ -53,8 +47,7 @@ export async function fillDocuments(
  * must therefore equal the number of acknowledged writes.
  */
 export class DocumentLoad {
-  /** When each write was acknowledged, by the clock of `performance.now()`. */
-  readonly acknowledgedAt: number[] = []
+  #acknowledged = 0
   readonly #versions = Array.from({ length: WRITERS }, () => 0)
   readonly #writers: Promise<void>[]
   #failure: Error | undefined
@@ -72,18 +65,10 @@ export class DocumentLoad {
   }
 
   /** Waits for this many further acknowledgements. Throws if a writer has failed. */
-  async awaitWrites(count: number, signal?: AbortSignal): Promise<void> {
-    const target = this.acknowledgedAt.length + count
-    while (this.acknowledgedAt.length < target && !this.#failure) await sleep(THINK_MS, undefined, { signal })
+  async awaitWrites(count: number): Promise<void> {
+    const target = this.#acknowledged + count
+    while (this.#acknowledged < target && !this.#failure) await sleep(THINK_MS)
     if (this.#failure) throw this.#failure
-  }
-
-  /** Returns the longest time without an acknowledgement among the gaps that end after `since`. */
-  longestPauseMs(since: number): number {
-    return this.acknowledgedAt.reduce(
-      (longest, at, i, all) => (at < since ? longest : Math.max(longest, at - (all[i - 1] ?? since))),
-      0,
-    )
   }
 
   /** Lets every writer finish its write. After `client.close()`, the writers end at once. */
@@ -120,7 +105,7 @@ export class DocumentLoad {
       if (version !== expected)
         throw new Error(`write ${expected} of writer ${writer} has the receipt ${JSON.stringify(receipt)}`)
       this.#versions[writer] = expected
-      this.acknowledgedAt.push(performance.now())
+      this.#acknowledged++
       await sleep(THINK_MS)
     }
   }
