@@ -1,6 +1,6 @@
 /**
  * Stores of version 0.1.0 are migrated completely, wherever the process is killed. The tests use
- * stores that this release wrote, and are skipped without them.
+ * stores that this release wrote.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs, { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
@@ -21,7 +21,10 @@ import { type Database, genesisOf } from '../../src/lib/storage/record-chain.js'
 import { unpackStoredCluster } from '../stored-clusters.js'
 import { rejects } from './store-compliance.js'
 
-/** A cluster that is too large for the repository. Without it, a small one takes its place. */
+/**
+ * A cluster that is too large for the repository. Without it, a small one takes its place.
+ * CONTRIBUTING.md, *Test data*, says where it comes from.
+ */
 const LONG = fileURLToPath(new URL('../../../shared/released/5426816/long/cluster.tgz', import.meta.url))
 const STORE = new URL('../../dist/lib/storage/leveldb-record-store.js', import.meta.url).href
 const [PAST, ANCHOR, SNAPSHOT, GROUND, IDENTITY] = [0xf0, 0xf1, 0xf2, 0xf3, 0xff]
