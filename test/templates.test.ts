@@ -1,7 +1,7 @@
 // runs in CI
 /**
  * The systemd units use only existing flags and valid directives, and do not restart a node whose
- * disk hangs.
+ * disk hangs. They and the Compose file let a node open enough files.
  */
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -10,9 +10,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { parse } from 'yaml'
 import PeerStart from '../src/commands/peer/start.js'
 import SignerStart from '../src/commands/signer/start.js'
+import { API_LIMITS } from '../src/lib/contract/api-constants.js'
 import { NO_RESTART_SIGNAL } from '../src/lib/system/force-exit.js'
+import { processLimits, sharesOf } from '../src/lib/system/process-limits.js'
 import { skipped } from './skip.js'
 
 const unitOf = (node: string) => fileURLToPath(new URL(`../templates/musig-${node}@.service`, import.meta.url))
@@ -60,6 +63,16 @@ test('a command starts under a user id that has no entry in the user database', 
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { env: {}, encoding: 'utf8' })
   assert.is(status, 0, stderr)
   assert.match(stdout, /^musig-paxos\//)
+})
+
+test('a deployed node may open enough files for all its connections and watchers', () => {
+  const compose = parse(readFileSync(new URL('../templates/deploy/compose.yaml', import.meta.url), 'utf8'))
+  const ofUnit = (node: string) => Number(/^LimitNOFILE=(\d+)$/m.exec(readFileSync(unitOf(node), 'utf8'))?.[1])
+  for (const descriptors of [ofUnit('signer'), ofUnit('peer'), compose.services['{{member}}'].ulimits?.nofile]) {
+    // Watchers may take a quarter of this share.
+    const { apiConnections } = sharesOf({ ...processLimits(), descriptors })
+    assert.ok(apiConnections >= Math.max(API_LIMITS.connections, 4 * API_LIMITS.watchers), `${descriptors} files`)
+  }
 })
 
 if (spawnSync('systemd-analyze', ['--version']).error)

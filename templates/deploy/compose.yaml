@@ -41,6 +41,9 @@ services:
       interval: 5s
       timeout: 5s
     restart: unless-stopped
+    # A node admits fewer watchers with fewer open files, and Docker's default depends on the host.
+    ulimits:
+      nofile: 16512
     # Docker keeps logs without a limit by default.
     logging:
       driver: json-file
