@@ -115,6 +115,22 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the process has {{ $value | humanize }} open files and connections"
           description: a node exits if it cannot open a file of its store; restart it with a higher ulimit -n or LimitNOFILE
+      - alert: MusigWatchers
+        expr: musig_limit_used{limit="watchers"} >= musig_limit_warning_threshold{limit="watchers"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the node serves {{ $value | humanize }} watchers"
+          description: at the limit, further pages get no live rows, and a signer that fails adds its watchers to the others; if the limit is below 2,048, restart the node with a higher ulimit -n or LimitNOFILE, and otherwise let idle pages close their watches
+      - alert: MusigPushedPages
+        expr: musig_limit_used{limit="pushed-pages"} >= musig_limit_warning_threshold{limit="pushed-pages"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the node pushes {{ $value | humanize }} pages of live lists"
+          description: at the limit, further lists need a query for each change, and take further watchers; open fewer or shorter lists, and give the node a heap of at least 1 GiB
       - alert: MusigRetainedBatches
         expr: musig_limit_used{limit="retained-batches"} >= musig_limit_warning_threshold{limit="retained-batches"}
         for: 5m

@@ -2,6 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import { alertNameOf } from '../scripts/generators/alert-rules.js'
+import { API_LIMITS } from '../src/lib/contract/api-constants.js'
 import { LIMIT_RULES } from '../src/lib/node/process/capacity-limit-warnings.js'
 import { isLongRun, longTest } from './long-run.js'
 import { promtool, promtoolOn, withoutPromtool } from './promtool.js'
@@ -28,7 +29,7 @@ function firing(time: string, ...names: string[]): object {
   return { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
 }
 
-if (withoutPromtool) skipped(isLongRun ? 14 : 7, withoutPromtool, 'promtool')
+if (withoutPromtool) skipped(isLongRun ? 15 : 8, withoutPromtool, 'promtool')
 else {
   test('the rules are valid', () => promtool('check', RULES))
 
@@ -54,6 +55,22 @@ else {
       input_series: series(labels, { musig_limit_used: '0+60x30', musig_limit_warning_threshold: '600x30' }),
       alert_rule_test: [{ eval_time: '20m', alertname: 'MusigPruningBlocked', exp_alerts: [alert] }],
     })
+  })
+
+  test('open pages are reported as soon as three of four signers could not serve them all', () => {
+    const cases = [
+      ['watchers', API_LIMITS.watchers, 'MusigWatchers'],
+      ['pushed-pages', 4096, 'MusigPushedPages'],
+    ] as const
+    for (const [limit, max, alert] of cases) {
+      // Each page uses three of the four signers.
+      const [fitting, tooMany] = [max - 4, max + 4].map((pages) => (3 / 4) * pages)
+      const values = {
+        musig_limit_used: `${fitting}x9 ${tooMany}x9`,
+        musig_limit_warning_threshold: `${LIMIT_RULES[limit].warnAt(max)}x19`,
+      }
+      testRules({ input_series: series({ limit }, values), promql_expr_test: [firing('9m'), firing('16m', alert)] })
+    }
   })
 
   longTest('a disk that fills within two days is reported, and one that fills slowly is not', () => {

@@ -5,6 +5,7 @@
  */
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import type { LIMIT_RULES } from '../../src/lib/node/process/capacity-limit-warnings.js'
 
 /** Selects the whole cluster, and (below) the nodes that the viewer has chosen. */
 const CLUSTER = '{job="$job"}'
@@ -62,6 +63,16 @@ function chart(title: string, description: string, unit: string, queries: Record
     },
     options: { legend: { displayMode: 'list', placement: 'bottom' }, tooltip: { mode: 'multi', sort: 'desc' } },
   }
+}
+
+/** Each node's usage of a limit, below the lowest limit and warning threshold among the nodes. */
+function limitChart(title: string, description: string, limit: keyof typeof LIMIT_RULES): Panel {
+  const selector = NODES.replace('}', `, limit="${limit}"}`)
+  return chart(title, description, 'short', {
+    [NODE]: `musig_limit_used${selector}`,
+    warning: `min(musig_limit_warning_threshold${selector})`,
+    limit: `min(musig_limit_max${selector})`,
+  })
 }
 
 const SECTIONS: Record<string, Panel[]> = {
@@ -138,6 +149,18 @@ const SECTIONS: Record<string, Panel[]> = {
       'no link': `sum(${rate('musig_link_dropped_unconnected_total')})`,
       'full queue': `sum(${rate('musig_link_dropped_full_total')})`,
     }),
+  ],
+  'Open pages': [
+    limitChart(
+      'Watchers',
+      'The connections for live rows and lists. At the limit, further ones are refused.',
+      'watchers',
+    ),
+    limitChart(
+      'Pushed pages',
+      'The different pages of live lists. The limit is lower while the pages are large.',
+      'pushed-pages',
+    ),
   ],
   Resources: [
     chart('Limits', 'The highest usage of each limit among the nodes.', 'percentunit', {

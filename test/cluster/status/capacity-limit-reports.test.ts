@@ -1,7 +1,12 @@
 /** How `cluster status` reads the limits that nodes report, and words its warnings. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { findLimitWarnings, limitLines, readLimits } from '../../../src/lib/cluster/status/capacity-limit-reports.js'
+import {
+  findLimitWarnings,
+  limitLines,
+  openPageLines,
+  readLimits,
+} from '../../../src/lib/cluster/status/capacity-limit-reports.js'
 import { LIMIT_RULES, usageOf } from '../../../src/lib/node/process/capacity-limit-warnings.js'
 
 const NOW = Date.parse('2030-01-01T12:00:00Z')
@@ -24,6 +29,18 @@ test('a warning names the nodes, the highest value and the way out', () => {
     'warning from signer 2: the disk of the store has 18.5 GiB in use (92% of 20 GiB); also reported by signers 0,3 and peer 0',
     `  ${LIMIT_RULES['disk-space'].advice}`,
   ])
+})
+
+test('the watchers and pages are those of the signer with the least room, and an idle cluster has no line', () => {
+  const report = (watchers: number, max: number, pages: number) => [
+    usageOf('watchers', watchers, max),
+    usageOf('pushed-pages', pages, 4096),
+  ]
+  assert.equal(openPageLines(nodes(report(1500, 2048, 1600), undefined, report(900, 1008, 950))), [
+    'Watchers: 900 of 1,008 at the fullest signer (signer 2)',
+    'Pushed pages: 1,600 of 4,096 at the fullest signer (signer 0)',
+  ])
+  assert.equal(openPageLines(nodes(report(0, 2048, 0), undefined)), [])
 })
 
 test('a large disk causes a warning only when less than 10 GiB is free', () => {

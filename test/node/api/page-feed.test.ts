@@ -130,6 +130,7 @@ function startNode() {
     runtime,
     entriesIn,
     watch,
+    occupancy: () => server.occupancy,
     commit(writes: Record<string, string | undefined>) {
       const changes = Object.entries(writes).map(([key, text]) => [key, stored.get(key), text] as const)
       for (const [key, , text] of changes) text === undefined ? stored.delete(key) : stored.set(key, text)
@@ -256,6 +257,23 @@ test('a guest that fills the room for pages gives way to a customer', async () =
   assert.is(guest.refusals, 32)
   await sees(await node.watch('ann', 'x:*1'), '')
   assert.is(guest.refusals, 33)
+})
+
+test('a node counts its watchers and pages, and has room for fewer pages if they are large', async () => {
+  Object.assign(API_LIMITS, { watchers: 10, pageBytes: 512 * 1024 })
+  const node = startNode()
+  const idle = { watchers: { used: 0, max: 10 }, pushedPages: { used: 0, max: 32 } }
+  assert.equal(node.occupancy(), idle)
+  node.commit({ 'x:a': '0', 'y:a': '0' })
+  const watchers = [await node.watch('ann', 'x:*1'), await node.watch('bob', 'x:*1'), await node.watch('eve', 'y:*1')]
+  for (const watcher of watchers) await sees(watcher, '0')
+  assert.equal(node.occupancy(), { watchers: { used: 3, max: 10 }, pushedPages: { used: 2, max: 32 } })
+  const large = '1'.repeat(100_000)
+  node.commit({ 'x:a': large, 'y:a': large })
+  for (const watcher of watchers) await sees(watcher, large)
+  await until('five such pages fit', () => node.occupancy().pushedPages.max === 5)
+  for (const watcher of watchers) watcher.disconnect()
+  assert.equal(node.occupancy(), idle)
 })
 
 test('an account has a limit of pages, and other work gets turns between their updates', async () => {

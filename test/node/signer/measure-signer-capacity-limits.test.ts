@@ -3,6 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../../src/lib/client/client.js'
+import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
 import { warningsOf } from '../../../src/lib/node/process/capacity-limit-warnings.js'
 import { until } from '../../until.js'
 import { clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
@@ -47,6 +48,36 @@ test('a small signer reports its usage, also after a restart, and has no warning
     assert.match(metrics, 'musig_limit_warning_threshold{limit="snapshot-size",subject="",self="0"} 751619277\n')
   } finally {
     client.close()
+    await signer.stop()
+    files.remove()
+  }
+})
+
+test('a signer warns about its watchers before it refuses one, until they have left', async () => {
+  const { watchers } = API_LIMITS
+  Object.assign(API_LIMITS, { watchers: 4 })
+  const files = await clusterFiles(1, 'watchers', undefined, 0, { machine: 'ledger/4' })
+  const signer = await startSigner(files, 0)
+  const newClient = () => new Client({ addresses: files.addresses, manifest: files.manifest, token: TOKEN })
+  const [operator, pages] = [newClient(), Array.from({ length: 3 }, newClient)]
+  const warning = async () =>
+    warningsOf((await operator.briefStatus()).limits ?? [], Date.now()).find(({ name }) => name === 'watchers')
+  try {
+    for (const page of pages) await page.watch(['acct:alice'], () => {}, { timeoutMs: 60_000 })
+    await until(
+      'the warning',
+      async () => (await warning())?.message === 'the node serves 3 watchers (75% of 4)',
+      90_000,
+    )
+    const metrics = await (await fetch(new URL('/metrics', files.addresses[0]))).text()
+    assert.match(metrics, 'musig_limit_used{limit="watchers",subject="",self="0"} 3\n')
+    assert.match(metrics, 'musig_limit_max{limit="watchers",subject="",self="0"} 4\n')
+    assert.match(metrics, 'musig_limit_used{limit="pushed-pages",subject="",self="0"} 0\n')
+    pages.pop()?.close()
+    await until('the warning has ended', async () => (await warning()) === undefined, 90_000)
+  } finally {
+    Object.assign(API_LIMITS, { watchers })
+    for (const client of [operator, ...pages]) client.close()
     await signer.stop()
     files.remove()
   }

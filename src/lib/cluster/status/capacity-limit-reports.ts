@@ -1,8 +1,8 @@
-/** Reads the limits that nodes report, and turns them into the warnings of `cluster status`. */
+/** Reads the limits that nodes report, and turns them into the lines and warnings of `cluster status`. */
 import { getOrAdd } from '../../base/collections.js'
 import { plain } from '../../base/sanitize-output.js'
 import type { LimitUsage } from '../../contract/status.js'
-import { type LimitWarning, warningsOf } from '../../node/process/capacity-limit-warnings.js'
+import { type LimitWarning, USAGE_FORMATS, warningsOf } from '../../node/process/capacity-limit-warnings.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
 
 /** A warning about a limit, and the node that reported the usage. */
@@ -76,6 +76,21 @@ export function limitLines(warnings: readonly NodeLimitWarning[]): string[] {
       ...(omitted > 0 ? [`… and ${omitted} more; --json shows all warnings`] : []),
       `  ${ofLimit[0].advice}`,
     ]
+  })
+}
+
+/** Returns the watchers and the pushed pages of the signers that have the least room, if any signer has some. */
+export function openPageLines(signers: readonly Node[]): string[] {
+  const titles = { watchers: 'Watchers', 'pushed-pages': 'Pushed pages' }
+  return Object.entries(titles).flatMap(([limit, title]) => {
+    const [fullest] = signers
+      .filter(({ state }) => state !== 'evicted')
+      .flatMap(({ index, limits }) => (limits ?? []).map((usage) => ({ index, ...usage })))
+      .filter(({ name, used }) => name === limit && used > 0)
+      .sort((a, b) => b.used / b.max - a.used / a.max)
+    if (!fullest) return []
+    const { count } = USAGE_FORMATS
+    return [`${title}: ${count(fullest.used)} of ${count(fullest.max)} at the fullest signer (signer ${fullest.index})`]
   })
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { timeText } from '../../base/time.js'
+import { API_LIMITS } from '../../contract/api-constants.js'
 import type { LimitUsage } from '../../contract/status.js'
 import { diskWarningBytes } from '../../core/shares/disk-shares.js'
 
@@ -34,6 +35,12 @@ export interface LimitRule {
 const GIB = 2 ** 30
 const CERTIFICATE_WARNING_SECONDS = 21 * 86_400
 const fraction = (part: number) => (max: number) => Math.ceil(part * max)
+/**
+ * A page uses three of four signers. If one fails, each of the others gets a third more pages, so a
+ * later warning could come only after customers have been refused.
+ */
+const beforeFailoverFills = fraction(0.75)
+const FULL_WATCHERS = API_LIMITS.watchers.toLocaleString('en-US')
 
 const SET_RETENTION = 'musig manifest propose --retention 1d, or in a local cluster musig cluster renew --retention 1d'
 const SHORTEN_HISTORY =
@@ -139,6 +146,19 @@ export const LIMIT_RULES = {
     warnAt: fraction(0.8),
     describe: (used) => `the process has ${used} open files and connections`,
     advice: 'a node exits if it cannot open a file of its store; restart it with a higher ulimit -n or LimitNOFILE',
+  },
+  watchers: {
+    unit: 'count',
+    warnAt: beforeFailoverFills,
+    describe: (used) => `the node serves ${used} watchers`,
+    advice: `at the limit, further pages get no live rows, and a signer that fails adds its watchers to the others; if the limit is below ${FULL_WATCHERS}, restart the node with a higher ulimit -n or LimitNOFILE, and otherwise let idle pages close their watches`,
+  },
+  'pushed-pages': {
+    unit: 'count',
+    warnAt: beforeFailoverFills,
+    describe: (used) => `the node pushes ${used} pages of live lists`,
+    advice:
+      'at the limit, further lists need a query for each change, and take further watchers; open fewer or shorter lists, and give the node a heap of at least 1 GiB',
   },
   'retained-batches': {
     unit: 'count',

@@ -9,11 +9,18 @@ import type { PruningBlocker } from '../../replica/checkpoints/pruning-blockers.
 import { readDamageRecord } from '../../storage/damage-record.js'
 import { compactKeyLogsOf } from '../../storage/indexes/key-logs.js'
 import { type DiskSpace, diskSpaceOf } from '../../system/disk-space.js'
+import type { Occupancy } from '../../system/fair-shares.js'
 import { countOpenDescriptors, processLimits } from '../../system/process-limits.js'
 import { reuseResult } from '../../system/reuse-result.js'
 import type { LimitMeasure } from './capacity-limit-monitor.js'
 import { usageOf } from './capacity-limit-warnings.js'
 import { type CertificateReport, certificateUsage } from './web-certificate-usage.js'
+
+/** How much of its room for open pages a node has given away. */
+export interface WatchOccupancy {
+  watchers: Occupancy
+  pushedPages: Occupancy
+}
 
 /** The parts of a running node whose limits are measured. */
 export interface MeasuredNode {
@@ -22,6 +29,7 @@ export interface MeasuredNode {
   storeBytes: () => number
   journal: () => Journal
   executor: Executor
+  watchOccupancy: () => WatchOccupancy
   disk: { readonly medianMs: number }
   sinks?: { readonly disks: readonly (DiskSpace & { name: string })[] }
   /** Undefined if the node writes no checkpoints. */
@@ -48,6 +56,7 @@ export function nodeLimitMeasures({
   folder,
   journal,
   executor,
+  watchOccupancy,
   disk,
   sinks,
   checkpoints,
@@ -71,6 +80,13 @@ export function nodeLimitMeasures({
     },
     () => [usageOf('memory', process.memoryUsage.rss(), processLimits().memoryBytes)],
     () => [usageOf('file-descriptors', openDescriptors(), processLimits().descriptors)],
+    () => {
+      const { watchers, pushedPages } = watchOccupancy()
+      return [
+        usageOf('watchers', watchers.used, watchers.max),
+        usageOf('pushed-pages', pushedPages.used, pushedPages.max),
+      ]
+    },
     () => {
       const { logs, epochs, manifest } = journal()
       const { hashed, unhashed } = compactKeyLogsOf(logs)

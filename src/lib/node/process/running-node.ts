@@ -15,7 +15,7 @@ import { writePidFile } from './bind-server.js'
 import type { LimitMonitor } from './capacity-limit-monitor.js'
 import { DiskLatency } from './disk-latency.js'
 import { droppedMessageLog } from './dropped-message-log.js'
-import type { MeasuredNode } from './measure-node-capacity-limits.js'
+import type { MeasuredNode, WatchOccupancy } from './measure-node-capacity-limits.js'
 import type { Metrics } from './metrics.js'
 import type { Incarnation } from './node-supervisor.js'
 import { reportCommits } from './report-commits.js'
@@ -25,7 +25,7 @@ const STORE_BYTES_MAX_AGE_MS = 5_000
 
 export abstract class RunningNode<R extends Role> implements Incarnation {
   protected abstract readonly kind: 'signer' | 'peer'
-  protected abstract readonly api: { close(): void }
+  protected abstract readonly api: { close(): void; readonly watchOccupancy: WatchOccupancy }
   protected abstract readonly servers: readonly Pick<Server, 'close' | 'closeAllConnections'>[]
   protected readonly services: { start(): void; stop(): void }[] = []
   readonly #disk = new DiskLatency()
@@ -74,6 +74,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
       disk: this.#disk,
       sinks: this.replica.sinks,
       journal: () => this.replica.journal,
+      watchOccupancy: () => this.api.watchOccupancy,
     }
   }
 

@@ -2,6 +2,7 @@
  * Finds the watched pages that a commit may have changed (protocol/watches.md, *Pages*).
  * `live-page.ts` keeps one page and sends it, and `page-shares.ts` limits what that may cost.
  */
+
 import { getOrAdd } from '../../../base/collections.js'
 import { MusigError, present } from '../../../base/errors.js'
 import { PAGE_LIMITS } from '../../../contract/watched-page.js'
@@ -9,6 +10,7 @@ import type { StartedBatch } from '../../../execution/started-batch.js'
 import { isKeyRange } from '../../../machines/keyed-application.js'
 import { PLAIN_PAGES_PATH } from '../../../machines/plain-pages.js'
 import { type Caller, type CallerSignal, VISITOR_LEVELS } from '../../../system/caller.js'
+import type { Occupancy } from '../../../system/fair-shares.js'
 import { InterestIndex } from './interest-index.js'
 import { type Commit, LivePage, MAX_PENDING_LENGTH, type PageContext, type PageWatcher } from './live-page.js'
 import { PageShares } from './page-shares.js'
@@ -44,6 +46,10 @@ export class PageFeed {
         this.#pages.delete(id)
       },
     }
+  }
+
+  get occupancy(): Occupancy {
+    return this.#context.shares.occupancy
   }
 
   close(): void {

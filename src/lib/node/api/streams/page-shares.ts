@@ -10,7 +10,7 @@ import {
   withPurpose,
 } from '../../../system/caller.js'
 import { FairSeats } from '../../../system/fair-seats.js'
-import { FairPool, RecentUse } from '../../../system/fair-shares.js'
+import { FairPool, type Occupancy, RecentUse } from '../../../system/fair-shares.js'
 import { sharesOf } from '../../../system/process-limits.js'
 import { Tally } from '../../../system/tally.js'
 
@@ -39,6 +39,16 @@ export class PageShares {
   readonly #used = new RecentUse()
   /** How many messages the node has yet to pause for. */
   #debt = 0
+
+  /**
+   * The number of pages, and how many of their mean size would fit. The limit is one on memory, so a
+   * fixed maximum would show room that large pages have already taken.
+   */
+  get occupancy(): Occupancy {
+    const [memory, pages] = [this.#memory.occupancy, this.#pages.amount]
+    const meanLength = Math.max(MIN_PAGE_LENGTH, memory.used / Math.max(1, pages))
+    return { used: pages, max: Math.floor(memory.max / meanLength) }
+  }
 
   /** Returns undefined if the caller's account or address has all the pages that it may have. */
   claim(claimant: Claimant): PageClaim | undefined {

@@ -16,6 +16,7 @@ import { OWN_WORK } from '../../../system/caller.js'
 import { FairPool } from '../../../system/fair-shares.js'
 import { sharesOf } from '../../../system/process-limits.js'
 import { awaitTurn } from '../../../system/shared-turns.js'
+import type { WatchOccupancy } from '../../process/measure-node-capacity-limits.js'
 import type { Revocations } from '../access/token-revocation.js'
 import type { AdmittedRequest } from '../admission/admission.js'
 import { reserve } from '../admission/stream-places.js'
@@ -86,6 +87,10 @@ export class WatchServer {
       setInterval(() => this.#confirmCurrent().catch(failed), heartbeatMs).unref(),
       setInterval(ping, API_LIMITS.watchPingMs).unref(),
     ]
+  }
+
+  get occupancy(): WatchOccupancy {
+    return { watchers: this.#places.occupancy, pushedPages: this.#pages.occupancy }
   }
 
   /** Ends all current watches. */
