@@ -18,6 +18,7 @@ import { signatureDrawing } from '../inspect/signature/signature-svg.js'
 import { treeDrawing } from '../inspect/tree/tree-svg.js'
 import { explorerPage } from './page-layout.js'
 import { Score } from './score.js'
+import { TreeOutline } from './tree-outline.js'
 import { encoded, Id, IsReport, Sentences } from './values.js'
 
 /** A picture between its verdict and its quotes, which are text, so that they wrap on a phone. */
@@ -45,7 +46,12 @@ export function OrderView({ of }: { of: OrderData }) {
 /** The tree view, without the findings and the score, which the order view has given. */
 export function TreeView({ of }: { of: TreeData }) {
   const drawing = treeDrawing(of)
-  return <View of={{ ...drawing, verdict: drawing.verdict?.slice(-1) ?? [], score: undefined }} />
+  return (
+    <div class="tree">
+      <View of={{ ...drawing, verdict: drawing.verdict?.slice(-1) ?? [], score: undefined }} />
+      <TreeOutline of={of} />
+    </div>
+  )
 }
 
 /** The signature view without what the order view has given, or the reason why there is none. */
@@ -79,7 +85,8 @@ export function Verification({ of }: { of: BatchDiagrams['signatures'] }) {
   return <Sentences of={verdicts} />
 }
 
-function Verdict({ of }: { of: readonly Sentence[] }) {
+/** The sentences of a verdict. A fault or a suspicion stands out as a notice. */
+export function Verdict({ of }: { of: readonly Sentence[] }) {
   return (
     <>
       {of.map(({ tone, text }) =>

@@ -1,17 +1,21 @@
 /** Shows the proven and suspected faults, on the explorer's pages and in reports. */
 import { timeText } from '../base/time.js'
 import { Badge, Card, Table } from '../design/components.js'
-import { plainReason } from '../inspect/batch/verdict.js'
+import { faultsVerdict, plainReason } from '../inspect/batch/verdict.js'
 import { signersText } from '../inspect/drawing/signer-numbers.js'
 import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
 import { costText } from '../inspect/faults/describe-disruption.js'
 import { dismissalText, fewNodes, proofsByKind, summarizeReasons } from '../inspect/faults/fault-summary.js'
 import type { FaultsData, ProvedFault } from '../inspect/faults/merge-fault-reports.js'
 import type { SuspectedFault } from '../inspect/faults/weigh-suspicions.js'
+import { Verdict } from './batch-views.js'
 import { encoded, Fold, PageLink } from './values.js'
 
-/** The card of faults: one row for each kind, and every proof and report in a fold. */
-export function FaultsCard({ faults }: { faults: FaultsData }) {
+/**
+ * The card of faults: one row for each kind, and every proof and report in a fold. The faults of one
+ * signer get no verdict, because it would clear the other signers too.
+ */
+export function FaultsCard({ faults, isOfOneSigner = false }: { faults: FaultsData; isOfOneSigner?: boolean }) {
   const { evidence, suspicion, asked: queried, silent: unresponsive, advice, evicted = [] } = faults
   const suspected = suspicion.filter(({ isDismissed }) => !isDismissed)
   const dismissed = suspicion.filter(({ isDismissed }) => isDismissed)
@@ -25,6 +29,7 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
   const nodes = `Queried: ${fewNodes(queried) || 'nobody'}. Unresponsive: ${fewNodes(unresponsive) || 'nobody'}.`
   return (
     <Card id="faults" title="Faults" aside={<small>{nodes}</small>}>
+      {!isOfOneSigner && <Verdict of={faultsVerdict(faults)} />}
       <div class="row">
         <Badge tone={evidence.length > 0 ? 'bad' : 'good'}>
           Proved: {evidence.length > 0 ? count(evidence.length, 'proof') : 'nothing'}

@@ -88,6 +88,14 @@ search button{flex:none}
 .facts .stack{gap:.125rem}
 figure .wide,:is(#order,#tree,#signatures) .wide,.fold>.wide:has(>svg){border:1px solid var(--rule);border-radius:.375rem}
 .wide>svg{margin:0 auto}
+.tree .wide>svg{max-width:100%}
+.outline{display:none;gap:.5rem;margin-top:.75rem}
+.outline ul{margin:0;padding:0;list-style:none}
+.outline li li{position:relative;margin-left:.3rem;padding-left:.75rem;border-left:1px solid var(--faint)}
+.outline li li:last-child{border-color:transparent}
+.outline li li::before{content:"";position:absolute;left:-1px;width:.6rem;height:.8em;border:solid var(--faint);border-width:0 0 1px 1px}
+.outline li>div{padding-left:1em;text-indent:-1em}
+.outline b{font-weight:600;color:var(--tone)}
 .fold{padding-top:.75rem;border-top:1px solid var(--rule)}
 .fold>:not(summary)+*{margin-top:.75rem}
 .votes input{flex:1 1 12rem;max-width:30rem}
@@ -123,6 +131,7 @@ time{white-space:nowrap}
 [data-able] .able{display:grid}
 
 @media (min-width:64.01rem){.result .facts{grid-template-columns:repeat(2,5rem minmax(0,1fr))}.transactions :is(th,td):not(:last-child){padding-right:.875rem}.wide>svg:not(.mp-large){zoom:1.15}}
+@media screen and (max-width:64rem){.outline{display:grid}.tree .wide,#tree .votes{display:none}}
 @media (max-width:64rem){
 #health{grid-template-columns:auto minmax(0,1fr)}
 .browser{grid-template-columns:minmax(0,1fr)}

@@ -29,7 +29,7 @@ export function signerPage(overview: Overview, data: SignerData): string {
     return percentiles ? [[label, ...[percentiles.p50, percentiles.p95, percentiles.p99].map(milliseconds)]] : []
   })
   const actions = <ActionsCard cluster={cluster} groups={signerActions} at={{ quorum, ...health, signer: index }} />
-  const proofs = faults.evidence.length > 0 && <FaultsCard faults={faults} />
+  const proofs = faults.evidence.length > 0 && <FaultsCard faults={faults} isOfOneSigner />
   return explorerPage(
     { cluster, title: `Signer ${index}`, isLive: true, actions },
     <>
@@ -67,7 +67,7 @@ export function signerPage(overview: Overview, data: SignerData): string {
           <small>A certificate needs only a quorum, so a correct signer may be missing from some.</small>
         </Card>
       </div>
-      {!proofs && <FaultsCard faults={faults} />}
+      {!proofs && <FaultsCard faults={faults} isOfOneSigner />}
     </>,
   )
 }

@@ -81,6 +81,20 @@ function live(
 
 const given = (file: string) => samples.find((sample) => sample.file === file)?.document
 
+test('the advice calls the voters too few only if they are, however many of them are faulty', async () => {
+  const adviceWith = async (absent: number) => {
+    const reports = manifest.signers.map((_, index) => {
+      const status = { suspicion: [], backstop: {}, health: index < absent ? 'follows' : 'ready' }
+      return report(index, { status, proofs: samples.map((sample) => claim(sample)) })
+    })
+    return (await live(reports, (_, file) => given(file)).faults.collect()).advice
+  }
+  const tolerated = manifest.n - manifest.quorum
+  assert.ok(new Set(samples.flatMap(({ guilty }) => guilty)).size > tolerated)
+  assert.match(await adviceWith(0), /^Replace signers .* musig cluster replace \d+[-,][-,\d]+\)/)
+  assert.match(await adviceWith(tolerated + 1), /^Too few signers vote/)
+})
+
 test('for every kind of proof, the proof determines the faulty signer, and one copy is fetched once however many nodes hold it', async () => {
   const proofs = samples.map((sample) => claim(sample))
   const { faults, asked } = live(

@@ -1,11 +1,15 @@
 /**
  * Judges the health of a cluster and of each signer. The worst fact decides, so a cluster that
- * commits is not called healthy while a signer is down, cut off or provably faulty.
+ * commits is not called healthy while a signer is down, cut off, provably faulty or suspected
+ * of misbehaving.
  */
 
+import { suspicionsIn } from '../../inspect/batch/verdict.js'
 import { signerRanges, signersArgument, signersText } from '../../inspect/drawing/signer-numbers.js'
-import { type DisruptionSource, disruptionLines } from '../../inspect/faults/describe-disruption.js'
+import { disruptionLines } from '../../inspect/faults/describe-disruption.js'
+import type { FaultsData } from '../../inspect/faults/merge-fault-reports.js'
 import { stateName } from '../../inspect/faults/state-names.js'
+import type { FaultKind } from '../../inspect/faults/weigh-suspicions.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { accessWarnings } from './access-differences.js'
@@ -25,7 +29,7 @@ type Tone = 'good' | 'warn' | 'bad'
 /** The results of one poll of a cluster. `faults` holds only verified evidence. */
 export interface Poll {
   readonly status: ClusterStatus
-  readonly faults: DisruptionSource
+  readonly faults: FaultsData
   readonly reports: readonly NodeFaultReport[]
 }
 
@@ -60,6 +64,11 @@ const WAITING = 'waiting for a quorum'
 const FAILURES = ['provably faulty', 'diverged', 'halted', 'down', 'not responding', 'partitioned', 'left behind']
 /** The conditions of a signer that an operator can bring back. */
 const UNREACHABLE = ['down', 'paused', 'not responding', 'partitioned']
+/**
+ * The suspicions that outlast their cause, such as a restart, or that the status measures itself. They
+ * do not make a cluster degraded, because it would stay so after the signer has recovered.
+ */
+const PASSING_SUSPICIONS: readonly FaultKind[] = ['late', 'absent', 'clock', 'outlier', 'two-processes']
 /** A signer is behind if it lacks this many batches. Signers are not all queried at one instant. */
 const BEHIND_BATCHES = 500
 
@@ -80,6 +89,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
   const groups = groupsOf(links)
   const counts = current.flatMap(({ executed }) => executed ?? []).sort((a, b) => a - b)
   const usual = counts[counts.length >> 1] ?? 0
+  const suspects = suspicionsIn(faults).flatMap(({ signer, kind }) => (PASSING_SUSPICIONS.includes(kind) ? [] : signer))
   const conditionOf = ({ index, state, lie: strategy, executed, overdueBatch }: SignerStatus) => {
     if (faults.evidence.some((proof) => proof.signers.includes(index))) return 'provably faulty'
     // The largest group is only waiting for the signers that are cut off from it.
@@ -88,6 +98,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     if (state === 'no quorum' && isMuted(current, index, status.syncByzantineBound)) return 'ignored'
     if (overdueBatch && (state === 'ready' || state === 'behind')) return 'waiting for a batch'
     if (state !== 'ready') return state === 'no quorum' ? WAITING : stateName(state)
+    if (suspects.includes(index)) return 'suspected'
     return strategy !== null ? 'Byzantine' : usual - (executed ?? usual) > BEHIND_BATCHES ? 'behind' : 'ready'
   }
   const signers = current.map((signer): SignerHealth => {

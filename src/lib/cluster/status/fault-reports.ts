@@ -79,6 +79,19 @@ export class FaultReportCollector {
     })
   }
 
+  /** Completes the report of a signer whose status is known. A refusal of the token leaves out only its conduct. */
+  async withConduct(signer: number, status: NodeFaultReport['status']): Promise<NodeFaultReport> {
+    const conduct = await this.#client.conduct({ from: signer, timeoutMs: RESPONSE_TIMEOUT_MS }).catch(() => null)
+    return faultReportOf(signer, status, conduct)
+  }
+
+  /** Returns the reports of the peers that respond, without their conduct. */
+  async peerReports(): Promise<NodeFaultReport[]> {
+    const peers = [...this.#nodes.values()].filter((node) => typeof node !== 'number')
+    const statuses = await this.#statuses(peers)
+    return peers.flatMap((peer, i) => (statuses[i] ? faultReportOf(peer, statuses[i], null) : []))
+  }
+
   async #statuses(nodes: readonly NodeRef[]): Promise<(NodeFaultReport['status'] | undefined)[]> {
     const ask = (from: NodeRef, timeoutMs: number): Promise<NodeFaultReport['status']> =>
       typeof from === 'number'

@@ -1,10 +1,11 @@
 /** Polls a cluster once for everything that decides its health. */
 
+import { toHex } from '../../base/bytes.js'
 import { Client } from '../../client/client.js'
 import { loadCrypto } from '../../crypto/load-crypto.js'
 import { type Disruption, mergeDisruption, voterMarginOf } from '../../inspect/faults/disruption.js'
-import { FaultCollector } from '../../inspect/faults/fault-collector.js'
-import { ClusterFolder } from '../cluster-folder.js'
+import { type EvidenceContext, FaultCollector } from '../../inspect/faults/fault-collector.js'
+import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import { verifiedEpochs } from '../load-and-verify-manifests.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 import type { Poll } from './cluster-health.js'
@@ -17,17 +18,22 @@ const PROOF_BUDGET_MS = 3000
 /** Throws the errors of `clusterStatus`. */
 export async function pollCluster(location: ClusterLocation, options: Pick<StatusOptions, 'digests'>): Promise<Poll> {
   const folder = new ClusterFolder(location.home, location.cluster)
-  const { signers } = folder.read()
+  const { signers, peers } = folder.read()
   const client = new Client({ clusterFile: folder.file })
   try {
-    const reports: NodeFaultReport[] = []
-    const status = await clusterStatus(folder, {
-      ...options,
-      client,
-      onReport: (signer, own) => reports.push(faultReportOf(signer, own, null)),
-    })
-    const nodes = new FaultReportCollector(client, signers.length, 0)
-    const faults = await verifyClaims(location, nodes, reports)
+    const nodes = new FaultReportCollector(client, signers.length, peers.length)
+    const asking: Promise<NodeFaultReport>[] = []
+    const onReport: StatusOptions['onReport'] = (signer, own) => asking.push(nodes.withConduct(signer, own))
+    const [status, ofPeers] = await Promise.all([
+      clusterStatus(folder, { ...options, client, onReport }),
+      nodes.peerReports(),
+    ])
+    const reports = await Promise.all(asking)
+    // A signer that rejects the token has no report either, but it does respond.
+    const unresponsive = status.signers
+      .filter(({ index, knowsToken }) => knowsToken && !reports.some(({ node }) => node === index))
+      .map(({ index }) => faultReportOf(index, null, null))
+    const faults = await collectFaults(location, nodes, [...reports, ...unresponsive, ...ofPeers])
     return { status, reports, faults: { ...faults, disruption: disruptionOf(status, reports) } }
   } finally {
     client.close()
@@ -53,12 +59,11 @@ export function disruptionOf(status: ClusterStatus, reports: readonly NodeFaultR
   return mergeDisruption(current, syncByzantineBound, voterMarginOf(states, n, quorum))
 }
 
-async function verifyClaims(
+async function collectFaults(
   location: ClusterLocation,
   nodes: FaultReportCollector,
   reports: NodeFaultReport[],
 ): Promise<Poll['faults']> {
-  if (reports.every(({ proofs }) => proofs.length === 0)) return { evidence: [] }
   const spentMs = new Map<string, number>()
   async function proof(name: string, file: string): Promise<unknown> {
     if ((spentMs.get(name) ?? 0) >= PROOF_BUDGET_MS) return undefined
@@ -74,8 +79,22 @@ async function verifyClaims(
     return { ...report, proofs: [...new Set([...distinct, ...report.proofs])] }
   })
   const crypto = loadCrypto()
-  return new FaultCollector(crypto, verifiedEpochs(location, crypto.bls), {
+  const hasProofs = reports.some(({ proofs }) => proofs.length > 0)
+  return new FaultCollector(crypto, hasProofs ? verifiedEpochs(location, crypto.bls) : storedEpochs(location), {
     reports: async () => sorted,
     proof,
   }).collect()
+}
+
+/** Like `verifiedEpochs`, but skips the proofs of possession, which are slow to check and matter only for evidence. */
+function storedEpochs({ home, cluster }: ClusterLocation): EvidenceContext {
+  const folder = new ClusterFolder(home, cluster)
+  const record = folder.read()
+  const earlier = [0, ...record.epochs.map(({ epoch }) => epoch)].slice(0, -1).reverse()
+  return {
+    manifest: folder.manifest(record),
+    earlier: earlier.map((epoch) => folder.manifest(record, epoch)),
+    numbers: new Map(record.signers.map(({ publicKey, index }) => [toHex(publicKey), index])),
+    at: clusterFlagSuffix(cluster),
+  }
 }

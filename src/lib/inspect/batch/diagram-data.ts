@@ -31,12 +31,25 @@ export type Finding =
     }
   | { readonly type: 'suspicion'; readonly signer: number; readonly reason: string }
 
+/** A message that `signer` owed to its parent or child `to` in the tree, which says that it never arrived. */
+export interface BatchOmission {
+  readonly signer: number
+  readonly to: number
+  readonly duty: 'answer' | 'proposal' | 'certificate'
+}
+
 /** What the tree, order and signature views of a batch know about its signers. */
 export interface SignerFindings extends Numbered {
   /** At most one finding for each signer. Absent if no node was asked for faults. */
   readonly findings?: readonly Finding[] | undefined
   /** The numbers of the signers that did not respond when the view was made. Absent if all did. */
   readonly unresponsive?: readonly number[] | undefined
+  /** The numbers of the signers that have had no chance to show a fault. Absent if there are none. */
+  readonly unexamined?: readonly number[] | undefined
+  /** Present if enough signers report a stall. */
+  readonly isStalled?: true | undefined
+  /** The messages about this batch that suspected signers never sent, by signer number. Absent if there are none. */
+  readonly omissions?: readonly BatchOmission[] | undefined
 }
 
 /**

@@ -30,7 +30,7 @@ import {
 } from '../verification/verify-batch-signatures.js'
 import { type DescribedBatch, orderDataOf, treeDataOf } from './build-diagram-data.js'
 import type { AskedBatch, OrderData, SignerFindings, TimelineData, TreeData } from './diagram-data.js'
-import { findingsOf, suspicionsAbout } from './verdict.js'
+import { clusterFindings, suspicionsAbout } from './verdict.js'
 
 /** The timeout for the root signer's response, after which another signer's data is used. */
 const ROOT_TIMEOUT_MS = 2_000
@@ -88,19 +88,13 @@ export interface BatchDiagrams {
   readonly timeline: TimelineData
 }
 
-/** Returns the numbers of a batch's signers, and what is held against them. */
+/** Returns the numbers of a batch's signers, and what is held against the cluster's signers. */
 export function signerFindings(
   source: BatchSource,
   { batchId, epoch }: Pick<BatchInEpoch, 'batchId' | 'epoch'>,
 ): SignerFindings {
   const numbers = numbersIn(source, epoch)
-  const { faults } = source
-  if (!faults) return { numbers }
-  const findings = findingsOf(faults, batchId, numbers)
-  const unresponsive = numbers.filter((signer) => faults.silent.includes(`signer ${signer}`))
-  // An empty list clears the signers, which the responses of a few nodes cannot do.
-  const isKnown = findings.length > 0 || 2 * faults.silent.length < faults.asked.length
-  return { numbers, ...(isKnown && { findings }), ...(unresponsive.length > 0 && { unresponsive }) }
+  return { numbers, ...(source.faults && clusterFindings(source.faults, batchId)) }
 }
 
 /**

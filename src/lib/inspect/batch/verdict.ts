@@ -1,14 +1,18 @@
 /**
- * The verdict with which the tree, order and signature views of a batch begin, in a terminal, in
- * SVG and on web pages. Only verified evidence makes a signer faulty. Anything that rests on a
- * node's word is a suspicion, and has another mark.
+ * The verdict on a cluster's signers. The list of faults, the views of a batch, the status and the
+ * explorer all take it from `verdictOf`, so that none of them contradicts another. Only verified
+ * evidence makes a signer faulty. Anything that rests on a node's word is a suspicion, and has
+ * another mark.
  */
+import { getOrAdd } from '../../base/collections.js'
 import { cut, wrap } from '../../base/terminal-width.js'
+import { timeText } from '../../base/time.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
-import { signersText } from '../drawing/signer-numbers.js'
+import { fewSigners, signersText } from '../drawing/signer-numbers.js'
 import { count, type Line, paragraph, shortId } from '../drawing/terminal-formatting.js'
 import type { FaultsData, ProvedFault } from '../faults/merge-fault-reports.js'
 import type { Finding, SignerFindings } from './diagram-data.js'
+import { omissionSentences, omissionsIn } from './omissions.js'
 
 /** One sentence of a verdict. */
 export interface Sentence {
@@ -69,21 +73,67 @@ const REASON_COLUMNS = 48
 /** The most signers whose statements one view quotes. */
 const MAX_QUOTED_SIGNERS = 3
 
+/** The most reasons for suspicions that get a sentence of their own. */
+const MAX_REASON_SENTENCES = 3
+
 /**
- * Selects one finding for each signer of a batch: a proof that involves the batch, or else any
- * proof, or else a suspicion about the batch.
+ * Returns what is held against the signers of a cluster. With `batchId`, it prefers what concerns
+ * that batch, and adds the batch's omissions.
  */
-export function findingsOf(faults: FaultsData, batchId: string, numbers: readonly number[]): Finding[] {
+export function clusterFindings(faults: FaultsData, batchId?: string): SignerFindings {
+  const findings = findingsOf(faults, batchId)
+  const unresponsive = unresponsiveIn(faults)
+  const { unexamined = [] } = faults.coverage ?? {}
+  const omissions = batchId === undefined ? [] : omissionsIn(faults, batchId)
+  // An empty list clears the signers, which the responses of a few nodes cannot do.
+  const isKnown = findings.length > 0 || 2 * faults.silent.length < faults.asked.length
+  return {
+    ...(isKnown && { findings }),
+    ...(unresponsive.length > 0 && { unresponsive }),
+    ...(unexamined.length > 0 && { unexamined }),
+    ...(faults.disruption?.stall && { isStalled: true }),
+    ...(omissions.length > 0 && { omissions }),
+  }
+}
+
+function unresponsiveIn({ suspicion }: FaultsData): number[] {
+  return suspicion.flatMap(({ kind, signer, isDismissed }) => (kind === 'silent' && !isDismissed ? signer : []))
+}
+
+/**
+ * Returns the reports that make a signer suspected. One that does not respond is called so instead,
+ * but it must not hide a confirmed flood by closing its API.
+ */
+export function suspicionsIn(faults: FaultsData): FaultsData['suspicion'] {
+  const unresponsive = unresponsiveIn(faults)
+  return faults.suspicion.filter(
+    ({ signer, kind, isShared, isDismissed }) =>
+      !isDismissed && (!unresponsive.includes(signer) || (kind === 'flood' && isShared)),
+  )
+}
+
+/**
+ * Selects one finding for each signer, or for those in `numbers`: a proof, or else a suspicion. One
+ * that involves the batch comes first, and lateness comes last.
+ */
+export function findingsOf(faults: FaultsData, batchId: string | undefined, numbers?: readonly number[]): Finding[] {
   const { evidence, evicted = [] } = faults
-  const suspected = suspicionsAbout(faults, batchId)
-  return numbers
-    .toSorted((a, b) => a - b)
+  const concerns = (batchIds: readonly string[]) => batchId !== undefined && batchIds.includes(batchId)
+  const suspected = suspicionsIn(faults).toSorted(
+    (a, b) =>
+      Number(a.kind === 'late') - Number(b.kind === 'late') ||
+      Number(concerns(b.batchIds)) - Number(concerns(a.batchIds)) ||
+      b.observers.length - a.observers.length,
+  )
+  const named = [...evidence.flatMap(({ signers }) => signers), ...suspected.map(({ signer }) => signer)]
+  return [...new Set(numbers ?? named)]
+    .sort((a, b) => a - b)
     .flatMap((signer): Finding[] => {
       const proofs = evidence.filter(({ signers }) => signers.includes(signer))
       // `inspect faults` suggests the first batch of each proof.
       const about =
-        proofs.find(({ batchIds }) => batchIds[0] === batchId) ??
-        proofs.find((proof) => batchesIn(proof).includes(batchId))
+        proofs.find(({ batchIds }) => concerns(batchIds.slice(0, 1))) ??
+        proofs.find((proof) => concerns(batchesIn(proof)))
       const proof = about ?? proofs[0]
       if (!proof) {
         const { reason } = suspected.find((one) => one.signer === signer) ?? {}
@@ -114,31 +164,70 @@ export function proofsIn({ findings = [] }: SignerFindings): ProofFinding[] {
   return findings.filter((finding) => finding.type === 'proof')
 }
 
-/** Returns the verdict of a view: who is faulty or suspected, and then the view's own summary. */
+/** Returns the verdict on a cluster. It only names the signers, because the list of faults follows it. */
+export function faultsVerdict(faults: FaultsData, since?: number): Sentence[] {
+  return verdictSentences(clusterFindings(faults), { isBrief: true, since })
+}
+
+/** Returns the verdict of a view: who is faulty or suspected and why, and then the view's own summary. */
 export function verdictOf(data: SignerFindings, ...summary: string[]): Sentence[] {
+  return [
+    ...verdictSentences(data, { isBrief: false }),
+    ...omissionSentences(data).map((text): Sentence => ({ tone: 'warn', text })),
+    ...summary.map((text): Sentence => ({ tone: 'ink', text })),
+  ]
+}
+
+/** Leaves out the tick, for a view that shows a fault of which the nodes' reports did not know yet. */
+export function withoutTick(verdict: readonly Sentence[]): Sentence[] {
+  return verdict.filter(({ tone }) => tone !== 'good')
+}
+
+function verdictSentences(
+  data: SignerFindings,
+  { isBrief, since }: { isBrief: boolean; since?: number | undefined },
+): Sentence[] {
+  const { findings, unresponsive = [], unexamined = [] } = data
   const proofs = proofsIn(data)
-  const suspicions = (data.findings ?? []).filter((finding) => finding.type === 'suspicion')
-  const proof = proofs.find(({ isAboutBatch }) => isAboutBatch) ?? proofs[0]
-  const sentences: Sentence[] = []
-  if (proof) sentences.push({ tone: 'bad', text: proofText(proofs, proof) })
-  if (suspicions.length > 0) {
-    const reasons = cut([...new Set(suspicions.map(({ reason }) => plainReason(reason)))].join('; '), REASON_COLUMNS)
-    sentences.push({ tone: 'warn', text: `? ${subjectOf(suspicions)} suspected, without proof: “${reasons}”.` })
-  }
-  if (data.findings?.length === 0)
-    sentences.push({ tone: 'good', text: '✓ No evidence was found against any signer of this batch.' })
-  return [...sentences, ...summary.map((text): Sentence => ({ tone: 'ink', text }))]
+  const suspicions = (findings ?? []).filter((finding) => finding.type === 'suspicion')
+  const warnings = [
+    ...suspicionTexts(suspicions, isBrief),
+    ...(unresponsive.length > 0 ? [`${subjectOf(unresponsive)} not responding.`] : []),
+  ]
+  const sentences = warnings.map((text): Sentence => ({ tone: 'warn', text: `? ${text}` }))
+  if (proofs.length > 0) sentences.unshift({ tone: 'bad', text: proofText(proofs, isBrief) })
+  if (sentences.length > 0 || !findings) return sentences
+  if (data.isStalled) return [{ tone: 'warn', text: '? The cluster is stalled; cause unknown.' }]
+  const nothing = `No evidence was found${since === undefined ? '' : ` since ${timeText(since)}`}, and nobody is suspected`
+  if (unexamined.length === 0) return [{ tone: 'good', text: `✓ ${nothing}.` }]
+  return [{ tone: 'ink', text: `${nothing}, but ${fewSigners(unexamined)} ${verbFor(unexamined)} unexamined.` }]
 }
 
-function proofText(all: readonly ProofFinding[], proof: ProofFinding): string {
-  const { signer, batchIds, isAboutBatch } = proof
+function proofText(all: readonly ProofFinding[], isBrief: boolean): string {
   const state = all.every(({ isEvicted }) => isEvicted) ? ' and evicted' : ''
-  const where = isAboutBatch || batchIds.length === 0 ? '' : 'elsewhere, '
-  return `✗ ${subjectOf(all)} provably faulty${state}: ${where}${all.length === 1 ? 'it' : `signer ${signer}`} ${deedText(proof)}.`
+  const who = `✗ ${subjectOf(all.map(({ signer }) => signer))} provably faulty${state}`
+  const proof = all.find(({ isAboutBatch }) => isAboutBatch) ?? all[0]
+  if (isBrief || !proof) return `${who}.`
+  const where = proof.isAboutBatch || proof.batchIds.length === 0 ? '' : 'elsewhere, '
+  return `${who}: ${where}${all.length === 1 ? 'it' : `signer ${proof.signer}`} ${deedText(proof)}.`
 }
 
-function subjectOf(findings: readonly Finding[]): string {
-  return `S${signersText(findings.map(({ signer }) => signer)).slice(1)} ${findings.length === 1 ? 'is' : 'are'}`
+/** Gives each reason its own sentence, so that it is clear who did what, unless there are many. */
+function suspicionTexts(suspicions: readonly { signer: number; reason: string }[], isBrief: boolean): string[] {
+  const suspected = (signers: readonly number[]) => `${subjectOf(signers)} suspected, without proof`
+  const byReason = new Map<string, number[]>()
+  for (const { signer, reason } of suspicions) getOrAdd(byReason, plainReason(reason), () => []).push(signer)
+  if (suspicions.length > 0 && (isBrief || byReason.size > MAX_REASON_SENTENCES))
+    return [`${suspected(suspicions.map(({ signer }) => signer))}.`]
+  return [...byReason].map(([reason, signers]) => `${suspected(signers)}: “${cut(reason, REASON_COLUMNS)}”.`)
+}
+
+function subjectOf(signers: readonly number[]): string {
+  return `S${signersText(signers).slice(1)} ${verbFor(signers)}`
+}
+
+function verbFor(signers: readonly number[]): string {
+  return new Set(signers).size === 1 ? 'is' : 'are'
 }
 
 /** Quotes what the faulty signers have signed about the requested batch. */

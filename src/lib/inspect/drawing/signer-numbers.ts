@@ -69,6 +69,15 @@ export function signersText(signers: readonly number[]): string {
   return `signer${new Set(signers).size === 1 ? '' : 's'} ${signerRanges(signers)}`
 }
 
+/** The widest list of signers or nodes. A wider one is replaced by their number. */
+export const LIST_COLUMNS = 40
+
+/** Names signers, or counts them if their list is too wide. */
+export function fewSigners(signers: readonly number[], columns = LIST_COLUMNS): string {
+  const listed = signersText(signers)
+  return listed.length <= columns ? listed : `${new Set(signers).size} signers`
+}
+
 /** Returns the number in a node's name, such as `signer 3`. Undefined if the node is no signer. */
 export function signerNamed(node: string): number | undefined {
   const [, number] = /^signer (\d+)$/.exec(node) ?? []

@@ -1,6 +1,7 @@
 /** Says what a verdict rests on, and what no signer can observe. */
+
+import { fewSigners } from '../drawing/signer-numbers.js'
 import { type Line, paragraph } from '../drawing/terminal-formatting.js'
-import { fewSigners } from './fault-summary.js'
 import type { FaultsData } from './merge-fault-reports.js'
 
 const UNOBSERVABLE =

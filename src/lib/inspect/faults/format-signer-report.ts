@@ -5,8 +5,8 @@
 
 import { joined, type Painted, type TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
+import { faultsVerdict, sentenceLines } from '../batch/verdict.js'
 import { type Line, milliseconds, printLines } from '../drawing/terminal-formatting.js'
-import { faultsVerdict } from './fault-summary.js'
 import { faultLines } from './format-fault-report.js'
 import type { FaultsData } from './merge-fault-reports.js'
 import { stateName } from './state-names.js'
@@ -79,8 +79,9 @@ export function signerText(data: SignerData, options: TextOptions, at = ''): Pai
   const note: Line = [['faint', 'A certificate needs only a quorum, so a correct signer may be missing from some.']]
   // Lines are not truncated, so that long keys can be copied.
   const uncut = { ...options, width: Number.POSITIVE_INFINITY }
-  const { tone, text } = faultsVerdict(data.faults)
-  const verdict: Line[] = tone === 'good' ? [] : [[[tone, text]], []]
+  // These are the faults of one signer, so they cannot clear the others.
+  const findings = faultsVerdict(data.faults).filter(({ tone }) => tone === 'bad' || tone === 'warn')
+  const verdict = sentenceLines(findings, options.width)
   return joined([
     printLines([...verdict, [['strong', `Signer ${index}`]], ...lines, note, []], uncut),
     printLines(faultLines(data.faults, options.width, { at }), options),

@@ -5,7 +5,8 @@
 
 import { cut } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type SignatureData } from '../batch/diagram-data.js'
-import { type Sentence, verdictOf } from '../batch/verdict.js'
+import { OMISSION_STYLE } from '../batch/omissions.js'
+import { type Sentence, verdictOf, withoutTick } from '../batch/verdict.js'
 import { signerRanges, signersText, toNumber } from '../drawing/signer-numbers.js'
 import { batchText, count, milliseconds, shortId } from '../drawing/terminal-formatting.js'
 import { STATES, type StateStyle } from '../tree/tree-layout.js'
@@ -17,6 +18,7 @@ const PHASE_WORDS = {
 } as const
 
 const INVALID_SHARE: StateStyle = { ...STATES.invalid, word: 'reported invalid' }
+const NEVER_ANSWERED: StateStyle = { ...OMISSION_STYLE, word: 'never answered' }
 
 /**
  * One row of a signature diagram: a description of the message, a prefix of its digest, and its
@@ -49,10 +51,15 @@ export function signatureRows(data: SignatureData): { rows: SignatureRow[]; hidd
 
 /** Returns one row for each reason why signers are not in a numbered signature. */
 export function absenceRows(data: SignatureData): SignatureRow[] {
-  const { missing, reportedInvalid = [], unresponsive = [], isEnough } = data
-  const unexplained = missing.filter((signer) => !reportedInvalid.includes(signer))
+  const { missing, reportedInvalid = [], unresponsive = [], omissions = [], isEnough } = data
+  const notInvalid = missing.filter((signer) => !reportedInvalid.includes(signer))
+  const unanswered = notInvalid.filter((signer) =>
+    omissions.some((one) => one.signer === signer && one.duty === 'answer'),
+  )
+  const unexplained = notInvalid.filter((signer) => !unanswered.includes(signer))
   const groups = [
     [INVALID_SHARE, missing.filter((signer) => reportedInvalid.includes(signer))],
+    [NEVER_ANSWERED, unanswered],
     [isEnough ? STATES.uncounted : STATES.silent, unexplained.filter((signer) => !unresponsive.includes(signer))],
     [STATES.unresponsive, unexplained.filter((signer) => unresponsive.includes(signer))],
   ] as const
@@ -135,7 +142,7 @@ export function signatureVerdict(signatures: readonly NumberedSignature[]): Sent
     const { phase, faulty = [] } = invalid
     const shares = faulty.length === 0 ? '' : `; it does not match the share returned by ${signersText(faulty)}`
     return [
-      ...verdictOf(first).filter(({ tone }) => tone !== 'good'),
+      ...withoutTick(verdictOf(first)),
       { tone: 'bad', text: `The aggregate signature of the ${PHASE_WORDS[phase].noun} is not valid${shares}.` },
     ]
   }
@@ -143,10 +150,11 @@ export function signatureVerdict(signatures: readonly NumberedSignature[]): Sent
   const counts = signatures.map((one) => `${signedCount(one)} of ${one.n} ${PHASE_WORDS[one.phase].verb}`)
   const listed = [counts.slice(0, -1).join(', '), counts.at(-1)].filter((part) => part !== '').join(' and ')
   const fast = first.fastQuorum === undefined ? '' : `, and the fast path needs ${first.fastQuorum} votes`
-  return verdictOf(
+  const verdict = verdictOf(
     first,
     `${subject ?? 'All aggregate signatures are'} valid: ${listed}; ${first.quorum} make a quorum${fast}.`,
   )
+  return signatures.some(({ reportedInvalid = [] }) => reportedInvalid.length > 0) ? withoutTick(verdict) : verdict
 }
 
 /** Explains the rows of the diagram. */

@@ -6,6 +6,7 @@
 import { plain } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
 import type { TreeData } from '../batch/diagram-data.js'
+import { OMISSION_STYLE } from '../batch/omissions.js'
 import { scoreSentence } from '../batch/score.js'
 import { findingOn } from '../batch/verdict.js'
 import { numberedTree, tagOf, tooltipOf, treeVerdict } from './tree-layout.js'
@@ -22,15 +23,20 @@ export function drawTreeDot(indexed: TreeData, notes: readonly string[] = []): s
   const { batchId, nodes } = data
   const score = data.agreement ? [scoreSentence(data.agreement)] : []
   const label = [...treeVerdict(data).map(({ text }) => text), ...score, ...notes].flatMap((note) => wrap(note, NOTE))
+  const omissions = new Map(nodes.map(({ signer, omission }) => [signer, omission]))
   const lines = nodes.flatMap((node) => {
     const { signer, name, region, children, adoptedBy } = node
     return [
       `  ${signer} [label=${quoted(String(signer), name, region, tagOf(findingOn(data, signer)))}, tooltip=${quoted(tooltipOf(node))}]`,
-      ...children.map((child) => `  ${signer} -> ${child}`),
+      ...children.map((child) => `  ${signer} -> ${child}${edgeLabel(omissions.get(child))}`),
       ...(adoptedBy === undefined ? [] : [`  ${adoptedBy} -> ${signer} [style=dashed, constraint=false]`]),
     ]
   })
   return `digraph ${quoted(`batch ${batchId}`)} {\n  node [shape=circle]\n  labelloc=t\n  label=${quoted(...label)}\n${lines.join('\n')}\n}\n`
+}
+
+function edgeLabel(omission: string | undefined): string {
+  return omission ? ` [style=dotted, label=${quoted(`${OMISSION_STYLE.mark} ${omission}`)}]` : ''
 }
 
 /** Returns a quoted DOT string with one line for each non-empty part. */

@@ -7,11 +7,11 @@
 import { MusigError } from '../../base/errors.js'
 import { cut } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type Finding, type NodeState, type TreeData, type TreeNode } from '../batch/diagram-data.js'
-import { FINDING_STYLES, findingOn, type Sentence, verdictOf } from '../batch/verdict.js'
-import { toNumber } from '../drawing/signer-numbers.js'
+import { linkOmissionText, OMISSION_STYLE } from '../batch/omissions.js'
+import { FINDING_STYLES, findingOn, type Sentence, verdictOf, withoutTick } from '../batch/verdict.js'
+import { fewSigners, toNumber } from '../drawing/signer-numbers.js'
 import type { Ink, Shape } from '../drawing/svg-primitives.js'
 import { batchText, count, milliseconds, type Tone } from '../drawing/terminal-formatting.js'
-import { fewSigners } from '../faults/fault-summary.js'
 
 /**
  * A vote that was not counted is `uncounted` if a fast quorum of others was, unless its signer is
@@ -19,8 +19,11 @@ import { fewSigners } from '../faults/fault-summary.js'
  */
 export type ShownState = NodeState | 'uncounted' | 'unresponsive'
 
-/** A signer as it is drawn: by its number, and with the state that people should read. */
-export type ShownNode = Omit<TreeNode, 'state'> & { readonly state: ShownState }
+/**
+ * A signer as it is drawn: by its number, and with the state that people should read. `omission`
+ * says what never arrived on the link to its parent, and is empty if everything did.
+ */
+export type ShownNode = Omit<TreeNode, 'state'> & { readonly state: ShownState; readonly omission: string }
 
 /** A tree as it is drawn. */
 export type ShownTree = Omit<TreeData, 'nodes'> & { readonly nodes: readonly ShownNode[] }
@@ -61,6 +64,8 @@ export function numberedTree(data: TreeData): ShownTree {
     signer: numberOf(node.signer),
     state: shownState(data, node.state, numberOf(node.signer)),
     parent: typeof node.parent === 'number' ? numberOf(node.parent) : null,
+    omission:
+      typeof node.parent === 'number' ? linkOmissionText(data, numberOf(node.signer), numberOf(node.parent)) : '',
     children: node.children.map(numberOf),
     adoptedBy: node.adoptedBy === undefined ? undefined : numberOf(node.adoptedBy),
   }))
@@ -82,10 +87,13 @@ export function treeVerdict(data: ShownTree): Sentence[] {
     .map(
       (state) => `; ${state === 'invalid' ? 'reported as ' : ''}${STATES[state].word}: ${fewSigners(inState(state))}`,
     )
-  if (inState('unknown', 'invalid').length === nodes.length && data.counted === undefined)
-    return verdictOf(data, `Signer ${root} is the root; what became of the votes is not known${exceptions.join('')}.`)
+  const isUnknown = inState('unknown', 'invalid').length === nodes.length && data.counted === undefined
   const { counted = inState('voted', 'adopted').length } = data
-  return verdictOf(data, `Votes counted: ${counted} of ${nodes.length}${exceptions.join('')}.`)
+  const votes = isUnknown
+    ? `Signer ${root} is the root; what became of the votes is not known`
+    : `Votes counted: ${counted} of ${nodes.length}`
+  const verdict = verdictOf(data, `${votes}${exceptions.join('')}.`)
+  return inState('invalid').length > 0 ? withoutTick(verdict) : verdict
 }
 
 /** Returns the tag of a signer with a finding, such as “✗ provably faulty”, or an empty string. */
@@ -192,6 +200,7 @@ export function tooltipOf(node: ShownNode): string {
     node.name,
     node.region,
     ...times,
+    node.omission,
     adoptionOf(node),
     STATES[node.state].word,
   ]
@@ -214,6 +223,13 @@ export function statesOf(nodes: readonly ShownNode[]): [ShownState, number][] {
   return states
     .map((state): [ShownState, number] => [state, nodes.filter((node) => node.state === state).length])
     .filter(([, number]) => number > 0)
+}
+
+/** Returns each mark that occurs in a tree, and how often it does. */
+export function legendOf({ nodes }: ShownTree): [StateStyle, number][] {
+  const marks = statesOf(nodes).map(([state, number]): [StateStyle, number] => [STATES[state], number])
+  const omissions = nodes.filter(({ omission }) => omission !== '').length
+  return omissions === 0 ? marks : [...marks, [OMISSION_STYLE, omissions]]
 }
 
 /** Returns the title of the text and SVG tree diagrams. */

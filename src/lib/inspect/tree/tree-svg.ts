@@ -6,6 +6,7 @@
 import { type HierarchyPointNode, hierarchy, tree } from 'd3-hierarchy'
 import { cut } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type TreeData } from '../batch/diagram-data.js'
+import { OMISSION_STYLE } from '../batch/omissions.js'
 import { FINDING_STYLES } from '../batch/verdict.js'
 import {
   box,
@@ -23,6 +24,7 @@ import {
   belowText,
   detailsOf,
   layOutTree,
+  legendOf,
   numberedTree,
   type RegionStyle,
   regionsOf,
@@ -51,8 +53,15 @@ const BEND = 40
 const ASIDE = 7
 // The size of the square that shows a region's letter between a signer's marker and number.
 const BADGE = 13
-// A deeper tree gets shorter labels, because each level adds the width of its longest label.
-const WORDY_DEPTH = 4
+// The width of a page on a laptop. A tree gets the longest labels with which it fits.
+const PAGE_WIDTH = 1150
+
+/**
+ * How much a label says, from most to least. Each level adds the width of its longest label, so the
+ * labels of inner signers are shortened first. The tooltips say everything.
+ */
+const WORDINGS = ['full', 'short inner', 'short', 'marks'] as const
+type Wording = (typeof WORDINGS)[number]
 
 type Regions = ReadonlyMap<string, RegionStyle>
 
@@ -73,7 +82,9 @@ export function treeDrawing(indexed: TreeData): DrawingParts {
   const placed = root.descendants()
   const top = Math.min(...placed.map((node) => node.x))
   const regions = regionsOf(data.nodes)
-  const lefts = levels(placed, regions.size > 0)
+  const fits = (one: Wording) => (levels(placed, regions.size > 0, one).at(-1) ?? 0) - BEND + MARGIN <= PAGE_WIDTH
+  const wording = WORDINGS.find(fits) ?? 'marks'
+  const lefts = levels(placed, regions.size > 0, wording)
   const at = (node: Placed): [number, number] => [lefts[node.depth] ?? MARGIN, HEAD + ROW + node.x - top]
   const bottom = Math.max(...placed.map((node) => at(node)[1]))
   const edges = root.links().map(({ source, target }) => edge(at(source), at(target), target.data))
@@ -103,7 +114,8 @@ export function treeDrawing(indexed: TreeData): DrawingParts {
       text(MARGIN, 46, noteOf(data), { size: SIZE, tone: 'faint' }),
       ...edges,
       ...adoptions,
-      ...placed.map((node) => signer(node, at(node), regions)),
+      ...placed.map((node) => omissionMark(node.data, at(node))),
+      ...placed.map((node) => signer(node, at(node), regions, wording)),
       key.body,
       regionKey.body,
     ],
@@ -111,36 +123,31 @@ export function treeDrawing(indexed: TreeData): DrawingParts {
 }
 
 /** Returns the left edge of each tree level, followed by the right edge of the last level. */
-function levels(placed: readonly Placed[], hasRegions: boolean): number[] {
+function levels(placed: readonly Placed[], hasRegions: boolean, wording: Wording): number[] {
   const lefts = [MARGIN + RADIUS]
   for (let depth = 0; depth <= Math.max(...placed.map((node) => node.depth)); depth++) {
-    const widths = placed.filter((node) => node.depth === depth).map((node) => textWidth(labelOf(node), SIZE))
+    const widths = placed.filter((node) => node.depth === depth).map((node) => textWidth(labelOf(node, wording), SIZE))
     lefts.push((lefts[depth] ?? 0) + RADIUS + (hasRegions ? BADGE + 3 : 0) + Math.max(...widths) + BEND)
   }
   return lefts
 }
 
-function labelOf(placed: Placed): string {
+function labelOf(placed: Placed, wording: Wording): string {
   const { node, below, finding } = placed.data
-  const isBrief = placed.ancestors().some(({ height }) => height > WORDY_DEPTH)
-  // The arrow and the tooltip tell of a bypass too, and inner labels add up to a tree's width.
-  const isCrowded = placed.children !== undefined && placed.depth + placed.height >= WORDY_DEPTH
-  const state = isBrief ? '' : stateText(node)
-  return [
-    `${isBrief ? '' : 'signer '}${node.signer} ${tagOf(finding)}`.trim(),
-    ...detailsOf(node),
-    state,
-    isCrowded ? '' : adoptionOf(node),
-    belowText(below),
-  ]
-    .filter((part) => part !== '')
-    .join(' · ')
+  const isInner = placed.children !== undefined
+  const tag = finding && isInner && wording === 'marks' ? FINDING_STYLES[finding.type].mark : tagOf(finding)
+  const name = `${wording === 'full' || wording === 'short inner' ? 'signer ' : ''}${node.signer} ${tag}`.trim()
+  const details =
+    isInner && wording !== 'full'
+      ? [node.role === 'root' ? 'root' : '']
+      : [node.omission, ...detailsOf(node), ...(wording === 'marks' ? [] : [stateText(node), adoptionOf(node)])]
+  return [name, ...details, belowText(below)].filter((part) => part !== '').join(' · ')
 }
 
-function signer(node: Placed, [x, y]: [number, number], regions: Regions): string {
+function signer(node: Placed, [x, y]: [number, number], regions: Regions, wording: Wording): string {
   const { node: data, finding } = node.data
   const style = STATES[data.state]
-  const label = labelOf(node)
+  const label = labelOf(node, wording)
   const shape = mark(style.shape, x, y, RADIUS, style.tone, tooltipOf(data))
   // An inner signer's label is raised above its outgoing edge, so that no line crosses the label.
   const raised = node.children === undefined ? 4 : -4
@@ -183,7 +190,7 @@ function regionLegend(regions: Regions, y: number): { body: string; right: numbe
 }
 
 function edge([x0, y0]: [number, number], [x1, y1]: [number, number], child: TreeLayout): string {
-  const { state } = child.node
+  const { state, omission } = child.node
   const bend = x1 - BEND / 2
   const points: [number, number][] = [
     [x0 + RADIUS, y0],
@@ -191,9 +198,18 @@ function edge([x0, y0]: [number, number], [x1, y1]: [number, number], child: Tre
     [bend, y1],
     [x1 - RADIUS, y1],
   ]
+  if (omission !== '') return polyline(points, OMISSION_STYLE.tone, { 'stroke-width': 1.6, 'stroke-dasharray': '2 3' })
   if (state === 'voted' || state === 'late' || state === 'uncounted')
     return polyline(points, 'faint', { 'stroke-width': 1.2 })
   return polyline(points, state === 'invalid' ? 'warn' : 'faint', { 'stroke-width': 1.2, 'stroke-dasharray': '2 3' })
+}
+
+/** Crosses out the edge to a signer if a message on it never arrived. */
+function omissionMark({ node }: TreeLayout, [x, y]: [number, number]): string {
+  const { shape, tone } = OMISSION_STYLE
+  return node.omission === ''
+    ? ''
+    : mark(shape, x - BEND / 2, y, RADIUS, tone, `signer ${node.signer} ${node.omission}`)
 }
 
 /**
@@ -244,8 +260,7 @@ function noteOf(data: ShownTree): string {
 function legend(data: ShownTree, y: number): { body: string; right: number } {
   let x = MARGIN + RADIUS
   let body = ''
-  for (const [state, number] of statesOf(data.nodes)) {
-    const style = STATES[state]
+  for (const [style, number] of legendOf(data)) {
     const label = `${style.word} ${number}`
     body += mark(style.shape, x, y, RADIUS, style.tone) + text(x + 10, y + 4, label)
     x += 10 + textWidth(label) + 24

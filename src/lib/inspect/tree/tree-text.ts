@@ -6,6 +6,7 @@
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { cut } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type TreeData } from '../batch/diagram-data.js'
+import { OMISSION_STYLE } from '../batch/omissions.js'
 import { FINDING_STYLES } from '../batch/verdict.js'
 import { openingLines } from '../drawing/score-text.js'
 import { type Line, type Piece, paragraph, printLines } from '../drawing/terminal-formatting.js'
@@ -14,12 +15,12 @@ import {
   belowText,
   detailsOf,
   layOutTree,
+  legendOf,
   numberedTree,
   type RegionStyle,
   regionsOf,
   type ShownTree,
   STATES,
-  statesOf,
   stateText,
   type TreeLayout,
   tagOf,
@@ -50,8 +51,7 @@ export function drawTreeText(indexed: TreeData, options: TextOptions): Painted {
 function legend(data: ShownTree, width: number): Line[] {
   const lines: Piece[][] = [[]]
   let used = 0
-  for (const [state, number] of statesOf(data.nodes)) {
-    const { mark, tone, word } = STATES[state]
+  for (const [{ mark, tone, word }, number] of legendOf(data)) {
     const legendEntry = ` ${word} ${number}   `
     if (used > 0 && used + 1 + legendEntry.length > width) {
       lines.push([])
@@ -71,11 +71,14 @@ function branch(shape: TreeLayout, first: string, rest: string, regions: Readonl
     (text) => text !== '',
   )
   const line: Line = [
-    ['faint', first],
+    ...(node.omission === ''
+      ? [['faint', first] as const]
+      : [['faint', first.slice(0, -1)] as const, [OMISSION_STYLE.tone, OMISSION_STYLE.mark] as const]),
     [tone, mark],
     ' ',
     ['strong', `signer ${node.signer}`],
     finding ? [FINDING_STYLES[finding.type].tone, ` ${tagOf(finding)}`] : '',
+    [OMISSION_STYLE.tone, node.omission && ` · ${node.omission}`],
     ...(region
       ? [
           ['faint', ' · '] as const,
