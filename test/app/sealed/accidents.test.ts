@@ -1,8 +1,9 @@
 // runs in CI
 // time limit: 300 s
 /**
- * Mixes operations with crashes, two processes for each company, restored backups, jumps of the clock,
- * migrations and restored clusters. A model of the rows says who needs a value, and who may open it.
+ * Mixes operations with crashes, two processes for each company, backups of running stores, restores,
+ * failovers, dead stores, jumps of the clock, migrations and restored clusters. A model of the rows says
+ * who needs a value, who may open it, and whose each account is.
  */
 
 import { test } from 'uvu'
@@ -24,10 +25,12 @@ import {
   tryOpen,
 } from './companies.js'
 import type { Deal } from './deals.js'
+import { kindsOfPlaces, type NewPlace, PostgresPlaces } from './places.js'
 
 const ACCOUNTS = NAMES.flatMap((name) => ['a', 'b', 'c'].map((user): Account => `${user}@${name}`))
 const READERS: Reader[] = [...ACCOUNTS, '@north', '@south', '@west', 'team/red', 'team/red']
 const IDS = ['1', '2', '3', '4', '5']
+const PEOPLE = ['Pat', 'Quin', 'Ray']
 const CRASH = 'the process has crashed'
 
 const ownerOf = (sealed: Sealed) => sealed.split('#')[0] as Account
@@ -38,6 +41,8 @@ class Model {
   readonly rows = new Map<string, { terms: Sealed | undefined; readers: Reader[] }>()
   readonly erased = new Set<string>()
   readonly members = new Set<string>()
+  /** The person who has signed in to each pseudonymous account. */
+  readonly people = new Map<Account, string>()
   /** Each `COMPANY REFERENCE` that a row has ever needed, and each that has ever ceased to be needed. */
   readonly wasNeeded = new Set<string>()
   readonly wasReleased = new Set<string>()
@@ -74,20 +79,21 @@ class Model {
   }
 }
 
-async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => void) {
+async function run(seed: number, newPlace: NewPlace, seen: Set<string>, moveClock: (ms: number) => void) {
   const random = new SeededRandom(seed)
-  const world = new Companies(await openDeals())
+  const { world } = await Companies.open(newPlace)
   let model = new Model()
   const contents = new Map<Sealed, string>()
   /** The values that their own company has lost in a restore, as the manual says that it can. */
   const lost = new Set<Sealed>()
   const history: (() => unknown)[] = []
-  const backups = new Map<Name, () => void>()
+  const backups = new Map<Name, () => Promise<void>>()
   const replaces: string[] = []
   const faults: string[] = []
   const processes = new Map<string, Holder>()
   const crashed = new Set<string>()
   let isCalm = true
+  let hasLostWrites = false
 
   function commit(step: () => unknown) {
     history.push(step)
@@ -167,11 +173,102 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
 
   async function restart(names: readonly Name[]) {
     for (const name of names) for (const number of [0, 1]) start(name, number)
+    await findLost()
+  }
+
+  async function findLost() {
     for (const sealed of contents.keys())
       if (!(await world.all[companyOf(ownerOf(sealed))].has(sealed))) lost.add(sealed)
   }
 
   const anyProcess = (name: Name) => processes.get(`${name} ${random.upTo(1)}`) as Holder
+
+  const erase = (account: Account) => submit(account, { op: 'leave' }, () => model.erased.add(account))
+
+  /** A person signs in, and then either saves a value for a partner or deletes the account. */
+  async function visit(name: Name) {
+    const [person, holder, leaves] = [random.pick(PEOPLE), anyProcess(name), random.upTo(2) === 0]
+    const account = await holder.accountOf(person, undefined).catch(() => undefined)
+    if (!account) return
+    if ((model.people.get(account) ?? person) !== person) faults.push(`${person} gets the account of another`)
+    if (model.erased.has(account)) return void faults.push(`${person} gets an erased account`)
+    if (!model.people.has(account)) commit(() => world.app.signIn(account) && model.people.set(account, person))
+    if (leaves) return erase(account)
+    const content = `value ${contents.size} of ${person}`
+    const terms = await sealerAt(() => holder, account)
+      .seal(content)
+      .catch(() => undefined)
+    if (!terms) return
+    contents.set(terms, content)
+    const deal: Deal = { id: `${person}-${name}`, readers: [`@${random.pick(NAMES)}`], terms }
+    write(account, { op: 'save', ...deal }, deal, deal.id, () =>
+      model.rows.set(deal.id, { terms, readers: deal.readers }),
+    )
+  }
+
+  /** Copies the files or tables in any order, while people come and go. */
+  async function backUp(name: Name) {
+    let visits = 4
+    const restore = await world.all[name].place.backUp(async function* (names) {
+      while (names.length > 0) {
+        if (random.upTo(2) === 0 && visits-- > 0) await visit(name).then(() => anyProcess(name).sealer.sync())
+        yield* names.splice(random.upTo(names.length - 1), 1)
+      }
+    })
+    backups.set(name, restore)
+  }
+
+  /** If the status is clean, each erased person's values and link are gone, and every other reaches their account. */
+  async function checkStatus(name: Name, audit: boolean) {
+    const holder = anyProcess(name)
+    const status = await holder.sealer.sync({ audit })
+    if (status.problems.length > 0) return status
+    seen.add('clean status')
+    for (const account of await world.all[name].place.accounts())
+      if (model.erased.has(account)) faults.push(`the status of ${name} is clean, but it still has ${account}`)
+    for (const [account, person] of model.people)
+      if (companyOf(account) === name && !model.erased.has(account))
+        if ((await holder.accountOf(person, undefined)) !== account)
+          faults.push(`the status of ${name} is clean, but ${person} does not reach ${account}`)
+    return status
+  }
+
+  /** The staff does what the problems ask for, after which there must be none. */
+  async function repair(name: Name, audit = true) {
+    const { problems, unlinkedAccounts } = await checkStatus(name, audit)
+    if (problems.length === 0) return
+    for (const account of unlinkedAccounts) {
+      seen.add('unlinked account')
+      if (!hasLostWrites) faults.push(`${name} reports ${account}, although nothing was restored`)
+      erase(account)
+    }
+    for (const [id, { terms }] of [...model.rows])
+      if (terms && lost.has(terms)) write('anyone', { op: 'remove', id }, dealOf(id), id, () => model.rows.delete(id))
+    for (const problem of (await checkStatus(name, audit)).problems) faults.push(`${name} still reports: ${problem}`)
+  }
+
+  async function restore(name: Name) {
+    hasLostWrites = true
+    await backups.get(name)?.()
+  }
+
+  /** The processes keep running, and nobody asks them for an audit. */
+  async function failOver(name: Name) {
+    for (const number of [0, 1]) await processes.get(`${name} ${number}`)?.sealer.sync()
+    await restore(name)
+    await findLost()
+    await repair(name, false)
+  }
+
+  function killStore(name: Name) {
+    return world.all[name].place.whileDown(async () => {
+      const holder = anyProcess(name)
+      if ((await holder.sealer.sync()).problems.length === 0) faults.push(`the dead store of ${name} is not reported`)
+      const accounts = [...model.people.keys()].filter((account) => !model.erased.has(account))
+      if (accounts.length > 0) erase(random.pick(accounts))
+      await holder.sealer.sync()
+    })
+  }
 
   async function checkOpening(caller: Account, sealed: Sealed) {
     const holder = anyProcess(companyOf(caller))
@@ -209,6 +306,7 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
   }
 
   async function restoreCluster() {
+    hasLostWrites = true
     replaces.push(world.clusterId)
     Object.assign(world, { app: await openDeals(), clusterId: `cluster ${replaces.length}` })
     model = new Model()
@@ -220,22 +318,32 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
   /** The audits after crashes hide a faulty queue, so the last erasures have only the queue, and then only an audit. */
   async function windDown() {
     await checkStores()
-    const restores = NAMES.map((name) => world.all[name].backUp())
+    for (const name of NAMES) backups.set(name, await world.all[name].place.backUp())
     for (const id of IDS) {
       const { terms } = dealOf(id)
       if (terms && random.upTo(1) === 0) submit(ownerOf(terms), { op: 'leave' }, () => model.erased.add(ownerOf(terms)))
       else write('anyone', { op: 'remove', id }, dealOf(id), id, () => model.rows.delete(id))
     }
     await checkStores()
-    for (const restore of restores) restore()
+    for (const name of NAMES) await restore(name)
     await restart(NAMES)
     await checkStores()
+    for (const name of NAMES) await repair(name)
   }
 
   const accidents: Record<string, (name: Name) => unknown> = {
     clock: () => moveClock((random.upTo(800) - 400) * 86_400_000),
-    backup: (name) => backups.set(name, world.all[name].backUp()),
-    restore: (name) => Promise.resolve(backups.get(name)?.()).then(() => restart([name])),
+    backup: backUp,
+    restore: (name) => restore(name).then(() => restart([name])),
+    drill: async (name) => {
+      await backUp(name)
+      await restore(name)
+      await restart([name])
+      await repair(name)
+    },
+    failover: failOver,
+    death: killStore,
+    audit: repair,
     migration: () => model.version < 3 && commit(() => world.app.kit.upgrade(dealsFile(++model.version))),
     cluster: () => replaces.length < 2 && restoreCluster(),
     check: checkStores,
@@ -244,11 +352,11 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
   commit(() => ACCOUNTS.map((account) => world.app.signIn(account)))
   await restart(NAMES)
   await checkStores()
-  for (const name of NAMES) backups.set(name, world.all[name].backUp())
+  for (const name of NAMES) await backUp(name)
   for (let step = 0; step < 150 && faults.length === 0; step++) {
-    const [kind, account] = [random.upTo(9), random.pick(ACCOUNTS)]
+    const [kind, account] = [random.upTo(12), random.pick(ACCOUNTS)]
     const holder = anyProcess(companyOf(account))
-    isCalm = kind === 9
+    isCalm = kind > 10
     if (kind < 4) {
       const sealed = await sealerAt(() => holder, account)
         .seal(`value ${step}`)
@@ -257,6 +365,7 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
       if (sealed && kind > 0) operate(sealed)
     } else if (kind < 6) operate()
     else if (kind < 9) await holder.sealer.sync()
+    else if (kind < 11) await visit(companyOf(account))
     else {
       const [accident, happen] = random.pick(Object.entries(accidents))
       seen.add(accident)
@@ -272,29 +381,25 @@ async function run(seed: number, seen: Set<string>, moveClock: (ms: number) => v
   assert.equal(faults, [], `seed ${seed}`)
 }
 
-test('no value that a row needs is destroyed, nobody else opens one, and each erased one goes', async () => {
-  const seen = new Set<string>()
-  const { now } = Date
-  let offsetMs = 0
-  Date.now = () => now() + offsetMs
-  try {
-    for (let i = 0; i < (isLongRun ? 30 : 3); i++) await run(freshSeed(2 ** 32) + i, seen, (ms) => (offsetMs = ms))
-  } finally {
-    Date.now = now
-  }
-  for (const event of [
-    'opened',
-    'NOT_FOUND',
-    'before delete',
-    'before erase',
-    'clock',
-    'restore',
-    'migration',
-    'cluster',
-  ])
-    assert.ok(seen.has(event), event)
-})
+const EVENTS = ['opened', 'NOT_FOUND', 'before delete', 'before erase', 'clean status', 'unlinked account']
+const ACCIDENTS = ['clock', 'restore', 'drill', 'failover', 'death', 'migration', 'cluster']
+const databases = new PostgresPlaces()
 
-test.after(removeFolders)
+for (const [kind, newPlace] of kindsOfPlaces(databases, 1))
+  test(`in ${kind}, no needed value is destroyed, no stranger opens one, and a clean status is true`, async () => {
+    const seen = new Set<string>()
+    const { now } = Date
+    let offsetMs = 0
+    const moveClock = (ms: number) => (offsetMs = ms)
+    Date.now = () => now() + offsetMs
+    try {
+      for (let i = 0; i < (isLongRun ? 30 : 3); i++) await run(freshSeed(2 ** 32) + i, newPlace, seen, moveClock)
+    } finally {
+      Date.now = now
+    }
+    for (const event of [...EVENTS, ...ACCIDENTS]) assert.ok(seen.has(event), event)
+  })
+
+test.after(() => databases.remove().then(removeFolders))
 
 test.run()

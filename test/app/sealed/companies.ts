@@ -1,10 +1,10 @@
 /** Real holders and stores around `deals.ts` in the test kit. The holders call one another directly. */
 
-import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Account, Sealed } from '../../../src/app.js'
-import { folderStore, type SealedOptions, type SealedStore } from '../../../src/app-login.js'
+import type { SealedOptions, SealedStore } from '../../../src/app-login.js'
 import { AppTestKit, publicKeyOf } from '../../../src/app-testing.js'
 import { outcomeOf } from '../../../src/lib/app/failures.js'
 import { deviceKey, issuerKey, issuerOf, storedKey } from '../../../src/lib/app/keys.js'
@@ -17,6 +17,7 @@ import { sha256OfText } from '../../../src/lib/base/hash.js'
 import { accessToKit } from '../../../src/lib/test-kit/test-sealers.js'
 import { bundleOf, codeOf } from '../notes-kit.js'
 import type { Deal, Deals } from './deals.js'
+import { FolderPlace, type NewPlace, type Place } from './places.js'
 
 export const NAMES = ['north', 'south', 'west'] as const
 export type Name = (typeof NAMES)[number]
@@ -74,8 +75,9 @@ export class Companies {
 
   constructor(public app: AppTestKit<Deals>) {}
 
-  static async open() {
+  static async open(newPlace?: NewPlace) {
     const world = new Companies(await openDeals())
+    if (newPlace) for (const company of Object.values(world.all)) company.place = await newPlace(company.folder)
     await world.sync()
     return { world, ...world.all, ann: world.signIn('ann@north') }
   }
@@ -108,6 +110,7 @@ export function sealerAt(holder: () => Holder, account: Account) {
 
 export class Company {
   readonly folder = newFolder()
+  place: Place = new FolderPlace(this.folder)
   /** Answers the partners in the place of the holder. */
   instead: SealedTransport['get'] | undefined
   interrupt: Interrupt | undefined
@@ -145,34 +148,25 @@ export class Company {
     const transports = new Map(NAMES.filter((other) => other !== name).map((other) => [other, transportTo(other)]))
     const access = { forLogins: cluster, forRequests: cluster, forUpkeep: cluster }
     const parts = { clusterId: world.clusterId, issuer: name, ...access, transports }
-    return new Holder(parts, { ...options, store: interrupting(options.store ?? folderStore(this.folder), interrupt) })
+    return new Holder(parts, { ...options, store: interrupting(options.store ?? this.place.newStore(), interrupt) })
   }
 
   async has(sealed: Sealed): Promise<boolean> {
-    return (await folderStore(this.folder).heads([sealed])).has(sealed)
-  }
-
-  /** Returns the function that restores the backup. */
-  backUp(): () => void {
-    const backup = newFolder()
-    cpSync(this.folder, backup, { recursive: true })
-    return () => {
-      for (const name of ['values', 'pseudonyms', 'uploads']) rmSync(join(this.folder, name), { recursive: true })
-      cpSync(backup, this.folder, { recursive: true })
-    }
+    return (await this.place.newStore().heads([sealed])).has(sealed)
   }
 }
 
 function interrupting<Target extends SealedStore | ClusterAccess>(target: Target, interrupt: Interrupt): Target {
   return new Proxy(target, {
-    get:
-      (_target, method: string) =>
-      async (...given: unknown[]) => {
-        await interrupt(`before ${method}`, given[0])
-        const result = await Reflect.apply(Reflect.get(target, method) as () => unknown, target, given)
-        await interrupt(`after ${method}`, given[0])
-        return result
-      },
+    get: (_target, method: string) =>
+      method in target
+        ? async (...given: unknown[]) => {
+            await interrupt(`before ${method}`, given[0])
+            const result = await Reflect.apply(Reflect.get(target, method) as () => unknown, target, given)
+            await interrupt(`after ${method}`, given[0])
+            return result
+          }
+        : undefined,
   })
 }
 

@@ -91,11 +91,11 @@ test('an empty store is refused until it is said to replace the lost one, and th
 test('a restored backup serves no erased value, and loses it and the pseudonym again', async () => {
   const { world, north, ann, terms } = await withDeal()
   const leaver = world.signIn(await north.holder.accountOf('a person', undefined))
-  const restore = north.backUp()
+  const restore = await north.place.backUp()
   ann.submit('remove', { id: 'a' })
   leaver.submit('leave', {})
   await world.sync()
-  restore()
+  await restore()
   north.restart()
   assert.equal([await north.has(terms), await tryOpen(ann, terms)], [true, 'NOT_FOUND'])
   await north.sealed.sync()
@@ -416,11 +416,11 @@ test('a value is unusable only once every holder has answered that it lacks it',
       .open(sealed, String)
       .catch(ignoreUnusable)
       .catch((error) => error.code)
-  const restoreNorth = north.backUp()
+  const restoreNorth = await north.place.backUp()
   const [terms, invented] = [await ann.seal('terms'), `ann@north#${'0'.repeat(64)}` as Sealed]
   ann.submit('save', { id: 'a', readers: ['@south', '@west'], terms, files: [invented] })
   assert.is(await open(west.sealed, terms), 'terms')
-  restoreNorth()
+  await restoreNorth()
   west.instead = () => {
     throw new Error('it is down')
   }

@@ -9,8 +9,10 @@ import * as assert from 'uvu/assert'
 import type { Sealed } from '../../../src/app.js'
 import { folderStore, postgresStore, type SealedStore } from '../../../src/app-login.js'
 import { BodyReader, PAGE_PATIENCE } from '../../../src/lib/app-client/sealed/body-reader.js'
+import { SCHEMA } from '../../../src/lib/app-client/sealed/postgres-schema.js'
 import { noServer, PostgresServer } from '../../replica/sinks/postgres-server.js'
 import { skipped } from '../../skip.js'
+import { until } from '../../until.js'
 import { failureOf } from '../notes-kit.js'
 import { newFolder } from './companies.js'
 
@@ -73,7 +75,10 @@ async function checkContract(store: SealedStore) {
   assert.equal([...(await store.heads([large, small, other])).keys()], [other])
   assert.equal(await usage(), [0, 0, 4096])
   for (const person of [PERSON, SAME_PERSON]) assert.is(await store.link(person, 'New@north'), 'New@north')
+  assert.is(await store.probe?.(), await store.probe?.())
+  assert.equal(await usage(), [0, 0, 4096])
   assert.equal((await store.owners()).sort(), ['..@north', 'New@north'])
+  assert.equal(await store.linkedAmong?.(['..@north', 'Ann@north', 'New@north']), ['New@north'])
 }
 
 test('a folder keeps the contract', () => checkContract(folderStore(newFolder())))
@@ -105,28 +110,87 @@ test('a body that arrives byte by byte reaches a store in large pieces', async (
   assert.equal(pieces[0], new Uint8Array(1000).fill(7))
 })
 
+/** Runs `work` with a new server, and a pool to which nobody else listens. */
+async function withDatabase(options: string, work: (server: PostgresServer, pool: pg.Pool) => Promise<void>) {
+  const server = await PostgresServer.start()
+  const pool = new pg.Pool({ connectionString: server.url(), options })
+  try {
+    await work(server, pool)
+  } finally {
+    await pool.end()
+    await server.remove()
+  }
+}
+
 const reason = noServer()
-if (reason) skipped(1, reason, 'postgres')
-else
-  test('PostgreSQL keeps the contract, and survives a crash although its commits are asynchronous', async () => {
-    const server = await PostgresServer.start()
-    const pool = new pg.Pool({ connectionString: server.url(), options: '-c synchronous_commit=off' })
-    pool.on('error', () => {})
-    try {
+if (reason) skipped(4, reason, 'postgres')
+else {
+  test('PostgreSQL keeps the contract, and survives a crash although its commits are asynchronous', () =>
+    withDatabase('-c synchronous_commit=off', async (server, pool) => {
       await server.query("ALTER SYSTEM SET wal_writer_delay = '10s'")
       await server.query('SELECT pg_reload_conf()')
       const store = postgresStore(pool)
       await checkContract(store)
+      const instance = await store.probe?.()
       await store.put(small, [Buffer.from('abc')])
       await store.delete(other)
       await server.stop('immediate')
+      await until('the idle connections have failed', () => pool.totalCount === 0)
       await server.up()
       assert.equal([...(await store.heads([small, other])).keys()], [small])
       assert.equal(await server.query('SELECT FROM musig_sealed_uploads'), [])
-    } finally {
-      await pool.end()
-      await server.remove()
-    }
-  })
+      assert.is.not(await store.probe?.(), instance)
+    }))
+
+  test('PostgreSQL keeps the contract and takes simultaneous writes if it is serializable', () =>
+    withDatabase('-c default_transaction_isolation=serializable', async (_server, pool) => {
+      const store = postgresStore(pool)
+      await checkContract(store)
+      const values = Array.from({ length: 60 }, (_, i) => reference(`u${i}@south`, 1))
+      await Promise.all(values.map((sealed) => store.put(sealed, [Buffer.from('abc')])))
+      assert.is(await store.usage('south'), 60 * 4096)
+      await Promise.all(values.map((sealed) => store.delete(sealed)))
+      assert.is(await store.usage('south'), 0)
+    }))
+
+  test('a database of release 0.9.0 loses its samples once no backup locks it, and takes no new ones', () =>
+    withDatabase('', async (server, pool) => {
+      await pool.query(SCHEMA)
+      const store = postgresStore(pool)
+      for (const digit of [1, 2, 3]) {
+        await store.put(reference('Ann@north', digit), [Buffer.from(`secret ${digit}`)])
+        await store.link(`${digit}`.repeat(64), 'Ann@north')
+        await pool.query("INSERT INTO musig_sealed_uploads VALUES (gen_random_uuid(), 0, 'Ann@north', 'secret')")
+      }
+      const samples = () =>
+        server.query("SELECT FROM pg_stats WHERE schemaname = 'public' AND attname IN ('envelope', 'part', 'person')")
+      await pool.query('ANALYZE')
+      assert.is((await samples()).length, 3)
+
+      const backup = await pool.connect()
+      await backup.query('BEGIN; LOCK musig_sealed IN ACCESS SHARE MODE')
+      await store.open(LABEL)
+      const failure = await failureOf(async () => store.probe?.())
+      await backup.query('COMMIT').finally(() => backup.release())
+      assert.match(failure, 'cannot remove the samples')
+      await store.probe?.()
+      assert.equal(await samples(), [])
+      await pool.query('ANALYZE')
+      assert.equal(await samples(), [])
+      assert.equal([(await store.valuesOf('Ann@north')).length, await store.usage('north')], [3, 3 * 4096])
+      const storage = "SELECT attstorage FROM pg_attribute WHERE attname = 'envelope'"
+      assert.equal(await server.query(storage), [{ attstorage: 'e' }])
+    }))
+
+  test('a read-only database opens and knows its people, and fails the probe', () =>
+    withDatabase('-c default_transaction_read_only=on', async (server, pool) => {
+      const writable = postgresStore({ query: async (sql, values) => ({ rows: await server.query(sql, values) }) })
+      await writable.open(LABEL)
+      await writable.link(PERSON, 'Ann@north')
+      const store = postgresStore(pool)
+      assert.equal([await store.open(LABEL), await store.link(PERSON, 'x@north')], [LABEL, 'Ann@north'])
+      assert.match(await failureOf(async () => store.probe?.()), 'read-only')
+    }))
+}
 
 test.run()

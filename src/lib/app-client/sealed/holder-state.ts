@@ -2,7 +2,7 @@
 
 import type { StoredAccount } from '../../app/accounts.js'
 import { outcomeOf } from '../../app/failures.js'
-import { type Account, type Group, issuerKey, issuerOf } from '../../app/keys.js'
+import { type Account, accountsPrefix, type Group, issuerKey, issuerOf } from '../../app/keys.js'
 import {
   accountQuestion,
   type HoldSummary,
@@ -39,6 +39,8 @@ export type Standing = { type: 'held'; hold: HoldSummary } | { type: 'released' 
 
 /** An account of this company or a partner, with the key that has signed its request, or this company itself. */
 export type Requester = { name: Owner; publicKey?: string }
+
+type AccountsPage = { entries: { key: string; value: StoredAccount }[]; next: string | null }
 
 export const ENTRIES_PER_PAGE = 180
 
@@ -109,6 +111,19 @@ export class HolderState {
   /** The same for the queue, whose names have the form `ORIGIN:ID`. */
   changesAfter(name: string): Promise<[string, Change][]> {
     return this.#list('change', name, ENTRIES_PER_PAGE)
+  }
+
+  /** Yields the pages of the accounts that somebody has signed in to, or that are banned, unless they are erased. */
+  async *enrolledAccounts(): AsyncIterable<Account[]> {
+    const prefix = accountsPrefix(this.issuer)
+    const isEnrolled = ({ devices, isBanned, isErased, signedOutAtMs }: StoredAccount) =>
+      !isErased && (devices.length > 0 || isBanned || signedOutAtMs > 0)
+    for (let path: string | null = `${prefix}*`; path !== null; ) {
+      const { entries, next } = (await this.cluster.query(path)) as AccountsPage
+      const enrolled = entries.filter(({ value }) => isEnrolled(value))
+      yield enrolled.map(({ key }): Account => `${key.slice(prefix.length)}@${this.issuer}`)
+      path = next
+    }
   }
 
   /** Returns the id of the store that the cluster has for this company from now on. */

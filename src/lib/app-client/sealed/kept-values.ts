@@ -1,6 +1,7 @@
 /** Guards a store: only genuine envelopes enter or leave it, and only within their quotas. */
 import { createHash } from 'node:crypto'
 import type { Sealed } from '../../app/sealed/references.js'
+import { invariant } from '../../base/errors.js'
 import { sha256Id } from '../../base/hash.js'
 import { isEnvelopeOf } from '../../base/sealed-envelope.js'
 import { Refusal } from './refusals.js'
@@ -12,6 +13,13 @@ export type Quota = { name: string; bytes: number }
 
 /** The owner's name lies within this many bytes of an envelope. */
 const START_BYTES = 128
+
+const PROBE = Uint8Array.of(0)
+
+/** Returns a reference that no row has, for the requests that test a store or a partner. */
+export function probeOf(issuer: string): Sealed {
+  return `@${issuer}#${sha256Id(PROBE)}` as Sealed
+}
 
 export class KeptValues {
   /**
@@ -41,6 +49,14 @@ export class KeptValues {
   async delete(sealed: Sealed): Promise<void> {
     await this.store.delete(sealed)
     this.unchecked.add(sealed)
+  }
+
+  /** Calls `SealedStore.probe`, or puts and deletes a value if the store lacks that method. */
+  async probe(issuer: string): Promise<string> {
+    if (this.store.probe) return this.store.probe()
+    await this.store.put(probeOf(issuer), [PROBE])
+    await this.store.delete(probeOf(issuer))
+    return ''
   }
 
   /** Yields the values that are stored and undamaged, the smallest first. */
@@ -95,6 +111,7 @@ export class KeptValues {
 
   #reserve(name: string, bytes: number): number {
     const sum = (this.#reserved.get(name) ?? 0) + bytes
+    invariant(sum >= 0, 'a transfer has released more bytes than it had reserved')
     if (sum > 0) this.#reserved.set(name, sum)
     else this.#reserved.delete(name)
     return sum

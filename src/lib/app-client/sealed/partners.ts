@@ -5,7 +5,7 @@ import { isCompany, originOf, type Sealed } from '../../app/sealed/references.js
 import { getOrAdd } from '../../base/collections.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { safeReason } from '../../base/sanitize-output.js'
-import type { KeptValues } from './kept-values.js'
+import { type KeptValues, probeOf } from './kept-values.js'
 import { Refusal } from './refusals.js'
 import type { Envelope, SealedTransport } from './sealer.js'
 
@@ -72,9 +72,12 @@ export class Partners {
     yield* ready
   }
 
-  /** Sends each partner an empty request, so that a wrong address shows before a value is needed. */
+  /**
+   * Asks each partner for a value that no row has, so that a wrong address shows before a value is needed.
+   * Any web page would pass for the answer to an empty request.
+   */
   async probe(): Promise<void> {
-    await Promise.all([...this.transports.keys()].map((name) => this.#ask(name, [], () => {})))
+    await Promise.all([...this.transports.keys()].map((name) => this.#ask(name, [probeOf(this.issuer)], () => {})))
   }
 
   /** The owner's company has the value first, but a partner that has just failed would only cause a wait. */

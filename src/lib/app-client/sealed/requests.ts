@@ -131,7 +131,7 @@ async function* deliveriesIn(reader: BodyReader, expected: Map<number, Sealed>):
     const sealed = expected.get(index)
     expected.delete(index)
     if (sealed === undefined || bytes > (status === 200 ? MAX_ENVELOPE_BYTES : 0))
-      throw new MusigError('CHECK_FAILED', 'the company’s server has sent a malformed response')
+      throw new MusigError('CHECK_FAILED', 'the company’s server has sent a malformed response; check its address')
     const end = reader.position + bytes
     yield [sealed, status === 200 ? { bytes, chunks: reader.take(bytes) } : errorOfStatus(status)]
     if (reader.position < end) for await (const _skipped of reader.take(end - reader.position));

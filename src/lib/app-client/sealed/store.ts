@@ -34,10 +34,17 @@ export interface SealedStore {
   erase(owner: Owner): Promise<void>
   /** Returns the bytes that are charged to an owner, or for an issuer's name to all of its owners. */
   usage(ownerOrIssuer: string): Promise<number>
-  /** Returns all who have a value or a pseudonym. */
+  /** Returns all who have a value, an unfinished upload or a pseudonym. */
   owners(): Promise<Owner[]>
   valuesOf(owner: Owner): Promise<{ sealed: Sealed; storedAtMs: number }[]>
   /** Returns the account of a person's digest, which becomes `proposed` if there is none. */
   link(person: string, proposed: Owner): Promise<Owner>
   removeAbandonedUploads(): Promise<void>
+  /** Returns those of the accounts to which a person is linked. Without it, an account with a value counts as linked. */
+  linkedAmong?(accounts: readonly Owner[]): Promise<Owner[]>
+  /**
+   * Throws unless the store accepts a write, of which it keeps nothing. Returns a text that changes when
+   * the store may have lost writes, as in a failover. Without it, the server puts and deletes a value.
+   */
+  probe?(): Promise<string>
 }

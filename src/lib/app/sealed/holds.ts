@@ -1,4 +1,5 @@
 /** Counts the rows of each sealed value, and tells the companies what to copy and what to destroy. */
+import { invariant } from '../../base/errors.js'
 import { fail, read, write } from '../call.js'
 import { type Account, issuerKey, issuerOf } from '../keys.js'
 import {
@@ -78,6 +79,8 @@ function changeHold(holder: string, sealed: Sealed, change: HoldChange): void {
   if (change.rows < 0) read(changeKey(holder, origin, sealed))
   // A timer's trial may see no hold, and a value can enter and leave a row within one call.
   if (!wasHeld && hold.rows <= 0) return
+  // Such a hold would be no tombstone, so its value would never be destroyed.
+  invariant(hold.rows >= 0, 'more rows have released a sealed value than had it')
   for (const [other, by] of change.others) {
     const rows = (hold.others[other] ?? 0) + by
     if (rows > 0) hold.others[other] = rows
