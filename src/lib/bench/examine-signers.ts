@@ -1,0 +1,100 @@
+/**
+ * Decides which turns the signers get in `musig cluster provoke`. It knows only what the signers
+ * report, and never which of them were started with an attack strategy.
+ */
+import { randomInt } from 'node:crypto'
+import type { FaultsData } from '../inspect/faults/merge-fault-reports.js'
+import type { ConflictingLoad } from './conflicting-transaction-workload.js'
+
+/** The root signers of one conflict. */
+const RIVALS = 4
+/** Two recoveries are usually enough, but a root signer may decide its batch before it is interrupted. */
+const MAX_RECOVERY_ATTEMPTS = 5
+/** The turns without a conflict that every signer gets. */
+const TURNS = 2
+/** A signer gets conflicts until it has ordered a batch on the slow path, but no more than these. */
+const MAX_CONFLICTS = 4
+/**
+ * In a deep tree, a root signer has few children, so its omissions have enough witnesses only after
+ * many turns. A signer about which too few others complain gets `turns` more, up to `laps` times.
+ */
+const FOLLOW_UP = { turns: 10, laps: 3 }
+
+export interface Examination {
+  load: Pick<ConflictingLoad, 'takeTurns' | 'conflict' | 'forceRecovery'>
+  signers: readonly number[]
+  /** Waits until missing messages are overdue, and returns the reports. Undefined if no node responds. */
+  findFaults(): Promise<FaultsData | undefined>
+  onProgress(stage: string): void
+  signal: AbortSignal
+}
+
+/** The recoveries come first, because each clears what is known about its interrupted signer. */
+export async function examineSigners(examination: Examination): Promise<void> {
+  await forceRecoveries(examination)
+  const { signers } = examination
+  await giveTurns(examination, 'turns as the root signer', repeated(signers, TURNS))
+  const before = await examination.findFaults()
+  // The turns of a signer that is found already would only wait for their timeouts.
+  const open = signers.filter((signer) => !isFound(before, signer))
+  await giveConflicts(examination, open)
+  for (let lap = 0; lap <= FOLLOW_UP.laps && !examination.signal.aborted; lap++) {
+    const faults = await examination.findFaults()
+    const doubtful = open.filter((signer) => !isFound(faults, signer) && isDoubtful(faults, signer))
+    if (doubtful.length === 0 || lap === FOLLOW_UP.laps) return
+    await giveTurns(examination, 'further turns after complaints', repeated(doubtful, FOLLOW_UP.turns))
+  }
+}
+
+/** Forces recoveries until every signer has had to send a promise in one. */
+async function forceRecoveries({ load, signers, onProgress, signal }: Examination): Promise<void> {
+  let spared = signers
+  for (let attempt = 1; attempt <= MAX_RECOVERY_ATTEMPTS && signers.length > 1 && !signal.aborted; attempt++) {
+    onProgress(`forced recovery ${attempt}`)
+    const isUseful = (root: number, coordinator: number) => spared.some((one) => one !== root && one !== coordinator)
+    const recovery = await load.forceRecovery(
+      shuffled(signers).slice(0, RIVALS),
+      ({ root, coordinator }) => signers.length === 2 || isUseful(root, coordinator),
+    )
+    if (recovery) spared = spared.filter((one) => one === recovery.root || one === recovery.coordinator)
+    if (spared.length === 0 || (recovery && signers.length === 2 && attempt > 1)) return
+  }
+}
+
+async function giveTurns({ load, onProgress }: Examination, stage: string, roots: readonly number[]): Promise<void> {
+  let done = 0
+  await load.takeTurns(roots, () => onProgress(`${stage}: ${++done} of ${roots.length}`))
+}
+
+async function giveConflicts({ load, onProgress, signal }: Examination, signers: readonly number[]): Promise<void> {
+  const left = new Map(shuffled(signers).map((signer) => [signer, MAX_CONFLICTS]))
+  while (left.size > 0 && !signal.aborted) {
+    onProgress(`conflicts: ${signers.length - left.size} of ${signers.length} signers`)
+    const roots = [...new Set([...left.keys(), ...shuffled(signers)])].slice(0, RIVALS)
+    const ordering = await load.conflict(roots)
+    for (const root of roots) {
+      const conflicts = (left.get(root) ?? 0) - 1
+      left.delete(root)
+      if (conflicts > 0 && !ordering.includes(root)) left.set(root, conflicts)
+    }
+  }
+}
+
+function isFound(faults: FaultsData | undefined, signer: number): boolean {
+  const reports = faults?.suspicion.filter((report) => report.signer === signer && !report.isDismissed) ?? []
+  // A busy signer can miss one request, so that is no reason to spare it.
+  return reports.some(({ kind }) => kind === 'omits')
+}
+
+function isDoubtful(faults: FaultsData | undefined, signer: number): boolean {
+  return faults?.omissions?.some((omission) => omission.signer === signer) === true
+}
+
+function repeated(signers: readonly number[], times: number): number[] {
+  return Array.from({ length: times }, () => signers).flat()
+}
+
+function shuffled(signers: readonly number[]): number[] {
+  const left = [...signers]
+  return signers.flatMap(() => left.splice(randomInt(left.length), 1))
+}
