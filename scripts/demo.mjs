@@ -194,7 +194,7 @@ async function play(stage, n) {
   say(
     `7. Signer ${LIAR} cannot stop the cluster, and its lies convict it. The others compare what it has signed. It lies only when transactions race, so some more make sure that they hold two statements which contradict each other.`,
   )
-  await stage.musig(['cluster', 'provoke'])
+  await stage.musig(['cluster', 'provoke', '--until-proof'])
   await stage.musig(['inspect', 'faults', '--export', 'proofs'], { codes: [1] })
 
   say(

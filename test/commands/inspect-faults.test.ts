@@ -21,7 +21,7 @@ test.before(async () => {
   await cluster.up('documents', ['--byzantine', `${LIAR}:equivocate`])
   await cluster.tx(['put', 'doc:1', '1'])
   uncontested = (await cluster.good(['inspect', 'faults'])).stdout
-  provoked = (await cluster.good(['cluster', 'provoke'])).stdout
+  provoked = (await cluster.good(['cluster', 'provoke', '--until-proof'])).stdout
   const client = cluster.client()
   try {
     await until('signer 0 has evidence', async () => (await client.status({ from: 0 })).evidence.length > 0)

@@ -7,7 +7,7 @@ import type { FaultsData } from '../inspect/faults/merge-fault-reports.js'
 import type { ConflictingLoad } from './conflicting-transaction-workload.js'
 
 /** The root signers of one conflict. */
-const RIVALS = 4
+const RIVALS = 6
 /** Two recoveries are usually enough, but a root signer may decide its batch before it is interrupted. */
 const MAX_RECOVERY_ATTEMPTS = 5
 /** The turns without a conflict that every signer gets. */
@@ -23,7 +23,9 @@ const FOLLOW_UP = { turns: 10, laps: 3 }
 export interface Examination {
   load: Pick<ConflictingLoad, 'takeTurns' | 'conflict' | 'forceRecovery'>
   signers: readonly number[]
-  /** Waits until missing messages are overdue, and returns the reports. Undefined if no node responds. */
+  /** Waits until the messages that are missing now are overdue. */
+  settle(): Promise<void>
+  /** Returns undefined if no node responds. */
   findFaults(): Promise<FaultsData | undefined>
   onProgress(stage: string): void
   signal: AbortSignal
@@ -39,6 +41,7 @@ export async function examineSigners(examination: Examination): Promise<void> {
   const open = signers.filter((signer) => !isFound(before, signer))
   await giveConflicts(examination, open)
   for (let lap = 0; lap <= FOLLOW_UP.laps && !examination.signal.aborted; lap++) {
+    await examination.settle()
     const faults = await examination.findFaults()
     const doubtful = open.filter((signer) => !isFound(faults, signer) && isDoubtful(faults, signer))
     if (doubtful.length === 0 || lap === FOLLOW_UP.laps) return

@@ -94,4 +94,26 @@ test('the summary fits on a screen whatever is reported, and the details have ev
   assert.is(details.match(/seen by/g)?.length, faults.suspicion.length)
 })
 
+test('it takes eight of 31 signers to get one suspected of omissions, and no tick hides an unexamined one', () => {
+  const faultsWith = (witnesses: number, roots = ALL, since = 0) => {
+    const reports = ALL.map((node) => {
+      const missing = [{ signer: 30, duty: 'answer', batchId: BATCH, ageMs: 5000, isCertain: true }] as const
+      const duties = {
+        ...{ epoch: 0, readyForMs: 60_000, batches: 62, held: { proposal: [], certificate: [] } },
+        roots: roots.map((signer) => ({ signer, ageMs: 5000 })),
+        missing: node < witnesses ? [...missing, ...missing] : [],
+      }
+      return { by: `signer ${node}`, decisions: 0, missing: [], suspicion: [], duties }
+    })
+    return faultsText(
+      mergeFaultReports([], reports, { maxByzantine: 15, maxDown: 7, silent: [], since }),
+      SCREEN,
+    ).toString()
+  }
+  assert.match(faultsWith(7), /^✓.*Examined: .* 62 batches.*Not visible here/s)
+  assert.match(faultsWith(8), /^\? Signer 30 is suspected.*never answered a proposal/s)
+  assert.match(faultsWith(8, ALL, Date.now() + 60_000), /^✓/)
+  assert.match(faultsWith(0, ALL.slice(2)), /^No evidence .* but signers 0.* unexamined/)
+})
+
 test.run()

@@ -1,0 +1,129 @@
+/** Blame for a missing message stops where the message stopped, and a late message clears it. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../src/lib/base/errors.js'
+import { DutyLedger, LEDGER_LIMITS } from '../../src/lib/diagnostics/duty-ledger.js'
+import { coverageOf, findOmissions, isLedger } from '../../src/lib/inspect/faults/find-omissions.js'
+import { HOP_MS, type Sent, SmallCluster } from '../core/small-cluster.js'
+
+const SETTLE_MS = 10_000
+
+function clusterWithLedgers(n = 15) {
+  const cluster = new SmallCluster({ n, timeBoundMs: 600_000 })
+  const ledgers = cluster.signers.map((one) => {
+    const signer = present(one, 'a signer')
+    const [ledger, step] = [new DutyLedger(() => signer), signer.step.bind(signer)]
+    for (const other of signer.connected) ledger.recordStep({ type: 'connected', now: 0, signer: other }, [])
+    signer.step = (event) => {
+      const effects = step(event)
+      ledger.recordStep(event, effects)
+      return effects
+    }
+    return ledger
+  })
+  cluster.run(2000)
+  const reports = () => ledgers.map((ledger, signer) => ({ signer, duties: ledger.report(cluster.now) }))
+  const omissions = (all = reports()) =>
+    findOmissions(all, cluster.now).map(({ signer, duty, to }) => [signer, duty, to])
+  /** Proposes a batch at signer 0, and returns one path of its tree from the root signer's child down. */
+  const propose = (key = 'k') => {
+    const { id, tree } = cluster.propose(0, [key])
+    const [inner = 0, lower = 0, leaf = 0] = tree.permutation.slice(1)
+    return { id, inner, lower, leaf }
+  }
+  const delayIf = (holds: (sent: Sent) => boolean, ms?: number) => {
+    cluster.delay = (sent) => (holds(sent) ? ms : HOP_MS)
+  }
+  return { cluster, ledgers, reports, omissions, propose, delayIf }
+}
+
+test('a withheld certificate is blamed on the signer that had it, and not on those below', () => {
+  const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
+  const { inner, lower } = propose()
+  delayIf(({ from, to, message }) => from === inner && to === lower && message.type === 'certificate')
+  cluster.run(2 * SETTLE_MS)
+  assert.equal(omissions(), [[inner, 'certificate', lower]])
+})
+
+test('a signer that got only a forged certificate from its parent need not pass one on', () => {
+  const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
+  const { id, inner, lower } = propose()
+  delayIf(({ from, to, message }) => from === inner && to === lower && message.type === 'certificate')
+  cluster.runUntil(() => cluster.recordsOf(0, 'certificate').length > 0)
+  const { certificate } = present(cluster.recordsOf(0, 'certificate')[0], `the certificate of ${id}`)
+  assert.ok(certificate.type === 'fast')
+  const votes = { ...certificate.votes, signature: new Uint8Array(96) }
+  cluster.inject(inner, lower, { type: 'certificate', certificate: { ...certificate, votes } })
+  cluster.run(2 * SETTLE_MS)
+  assert.equal(omissions(), [])
+})
+
+test('a late answer clears the record', () => {
+  const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
+  const { lower, leaf } = propose()
+  delayIf(({ from }) => from === leaf, 2 * SETTLE_MS)
+  cluster.run(SETTLE_MS)
+  assert.equal(omissions(), [[leaf, 'answer', lower]])
+  cluster.run(2 * SETTLE_MS)
+  assert.equal(omissions(), [])
+})
+
+test('nothing is owed over a link that was down, or by a signer that was not ready', () => {
+  const { cluster, reports, omissions, propose, delayIf } = clusterWithLedgers()
+  const { lower, leaf } = propose()
+  delayIf(({ from }) => from === leaf)
+  cluster.run(SETTLE_MS)
+  assert.equal(omissions(), [[leaf, 'answer', lower]])
+  for (const excuse of [{ readyForMs: 1000 }, { epoch: 1 }])
+    assert.equal(
+      omissions(reports().map((one) => (one.signer === leaf ? { ...one, duties: { ...one.duties, ...excuse } } : one))),
+      [],
+    )
+  cluster.cut(lower, leaf)
+  cluster.join(lower, leaf)
+  cluster.run(SETTLE_MS)
+  assert.equal(omissions(), [])
+})
+
+test('a signer is examined once it has proposed a batch, unless it claims to have just started', () => {
+  const { cluster, reports, propose } = clusterWithLedgers(4)
+  propose()
+  cluster.run(SETTLE_MS)
+  assert.equal(coverageOf(reports(), [0, 1, 2, 3]), { batches: 1, unexamined: [1, 2, 3] })
+  const excused = reports().map((one) => ({ ...one, duties: { ...one.duties, readyForMs: 1000 } }))
+  assert.equal(coverageOf(excused, [0])?.unexamined, [0])
+})
+
+test('the ledger is bounded, and one root signer cannot displace the batches of another', () => {
+  const { cluster, ledgers, reports, propose } = clusterWithLedgers(4)
+  const { batchesPerRoot, earlyMessages, keepMs } = LEDGER_LIMITS
+  cluster.settle(cluster.propose(1, ['other']).id)
+  for (let i = 0; i < 2 * batchesPerRoot.max; i++) {
+    cluster.settle(propose(`k${i}`).id)
+    if (i === batchesPerRoot.max + 8) cluster.run(keepMs)
+  }
+  const { certificate } = present(cluster.recordsOf(0, 'certificate')[0], 'a certificate')
+  const ledger = present(ledgers[2], 'a ledger')
+  for (let i = 0; i < 10 * earlyMessages; i++) {
+    const message = { type: 'certificate', certificate: { ...certificate, batchId: `${i}`.padStart(64, '0') } } as const
+    ledger.recordStep({ type: 'message', now: cluster.now, from: 3, message }, [])
+    assert.ok(ledger.size <= batchesPerRoot.max + 1 + earlyMessages)
+  }
+  assert.equal(coverageOf(reports(), [0, 1]), { batches: batchesPerRoot.max + 1, unexamined: [] })
+})
+
+test('a malformed ledger is recognized', () => {
+  const { duties } = present(clusterWithLedgers(4).reports()[0], 'a report')
+  const missing = { signer: 1, duty: 'answer', batchId: '0'.repeat(64), ageMs: 1, isCertain: true }
+  assert.ok(isLedger({ ...duties, missing: [missing] } as never))
+  const entries = [null, { ...missing, duty: 'constructor' }, { ...missing, ageMs: -9e15 }, { ...missing, batchId: 1 }]
+  for (const bad of [
+    { held: null },
+    { roots: [null] },
+    { readyForMs: '1' },
+    ...entries.map((one) => ({ missing: [one] })),
+  ])
+    assert.not.ok(isLedger({ ...duties, ...bad } as never), JSON.stringify(bad))
+})
+
+test.run()
