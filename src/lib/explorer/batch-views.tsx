@@ -9,6 +9,7 @@ import {
   type TreeData,
 } from '../inspect/batch/diagram-data.js'
 import type { BatchDiagrams } from '../inspect/batch/fetch-diagrams.js'
+import { omissionSentences } from '../inspect/batch/omissions.js'
 import { quotesOf, type Sentence, verdictOf } from '../inspect/batch/verdict.js'
 import { type DrawingParts, svgDocument } from '../inspect/drawing/svg-primitives.js'
 import { nearestBatches } from '../inspect/order/order-layout.js'
@@ -43,12 +44,14 @@ export function OrderView({ of }: { of: OrderData }) {
   return <View of={orderDrawing(nearest(of))} />
 }
 
-/** The tree view, without the findings and the score, which the order view has given. */
+/** The tree view with its omissions, but without the findings and the score, which the order view has given. */
 export function TreeView({ of }: { of: TreeData }) {
   const drawing = treeDrawing(of)
   return (
     <div class="tree">
-      <View of={{ ...drawing, verdict: drawing.verdict?.slice(-1) ?? [], score: undefined }} />
+      <View
+        of={{ ...drawing, verdict: drawing.verdict?.slice(-1 - omissionSentences(of).length) ?? [], score: undefined }}
+      />
       <TreeOutline of={of} />
     </div>
   )

@@ -4,6 +4,7 @@ import { Badge, Card, Table } from '../design/components.js'
 import { faultsVerdict, plainReason } from '../inspect/batch/verdict.js'
 import { signersText } from '../inspect/drawing/signer-numbers.js'
 import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
+import { coverageTexts } from '../inspect/faults/describe-coverage.js'
 import { costText } from '../inspect/faults/describe-disruption.js'
 import { dismissalText, fewNodes, proofsByKind, summarizeReasons } from '../inspect/faults/fault-summary.js'
 import type { FaultsData, ProvedFault } from '../inspect/faults/merge-fault-reports.js'
@@ -53,6 +54,7 @@ export function FaultsCard({ faults, isOfOneSigner = false }: { faults: FaultsDa
       {dismissed.length > 0 && (
         <p class="faint">{`${count(dismissed.length, 'report')} dismissed: ${dismissalText(faults)}.`}</p>
       )}
+      {!isOfOneSigner && faults.coverage && <small>{coverageTexts(faults).join(' ')}</small>}
       {further.length > 0 && (
         <Fold title={count(further.length, 'more proof')}>
           <Proofs of={further} evicted={evicted} />

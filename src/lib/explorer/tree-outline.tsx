@@ -46,7 +46,7 @@ function Branch({ of: { node, children, below, finding } }: { of: TreeLayout }) 
       <div>
         <b class={tone}>{mark}</b> signer {node.signer}{' '}
         {finding && <b class={FINDING_STYLES[finding.type].tone}>{tagOf(finding)} </b>}
-        {node.omission && <b class={OMISSION_STYLE.tone}>{`${OMISSION_STYLE.mark} ${node.omission} `}</b>}
+        {node.omission && <span class={OMISSION_STYLE.tone}>{`${OMISSION_STYLE.mark} ${node.omission} `}</span>}
         <small>
           <bdi>{details.filter(Boolean).join(' · ')}</bdi>
         </small>

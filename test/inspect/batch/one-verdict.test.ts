@@ -8,7 +8,7 @@ import type { BatchOmission, TreeData } from '../../../src/lib/inspect/batch/dia
 import type { BatchDiagrams } from '../../../src/lib/inspect/batch/fetch-diagrams.js'
 import { clusterFindings } from '../../../src/lib/inspect/batch/verdict.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
-import type { FaultsData } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
+import { type FaultsData, mergeFaultReports } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
 import type { FaultKind, SuspectedFault } from '../../../src/lib/inspect/faults/weigh-suspicions.js'
 import { drawOrderSvg } from '../../../src/lib/inspect/order/order-svg.js'
 import { drawOrderText } from '../../../src/lib/inspect/order/order-text.js'
@@ -86,6 +86,24 @@ test('every view has the tick only if every signer is examined and the cluster m
   assert.match(faultsText(CLEAN, SCREEN, { since: Date.parse(TIME) }), /^✓ No evidence was found since 2026-01-01/)
 })
 
+test('with --since, only the batches of that period examine a signer', () => {
+  const now = Date.parse(TIME)
+  const roots = ALL.map((signer) => ({ signer, ageMs: signer === 4 ? 90_000 : 1000 }))
+  const ledger = {
+    epoch: 0,
+    readyForMs: 600_000,
+    batches: N,
+    roots,
+    held: { proposal: [], certificate: [] },
+    missing: [],
+  }
+  const reports = CLEAN.asked.map((by) => ({ by, suspicion: [], decisions: 0, missing: [], duties: ledger }))
+  const textSince = (since: number) =>
+    faultsText(mergeFaultReports([], reports, { maxByzantine: 15, silent: [], since, now }), SCREEN, { since })
+  assert.match(textSince(now - 120_000), /^✓/)
+  assert.match(textSince(now - 60_000), /^No evidence was found since .*signer\s4\sis\sunexamined/s)
+})
+
 test('every view names a suspect of any kind, also if the reports are about other batches', () => {
   const isDegrading: Record<Exclude<FaultKind, 'silent'>, boolean> = {
     ...{ invalid: true, omits: true, flood: true, slander: true, 'other-history': true },
@@ -131,16 +149,16 @@ test('each kind of omission is marked on its link, in text, SVG and the explorer
   for (const [duty, below, label, deed] of cases) {
     const { faults: _, overviewPage: _page, ...views } = viewsOf(withOmission(duty))
     for (const [name, view] of Object.entries(views))
-      assert.ok(view.includes(`× In this batch, signer ${signer} ${deed}.`), `${duty} in ${name}`)
+      assert.ok(view.includes(`∅ In this batch, signer ${signer} ${deed}.`), `${duty} in ${name}`)
     assert.equal(
-      views.tree.match(/[├└]×. signer \d+/g)?.map((line) => Number(line.split(' ')[2])),
+      views.tree.match(/[├└]∅. signer \d+/g)?.map((line) => Number(line.split(' ')[2])),
       [below],
     )
     for (const view of [views.tree, views.treeSvg, views.treeDot, views.batchPage]) assert.match(view, label)
     assert.match(viewsOf(withOmission(duty)).faults, `musig inspect tree ${ELSEWHERE.slice(0, 12)}`)
     assert.match(views.treeSvg, `<title>signer ${below} ${label}</title>`)
     assert.equal(overlaps(readSvg(views.treeSvg)), [])
-    assert.is(/^never answered .*×/m.test(views.sig), duty === 'answer')
+    assert.is(/^never answered .*∅/m.test(views.sig), duty === 'answer')
   }
 })
 
@@ -149,7 +167,7 @@ test('an omission is not marked in another batch, or if too few signers report i
     withOmission('proposal', { isDismissed: true }),
     withOmission('answer', { batchId: ELSEWHERE }),
   ])
-    for (const [name, view] of Object.entries(viewsOf(faults))) assert.not.match(view, /× |[├└]×|got no /, name)
+    for (const [name, view] of Object.entries(viewsOf(faults))) assert.not.match(view, /∅ |[├└]∅|got no /, name)
 })
 
 test('the tree of 31 signers fits a laptop whoever is faulty, and the explorer lists all for a phone', () => {

@@ -4,8 +4,8 @@ import { fewSigners } from '../drawing/signer-numbers.js'
 import type { FaultsData } from '../faults/merge-fault-reports.js'
 import type { BatchOmission, SignerFindings } from './diagram-data.js'
 
-/** How every view marks a message that never arrived. */
-export const OMISSION_STYLE = { mark: '×', shape: 'cross', tone: 'warn', word: 'message never arrived' } as const
+/** How every view marks a message that never arrived. A cross would look like the mark of a proof. */
+export const OMISSION_STYLE = { mark: '∅', shape: 'slashed-ring', tone: 'warn', word: 'message never arrived' } as const
 
 /** The most signers whose omissions get a sentence. The tree marks them all. */
 const MAX_SENTENCES = 3

@@ -94,8 +94,8 @@ export const SHAPES = [
   'open-down',
 ] as const
 
-/** The name of a marker shape. */
-export type Shape = (typeof SHAPES)[number]
+/** The name of a marker shape. No line has the slashed ring, which marks a missing message. */
+export type Shape = (typeof SHAPES)[number] | 'slashed-ring'
 
 /**
  * The dash patterns that distinguish lines without colour. Combined with the shapes, they
@@ -106,6 +106,8 @@ export const DASHES = [undefined, '7 3', '2 3', '10 3 2 3', '5 2'] as const
 const DIAMOND = 'M0,-1.2L1.2,0L0,1.2L-1.2,0Z'
 const UP = 'M-1,0.8L1,0.8L0,-1.1Z'
 const DOWN = 'M-1,-0.8L1,-0.8L0,1.1Z'
+const SLASHED_RING =
+  'M0.9,0C0.9,0.5 0.5,0.9 0,0.9C-0.5,0.9 -0.9,0.5 -0.9,0C-0.9,-0.5 -0.5,-0.9 0,-0.9C0.5,-0.9 0.9,-0.5 0.9,0M-1.1,1.1L1.1,-1.1'
 const SQUARE = 'M-0.8,-0.8L0.8,-0.8L0.8,0.8L-0.8,0.8Z'
 
 /**
@@ -125,6 +127,7 @@ export const OUTLINES: Record<Shape, readonly ['filled' | 'hollow' | 'strokes', 
   'open-diamond': ['hollow', DIAMOND],
   'open-up': ['hollow', UP],
   'open-down': ['hollow', DOWN],
+  'slashed-ring': ['hollow', SLASHED_RING],
 }
 
 /** Draws a marker of radius `r` centred on (x, y), with the optional tooltip `tip`. */

@@ -204,7 +204,7 @@ function edge([x0, y0]: [number, number], [x1, y1]: [number, number], child: Tre
   return polyline(points, state === 'invalid' ? 'warn' : 'faint', { 'stroke-width': 1.2, 'stroke-dasharray': '2 3' })
 }
 
-/** Crosses out the edge to a signer if a message on it never arrived. */
+/** Marks the edge to a signer if a message on it never arrived. */
 function omissionMark({ node }: TreeLayout, [x, y]: [number, number]): string {
   const { shape, tone } = OMISSION_STYLE
   return node.omission === ''

@@ -67,7 +67,9 @@ function branch(shape: TreeLayout, first: string, rest: string, regions: Readonl
   const { node, children, below, finding } = shape
   const { mark, tone } = STATES[node.state]
   const region = regions.get(node.region ?? '')
-  const details = [...detailsOf(node), stateText(node), adoptionOf(node), belowText(below)].filter(
+  // An omission takes the place of the times, so that the line fits on a screen.
+  const timed = node.omission === '' ? node : { ...node, timeMs: undefined }
+  const details = [...detailsOf(timed), stateText(node), adoptionOf(node), belowText(below)].filter(
     (text) => text !== '',
   )
   const line: Line = [
