@@ -6,8 +6,8 @@ import { randomInt } from 'node:crypto'
 import type { FaultsData } from '../inspect/faults/merge-fault-reports.js'
 import type { ConflictingLoad } from './conflicting-transaction-workload.js'
 
-/** The root signers of one conflict. */
-const RIVALS = 6
+/** The root signers of one conflict, and of one that ends in a recovery. */
+const RIVALS = { conflict: 8, recovery: 4 }
 /** Two recoveries are usually enough, but a root signer may decide its batch before it is interrupted. */
 const MAX_RECOVERY_ATTEMPTS = 5
 /** The turns without a conflict that every signer gets. */
@@ -56,7 +56,7 @@ async function forceRecoveries({ load, signers, onProgress, signal }: Examinatio
     onProgress(`forced recovery ${attempt}`)
     const isUseful = (root: number, coordinator: number) => spared.some((one) => one !== root && one !== coordinator)
     const recovery = await load.forceRecovery(
-      shuffled(signers).slice(0, RIVALS),
+      shuffled(signers).slice(0, RIVALS.recovery),
       ({ root, coordinator }) => signers.length === 2 || isUseful(root, coordinator),
     )
     if (recovery) spared = spared.filter((one) => one === recovery.root || one === recovery.coordinator)
@@ -73,7 +73,7 @@ async function giveConflicts({ load, onProgress, signal }: Examination, signers:
   const left = new Map(shuffled(signers).map((signer) => [signer, MAX_CONFLICTS]))
   while (left.size > 0 && !signal.aborted) {
     onProgress(`conflicts: ${signers.length - left.size} of ${signers.length} signers`)
-    const roots = [...new Set([...left.keys(), ...shuffled(signers)])].slice(0, RIVALS)
+    const roots = [...new Set([...left.keys(), ...shuffled(signers)])].slice(0, RIVALS.conflict)
     const ordering = await load.conflict(roots)
     for (const root of roots) {
       const conflicts = (left.get(root) ?? 0) - 1
