@@ -33,6 +33,8 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
     value: contact[name],
     required: true,
     maxLength: Contact.shape[name].maxLength ?? undefined,
+    pattern: '\\P{Cc}*',
+    title: 'Text without tabs or other control characters',
     onChange: ({ target }: { target: HTMLInputElement }) => setChanges({ ...changes, [name]: target.value }),
   })
 

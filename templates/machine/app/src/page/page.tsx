@@ -11,7 +11,8 @@ import { Header } from './header.js'
 import { Welcome } from './welcome.js'
 
 export function Page() {
-  const { status, app, error } = useConnection<Bookings>()
+  // After an upgrade, this page gets no rows in a form that is newer than this version.
+  const { status, app, error } = useConnection<Bookings>({ dataVersion: 1 })
   return (
     <>
       <Header isSignedIn={status === 'signed-in'} />
