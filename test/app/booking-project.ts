@@ -18,9 +18,10 @@ export class BookingProject {
     MUSIG_CLUSTER: 'bookings',
   }
 
-  static async create(): Promise<BookingProject> {
+  /** `source` is the release whose template is used. */
+  static async create(source = packageFolder): Promise<BookingProject> {
     const project = new BookingProject()
-    const templates = join(packageFolder, 'templates/machine')
+    const templates = join(source, 'templates/machine')
     const parent = project.#parent
     await writeMachineProject({ name: 'bookings', language: 'ts', template: 'app', parent, templates, musig: '1.0.0' })
     for (const name of Object.keys(project.dependencies)) {
