@@ -19,7 +19,7 @@ export interface Place {
   accounts(): Promise<Set<string>>
 }
 
-const accountsIn = (text: string) => new Set(text.match(/\w+@[a-z]+/g))
+const accountsIn = (text: string) => new Set(text.match(/\b\w{1,40}@[a-z]+/g))
 
 export class FolderPlace implements Place {
   #backups = 0

@@ -6,6 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Sealed } from '../../../src/app.js'
 import { folderStore, type SealedStore } from '../../../src/app-login.js'
+import { bytesOf } from '../../../src/lib/app-client/sealed/sealer.js'
 import { inChunks } from '../../../src/lib/base/collections.js'
 import { failureOf } from '../notes-kit.js'
 import { Companies, type Company, newFolder, removeFolders, submitQuickly } from './companies.js'
@@ -193,6 +194,23 @@ test('a running server refuses another store that has taken the place of its own
   await failureOf(() => north.newProcess().ready())
   assert.match((await north.sealed.sync()).problems.join(), 'another store')
   assert.match(await failureOf(() => north.holder.accountOf('Bob', undefined)), 'another store')
+})
+
+test('a disk that has room only for small values is reported from the first failed upload until it has room', async () => {
+  const { north, ann } = await Companies.open()
+  const store = north.place.newStore()
+  const put = store.put.bind(store)
+  let freeBytes = 10_000
+  store.put = async (sealed, chunks) => {
+    const bytes = await bytesOf(chunks)
+    if (bytes.length > freeBytes) throw new Error('no space left')
+    await put(sealed, [bytes])
+  }
+  north.restart({ store })
+  assert.is(await failureOf(() => ann.seal('x'.repeat(20_000))), 'no space left')
+  assert.equal((await north.sealed.sync()).problems, ['writing to the store has failed: no space left'])
+  freeBytes = 30_000
+  assert.equal([(await north.sealed.sync()).problems, await store.usage('north')], [[], 0])
 })
 
 test('the status reports a store that hangs', async () => {

@@ -14,11 +14,12 @@ export type Quota = { name: string; bytes: number }
 /** The owner's name lies within this many bytes of an envelope. */
 const START_BYTES = 128
 
-const PROBE = Uint8Array.of(0)
+/** A larger probe could itself fill a disk that is nearly full. */
+const MAX_PROBE_BYTES = 2 ** 20
 
 /** Returns a reference that no row has, for the requests that test a store or a partner. */
 export function probeOf(issuer: string): Sealed {
-  return `@${issuer}#${sha256Id(PROBE)}` as Sealed
+  return `@${issuer}#${'f'.repeat(64)}` as Sealed
 }
 
 export class KeptValues {
@@ -29,6 +30,8 @@ export class KeptValues {
   readonly unchecked = new Set<Sealed>()
   /** The bytes of running transfers, by quota. */
   readonly #reserved = new Map<string, number>()
+  /** The size of the largest value whose write has failed since the last successful probe. */
+  #failedBytes = 0
 
   constructor(readonly store: SealedStore) {}
 
@@ -41,6 +44,9 @@ export class KeptValues {
       if (fits) await this.store.put(sealed, verifying(sealed, chunks))
       else if (!(await this.#isRepeated(sealed, chunks))) throw new Refusal('full')
       this.unchecked.add(sealed)
+    } catch (error) {
+      if (!(error instanceof Refusal)) this.#failedBytes = Math.max(this.#failedBytes, charge)
+      throw error
     } finally {
       if (quota) this.#reserve(quota.name, -charge)
     }
@@ -51,12 +57,19 @@ export class KeptValues {
     this.unchecked.add(sealed)
   }
 
-  /** Calls `SealedStore.probe`, or puts and deletes a value if the store lacks that method. */
+  /**
+   * Calls `SealedStore.probe`. It puts and deletes a value if the store lacks that method, and after a
+   * failed write, because a full disk can still have room for the store's own small probe.
+   */
   async probe(issuer: string): Promise<string> {
-    if (this.store.probe) return this.store.probe()
-    await this.store.put(probeOf(issuer), [PROBE])
-    await this.store.delete(probeOf(issuer))
-    return ''
+    const instance = await this.store.probe?.()
+    const bytes = this.#failedBytes
+    if (instance === undefined || bytes > 0) {
+      await this.store.put(probeOf(issuer), [new Uint8Array(Math.max(1, Math.min(bytes, MAX_PROBE_BYTES)))])
+      await this.store.delete(probeOf(issuer))
+      if (this.#failedBytes === bytes) this.#failedBytes = 0
+    }
+    return instance ?? ''
   }
 
   /** Yields the values that are stored and undamaged, the smallest first. */
