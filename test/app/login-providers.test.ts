@@ -8,12 +8,13 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { AppClient } from '../../src/app-client.js'
 import { present } from '../../src/lib/base/errors.js'
 import { hasOpenssl } from '../replica/sinks/own-authority.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
 import { BookingProject } from './booking-project.js'
-import { BookingService } from './booking-service.js'
+import { BookingService, secretKeyOf } from './booking-service.js'
 
 const CLIENT_ID = '12-shop.apps.example'
 const USUAL = { path: '/old', secret: 'plain-secret_1', takesSecretIn: 'header', authAgeSeconds: 0 as number | null }
@@ -36,7 +37,15 @@ const provider = createServer(async (request, response) => {
     return json(401, { error: 'invalid_client' })
   const now = Math.floor(Date.now() / 1000)
   const authTime = habits.authAgeSeconds === null ? {} : { auth_time: now - habits.authAgeSeconds }
-  const claims = { iss: issuer, aud: CLIENT_ID, sub: 'ann', iat: now, exp: now + 600, ...authTime }
+  const claims = {
+    iss: issuer,
+    aud: CLIENT_ID,
+    sub: 'ann',
+    name: 'Ann Erasable',
+    iat: now,
+    exp: now + 600,
+    ...authTime,
+  }
   // A client that gets the token from the provider itself does not check the signature.
   const parts = [{ alg: 'RS256' }, claims, {}].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
   return json(200, { token_type: 'Bearer', access_token: 'unused', id_token: parts.join('.') })
@@ -87,7 +96,7 @@ test.after(async () => {
   project.remove()
 })
 
-if (!hasOpenssl()) skipped(5, 'there is no openssl on this machine', 'openssl')
+if (!hasOpenssl()) skipped(6, 'there is no openssl on this machine', 'openssl')
 else {
   test.before(async () => {
     await once(provider.listen(0, '127.0.0.1'), 'listening')
@@ -136,6 +145,17 @@ else {
     assert.is(await signIn(), undefined)
     await restart({ authAgeSeconds: null }, { OIDC_AUTH_TIME: 'ignore' })
     assert.ok(await signIn())
+  })
+
+  test('a session gives no name, and ends, once its account is erased elsewhere', async () => {
+    const browser = new Browser()
+    await browser.request(await browser.openTab())
+    const names = async () => (await browser.request('/names')).json()
+    assert.equal(await names(), { shop: 'north', customer: 'Ann Erasable' })
+    const { account: member } = (await (await browser.request('/musig/settings')).json()) as { account: string }
+    const asStaff = { secretKey: secretKeyOf('north-staff'), timeoutMs: 60_000 }
+    assert.ok((await new AppClient(service.client()).submit('deleteMember', { member }, asStaff)).ok)
+    assert.equal([await names(), [...browser.cookies]], [{ shop: 'north' }, []])
   })
 
   test('accounts stay as earlier projects derived them, also after the provider has moved', async () => {

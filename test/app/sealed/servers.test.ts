@@ -9,6 +9,7 @@ import { frameOf, SIGNATURE_HEADER, statementOf } from '../../../src/lib/app-cli
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { inChunks } from '../../../src/lib/base/collections.js'
 import { sha256OfText } from '../../../src/lib/base/hash.js'
+import { Client } from '../../../src/lib/client/client.js'
 import { signWith } from '../../../src/lib/client/signing-key.js'
 import { until } from '../../until.js'
 import { codeOf, failureOf } from '../notes-kit.js'
@@ -158,6 +159,46 @@ test('the status names a partner that cannot be reached', async () => {
   const { failingPartners, problems } = await north.issuer.sealed.sync()
   assert.equal(failingPartners, ['west'])
   assert.match(problems.join(), /^cannot copy from the partner west: cannot reach/)
+})
+
+test('a partner’s address that answers with a web page, or with nothing, fails the probe', async () => {
+  for (const page of ['<!doctype html><title>North</title>', '{}', '']) {
+    north.instead = () => new Response(page)
+    assert.equal((await south.issuer.sealed.sync()).failingPartners, ['north', 'west'])
+  }
+  north.instead = undefined
+  assert.equal((await south.issuer.sealed.sync()).failingPartners, ['west'])
+})
+
+test('an enrolment hides the time of its login, and a sign-out that overtakes it ends only earlier logins', async () => {
+  const { issuer } = north
+  const login = (ageMs: number) => ({ user: 'cy', signedInAtMs: service.signedInAtMs - ageMs })
+  const { submitJson } = Client.prototype
+  const times: unknown[] = []
+  let overtake: (() => Promise<void>) | undefined
+  Client.prototype.submitJson = async function (this: Client, ...given: Parameters<Client['submitJson']>) {
+    const { op, signedInAtMs } = Object(given[0])
+    if (op === 'account.enrol') {
+      times.push(signedInAtMs)
+      await overtake?.()
+      overtake = undefined
+    }
+    return submitJson.apply(this, given)
+  } as Client['submitJson']
+  try {
+    assert.is(codeOf(await issuer.ticket(login(9), keyOf('first of cy'))), 'ok')
+    overtake = () => issuer.signOutEverywhere(login(8))
+    assert.is(codeOf(await issuer.ticket(login(9), keyOf('lost by cy'))), 'SIGNED_OUT')
+    overtake = () => issuer.signOutEverywhere(login(5))
+    assert.is(codeOf(await issuer.ticket(login(0), keyOf('last of cy'))), 'ok')
+  } finally {
+    Client.prototype.submitJson = submitJson
+  }
+  assert.equal(times, [1, 1, login(8).signedInAtMs, login(5).signedInAtMs])
+  assert.equal(
+    (await issuer.devicesOf('cy')).map(({ publicKey }) => publicKey),
+    [keyOf('last of cy')],
+  )
 })
 
 test.run()

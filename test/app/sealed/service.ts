@@ -68,6 +68,7 @@ export class CompanyServer {
   readonly store = folderStore(newFolder())
   readonly issuer: Issuer
   readonly url: string
+  readonly #server: Server
   /** Sees each request, and may answer in the place of the issuer. */
   instead: ((request: Request) => Response | undefined) | undefined
 
@@ -87,11 +88,13 @@ export class CompanyServer {
       return this.instead?.(request) ?? this.issuer.respond(request, user ? { user, signedInAtMs } : undefined)
     }
     const port = Number(new URL(this.url).port)
-    const server = serve({ fetch, port, hostname: '127.0.0.1', overrideGlobalObjects: false }) as Server
-    service.ends.push(
-      () => server.close().closeAllConnections(),
-      () => this.issuer.close(),
-    )
+    this.#server = serve({ fetch, port, hostname: '127.0.0.1', overrideGlobalObjects: false }) as Server
+    service.ends.push(() => this.stop())
+  }
+
+  stop(): Promise<unknown> {
+    this.issuer.close()
+    return new Promise((resolve) => this.#server.close(resolve).closeAllConnections())
   }
 
   /** Calls this server with any mixture of a name, a key and a session. */
