@@ -11,14 +11,21 @@ import type { SignerContext } from '../shared-signer-state.js'
 
 /** The largest cluster for which the guarantees promise a floor. Requests cost up to n² messages a batch. */
 const MAX_SIGNERS = 7
-/** How long a request holds. An attacker gains one wait each time that it runs out. */
-export const RELAY_MS = 10_000
+/** How long a request holds. */
+export const RELAY_MS = 5000
+/**
+ * A conflict between honest root signers causes long waits too, and passing certificates on would
+ * then only cost processor time. A signer therefore asks only after so many waits within the window.
+ */
+export const LONG_WAITS = { count: 4, windowMs: 20_000, minGapMs: 250 } as const
 /** Earlier releases take this for a request for no batch, and do nothing. */
 const REQUEST: MessageOf<'fetch'> = { type: 'fetch', ids: [] }
 
 export class CertificateRelay {
   /** When the request of each signer runs out. */
   readonly #relaysUntil = new Map<number, number>()
+  /** The times of the latest long waits. Those of one conflict count once. */
+  #longWaitsAt: number[] = []
   #requestedAt = Number.NEGATIVE_INFINITY
 
   /** `isWaiting` says whether a batch still waits for the certificates of earlier ones. */
@@ -27,15 +34,22 @@ export class CertificateRelay {
     private readonly isWaiting: (batchId: Id) => boolean,
   ) {}
 
-  /** Asks the other signers to pass their certificates on, if this wait lasts longer than usual. */
+  /** Notes that a batch has begun to wait for earlier ones. */
   onWaiting(batchId: Id): void {
     const { timers, now, usualWaitMs } = this.ctx
     if (!this.#mayRequest) return
     timers.setIfEarlier(`relay ${batchId}`, now + usualWaitMs / 2, () => {
-      if (!this.#mayRequest || !this.isWaiting(batchId)) return
-      this.#requestedAt = this.ctx.now
-      for (const signer of this.ctx.connected) this.ctx.sendImmediately(signer, REQUEST)
+      if (this.#mayRequest && this.isWaiting(batchId)) this.#onLongWait()
     })
+  }
+
+  #onLongWait(): void {
+    const { now, connected } = this.ctx
+    if (this.#longWaitsAt.some((at) => now < at + LONG_WAITS.minGapMs)) return
+    this.#longWaitsAt = [...this.#longWaitsAt.filter((at) => now < at + LONG_WAITS.windowMs), now]
+    if (this.#longWaitsAt.length < LONG_WAITS.count) return
+    this.#requestedAt = now
+    for (const signer of connected) this.ctx.sendImmediately(signer, REQUEST)
   }
 
   get #mayRequest(): boolean {
