@@ -36,10 +36,15 @@ export class CertificateRelay {
 
   /** Notes that a batch has begun to wait for earlier ones. */
   onWaiting(batchId: Id): void {
-    const { timers, now, usualWaitMs } = this.ctx
-    if (!this.#mayRequest) return
-    timers.setIfEarlier(`relay ${batchId}`, now + usualWaitMs / 2, () => {
-      if (this.#mayRequest && this.isWaiting(batchId)) this.#onLongWait()
+    if (this.#mayRequest) this.#checkAfter(batchId, this.ctx.usualWaitMs / 2)
+  }
+
+  /** A wait that goes on counts again, or an attacker could cause several very long ones before each request. */
+  #checkAfter(batchId: Id, delayMs: number): void {
+    this.ctx.timers.setIfEarlier(`relay ${batchId}`, this.ctx.now + delayMs, () => {
+      if (!this.#mayRequest || !this.isWaiting(batchId)) return
+      this.#onLongWait()
+      this.#checkAfter(batchId, LONG_WAITS.minGapMs)
     })
   }
 
