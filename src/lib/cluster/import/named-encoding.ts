@@ -74,6 +74,8 @@ const OFTEN_LIKE_UTF8 = ['gbk', 'gb18030', 'big5', 'euc-jp', 'euc-kr', 'shift_ji
 const SHORT_ORDINARY_TEXT = [
   /[\u00a0-\u00ff\u1e00-\u27bf]/,
   /[A-Za-z][Ā-ſȘ-ț]|[Ā-ſȘ-ț][A-Za-z]/,
+  // macOS can store an accent after its letter.
+  /[A-Za-z][\u0300-\u0303\u0308\u0327]/,
   /[\p{sc=Cyrillic}\p{sc=Greek}\p{sc=Arabic}\p{sc=Hebrew}]{2}/u,
 ]
 
