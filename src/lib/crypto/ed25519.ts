@@ -2,11 +2,12 @@
  * Ed25519 for Node. It uses libsodium, which is twice as fast as OpenSSL, and falls back to OpenSSL
  * on platforms for which libsodium is not prebuilt. Both give the same verdict on every signature.
  */
-import { createRequire } from 'node:module'
+
 import type { Ed25519 } from '../bls/backend.js'
 import { checkedSeed, isLinkKeyWellFormed, isLinkSignatureWellFormed } from '../bls/input-validation.js'
 import { cachePerKey } from '../bls/key-cache.js'
 import { opensslEd25519 } from './openssl-ed25519.js'
+import { requireNative } from './require-native.js'
 
 /** The functions of the package `sodium-native` that are used here. */
 interface Sodium {
@@ -24,7 +25,7 @@ interface KeyPair {
 export function loadLibsodiumEd25519(): Ed25519 | undefined {
   let sodium: Sodium
   try {
-    sodium = createRequire(import.meta.url)('sodium-native') as Sodium
+    sodium = requireNative('sodium-native') as Sodium
   } catch {
     return undefined
   }
