@@ -4,7 +4,12 @@ import { MusigError, reasonOf } from '../base/errors.js'
 import type { SigningKey } from '../client/signing-key.js'
 
 type PrivateKey = Parameters<typeof crypto.subtle.sign>[1]
-type StoredKey = { publicKey: string; privateKey: PrivateKey }
+/** `path` is that of the login server, of which an origin can have several. Release 0.9.0 stored none. */
+type StoredKey = { publicKey: string; privateKey: PrivateKey; path?: string }
+
+/** Whose key it is. A key belongs to one account for ever, so people who share a browser need one each. */
+export type KeyOwner = { path: string; clusterId: string; account: string }
+export type DeviceKeyEntry = { publicKey: string; account: string; path: string | undefined }
 
 /** The parts of IndexedDB that this file uses. The package is compiled without the DOM's types. */
 interface Request<Result> {
@@ -13,11 +18,14 @@ interface Request<Result> {
   onsuccess(): void
   onerror(): void
 }
+interface KeyStore {
+  get(name: string): Request<StoredKey | undefined>
+  getAllKeys(): Request<string[]>
+  put(key: StoredKey, name: string): void
+  delete(name: string): void
+}
 interface KeyTransaction {
-  objectStore(name: string): {
-    get(name: string): Request<StoredKey | undefined>
-    put(key: StoredKey, name: string): void
-  }
+  objectStore(name: string): KeyStore
   error: unknown
   oncomplete(): void
   onabort(): void
@@ -33,8 +41,8 @@ const DATABASE = 'musig'
 const STORE = 'keys'
 const OLDEST_BROWSERS = 'Chrome or Edge 137, Firefox 136, or Safari 17.4'
 
-/** Returns the key of this name. Creates it if there is none, or if it has the public key `refused`. */
-export async function openDeviceKey(name: string, refused?: string): Promise<SigningKey> {
+/** Returns the owner's key. Creates it if there is none, or if it has the public key `refused`. */
+export async function openDeviceKey({ path, clusterId, account }: KeyOwner, refused?: string): Promise<SigningKey> {
   if (!globalThis.crypto?.subtle)
     throw new MusigError(
       'UNSUPPORTED',
@@ -43,7 +51,8 @@ export async function openDeviceKey(name: string, refused?: string): Promise<Sig
   const created = await generateKey().catch((cause: unknown) => {
     throw unsupported('create an Ed25519 key with WebCrypto', cause, `update it to at least ${OLDEST_BROWSERS}`)
   })
-  const { publicKey, privateKey } = await storeIfNeeded(name, created, refused).catch((cause: unknown) => {
+  const storing = storeIfNeeded(`${clusterId} ${account}`, { ...created, path }, refused)
+  const { publicKey, privateKey } = await storing.catch((cause: unknown) => {
     const advice = `leave private browsing, allow this site to store data, or update to at least ${OLDEST_BROWSERS}`
     throw unsupported('store an Ed25519 key in IndexedDB', cause, advice)
   })
@@ -61,24 +70,49 @@ async function generateKey(): Promise<StoredKey> {
 }
 
 /** It reads and writes in one transaction, so that two tabs cannot each store a key of their own. */
-async function storeIfNeeded(name: string, created: StoredKey, refused: string | undefined): Promise<StoredKey> {
+function storeIfNeeded(name: string, created: StoredKey, refused: string | undefined): Promise<StoredKey> {
+  return inTransaction(async (keys) => {
+    const stored = await resultOf(keys.get(name))
+    if (stored && stored.publicKey !== refused) {
+      if (stored.path === undefined) keys.put({ ...created, ...stored }, name)
+      return stored
+    }
+    // Some browsers store a key that they cannot read again. Each visit would then enrol another
+    // device, and displace the account's other ones. Copying a key uses the same encoding.
+    if (!structuredClone(created)?.privateKey) throw new Error('a stored key cannot be read again')
+    keys.put(created, name)
+    return created
+  })
+}
+
+/** Deletes the keys that pass the test, and returns the public keys of the others. */
+export function deleteDeviceKeys(shouldDelete: (key: DeviceKeyEntry) => boolean): Promise<string[]> {
+  return inTransaction(async (keys) => {
+    const kept: string[] = []
+    for (const name of await resultOf(keys.getAllKeys())) {
+      const stored = await resultOf(keys.get(name))
+      const account = name.slice(name.lastIndexOf(' ') + 1)
+      if (stored && !shouldDelete({ publicKey: stored.publicKey, path: stored.path, account }))
+        kept.push(stored.publicKey)
+      else keys.delete(name)
+    }
+    return kept
+  })
+}
+
+/** Resolves when the changes are durable. */
+async function inTransaction<Result>(work: (keys: KeyStore) => Promise<Result>): Promise<Result> {
   const opening = indexedDB.open(DATABASE)
   opening.onupgradeneeded = () => opening.result.createObjectStore(STORE)
   const database = await resultOf(opening)
   try {
     const transaction = database.transaction(STORE, 'readwrite', { durability: 'strict' })
-    const keys = transaction.objectStore(STORE)
-    const stored = await resultOf(keys.get(name))
-    if (stored && stored.publicKey !== refused) return stored
-    // Some browsers store a key that they cannot read again. Each visit would then enrol another
-    // device, and displace the account's other ones. Copying a key uses the same encoding.
-    if (!structuredClone(created)?.privateKey) throw new Error('a stored key cannot be read again')
-    keys.put(created, name)
-    await new Promise<void>((resolve, reject) => {
+    const completion = new Promise<void>((resolve, reject) => {
       transaction.oncomplete = resolve
       transaction.onabort = () => reject(transaction.error)
     })
-    return created
+    const [result] = await Promise.all([work(transaction.objectStore(STORE)), completion])
+    return result
   } finally {
     database.close()
   }

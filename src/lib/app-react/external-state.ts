@@ -1,5 +1,6 @@
 /** State that changes outside React, and whose source runs only while a component shows it. */
-import { useSyncExternalStore } from 'react'
+import * as React from 'react'
+import { MusigError } from '../base/errors.js'
 
 /** Starts to publish states, and must end its work when the signal aborts. */
 type Source<State> = (publish: (state: State) => void, signal: AbortSignal) => void
@@ -50,5 +51,17 @@ export class ExternalState<State> {
 }
 
 export function useExternalState<State>({ subscribe, get, initial }: ExternalState<State>): State {
-  return useSyncExternalStore(subscribe, get, () => initial)
+  return useStore(subscribe, get, () => initial)
+}
+
+/** Any React may be installed beside musig. With a named import, an older one would fail without saying why. */
+export function useStore<State>(
+  subscribe: (listener: () => void) => () => void,
+  get: () => State,
+  getOnServer: () => State,
+): State {
+  const { useSyncExternalStore, version } = React
+  if (!useSyncExternalStore)
+    throw new MusigError('UNSUPPORTED', `the hooks of musig need React 18 or later, not ${version}; update React`)
+  return useSyncExternalStore(subscribe, get, getOnServer)
 }

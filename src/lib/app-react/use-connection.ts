@@ -4,7 +4,6 @@ import type { App } from '../app/define-app.js'
 import { type ConnectPageOptions, connectPage, type PageClient } from '../app-client/connect-page.js'
 import { keepOpen } from '../app-client/retries.js'
 import { ExternalState, useExternalState } from './external-state.js'
-import { deletePendingSubmits } from './pending-submits.js'
 
 /** The result of `useConnection`. `error` says why the latest attempt to connect has failed. */
 export type Connection<A extends App> =
@@ -33,8 +32,6 @@ function connectionState<A extends App>(options: ConnectPageOptions<A>): Externa
         onSignedOut() {
           publish({ status: 'signed-out' })
           app?.close()
-          // The next person with this device must not find what the user has typed.
-          if (app) deletePendingSubmits(app.publicKey)
           options.onSignedOut?.()
         },
       })

@@ -1,17 +1,21 @@
-/** The hook that sends an operation (react.md, *Writing*). */
-import { useState, useSyncExternalStore } from 'react'
+/** The hooks that send operations (react.md, *Writing*). */
+import { useState } from 'react'
 import type { InputOf, OperationName, OutcomeOf } from '../app/app-types.js'
 import type { App } from '../app/define-app.js'
 import type { AppSubmitOptions } from '../app-client/app-client.js'
 import type { PageClient } from '../app-client/connect-page.js'
-import { PendingSubmits } from './pending-submits.js'
-import { type SubmitStatus, Submitter } from './submitter.js'
+import { PendingSubmits } from '../app-client/pending-submits.js'
+import type { PageCalls, SubmitStatus } from './call-sender.js'
+import { useStore } from './external-state.js'
+import { type ResumedSubmit, ResumedSubmits } from './resumed-submits.js'
+import { Submitter } from './submitter.js'
 
 /**
- * Returns `submit`, and the state of its latest call. A call takes effect at most once, although it is
- * sent again after a lost response or a reload. `submit` never rejects. It resolves with undefined if it
- * gets no outcome, or does nothing because the previous call is still on its way. To seal values as a
- * part of the call, pass an asynchronous function that returns the input.
+ * Returns `submit`, and the state of this component's calls. They are sent in order, and each takes effect
+ * at most once, although it is sent again after a lost response or a reload. `submit` never rejects. It
+ * resolves with undefined if it gets no outcome, or does nothing because the previous call has the same
+ * input and is still on its way. To seal values as a part of the call, pass an asynchronous function
+ * that returns the input.
  *
  * @example
  * const { submit, status, outcome } = useSubmit(app, 'book')
@@ -25,17 +29,42 @@ export function useSubmit<A extends App, Name extends OperationName<A>>(
     options?: Pick<AppSubmitOptions<A>, 'uses' | 'timeoutMs'>,
   ): Promise<OutcomeOf<A, Name> | undefined>
 } {
-  const create = () => ({
-    app,
-    operation,
-    submitter: new Submitter<OutcomeOf<A, Name>, AppSubmitOptions<A>>(
-      new PendingSubmits(app.publicKey, operation),
-      ({ id, input }, options) => app.submit(operation, input as InputOf<A, Name>, { ...options, id }),
-    ),
-  })
+  function create() {
+    const { page, resumed } = callsOf(app)
+    return { app, operation, submitter: new Submitter<OutcomeOf<A, Name>>(page, resumed, operation) }
+  }
   // React may discard a memo, and the component would then forget that a call is on its way.
   const [current, setCurrent] = useState(create)
   if (current.app !== app || current.operation !== operation) setCurrent(create())
   const { subscribe, get, submit } = current.submitter
-  return { ...useSyncExternalStore(subscribe, get, get), submit }
+  return { ...useStore(subscribe, get, get), submit }
+}
+
+/**
+ * Returns the calls that were on their way when the page was reloaded, with their states. They are sent
+ * again in any case, but no `useSubmit` shows them, because another component may have made them.
+ *
+ * @example
+ * const failed = useResumedSubmits(app).filter(({ outcome, error }) => error || outcome?.ok === false)
+ */
+export function useResumedSubmits<A extends App>(app: PageClient<A>): readonly ResumedSubmit[] {
+  const { subscribe, get } = callsOf(app).resumed
+  return useStore(subscribe, get, get)
+}
+
+const callsByClient = new WeakMap<object, { page: PageCalls; resumed: ResumedSubmits }>()
+
+function callsOf<A extends App>(app: PageClient<A>): { page: PageCalls; resumed: ResumedSubmits } {
+  const known = callsByClient.get(app)
+  if (known) return known
+  const page: PageCalls = {
+    stored: new PendingSubmits(app.publicKey),
+    send: (operation, { id, input }, options) =>
+      app.submit(operation as OperationName<A>, input as InputOf<A, OperationName<A>>, { ...options, id }),
+    // A test of a component may pass a stand-in that has no client.
+    isClosed: () => app.client?.isClosed === true,
+  }
+  const calls = { page, resumed: new ResumedSubmits(page) }
+  callsByClient.set(app, calls)
+  return calls
 }

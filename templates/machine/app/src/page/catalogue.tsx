@@ -1,5 +1,5 @@
 import { useList, useSubmit } from 'musig-paxos/app/react'
-import { useState } from 'react'
+import { useRef, useState } from 'react'
 import { MAX_TIME_MS } from '../machine/tables.js'
 import { usesOfBook } from '../machine/uses.js'
 import { type Client, type LiveMember, newId } from './client.js'
@@ -15,15 +15,18 @@ export function Catalogue({ app, member }: { app: Client; member: LiveMember }) 
   const [until, setUntil] = useState(tomorrow)
   const found = useList(app, 'item.search', ['public'], { startsWith: word, limit: 30 })
   const book = useSubmit(app, 'book')
+  const openBooking = useRef<{ item: string; ref: string }>(undefined)
   // The index has an entry for each word of a title.
   const items = [...new Map(found.rows.map((item) => [item.id, item])).values()]
   const period = { fromMs: Date.parse(from), toMs: Date.parse(until) + DAY_MS }
   const isValid = period.fromMs >= 0 && period.fromMs < period.toMs && period.toMs <= MAX_TIME_MS
 
-  function bookItem(item: string) {
-    const input = { ref: newId(), item, ...period }
+  async function bookItem(item: string) {
+    // With a new id, a second click on the same item would be another input, and so another booking.
+    if (openBooking.current?.item !== item) openBooking.current = { item, ref: newId() }
+    const input = { ...openBooking.current, ...period }
     const uses = usesOfBook({ ...input, member: app.account, contact: member.row?.contact })
-    return book.submit(input, member.status === 'live' ? { uses } : {})
+    if (await book.submit(input, member.status === 'live' ? { uses } : {})) openBooking.current = undefined
   }
 
   return (
