@@ -4,6 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { App } from '../../src/app.js'
 import { connectPage, type PageClient } from '../../src/app-client.js'
+import { announceSession } from '../../src/lib/app-client/browser-session.js'
 import { PUBLIC_KEY_HEADER } from '../../src/lib/app-client/login-routes.js'
 import { present } from '../../src/lib/base/errors.js'
 import { ticketFor } from '../../src/lib/client/issue-tickets.js'
@@ -13,7 +14,7 @@ import { startUserCluster, timeoutMs, type UserCluster } from '../node/api/users
 import { until } from '../until.js'
 
 const real = { fetch, structuredClone }
-const seen = { tickets: 0, signOuts: 0 }
+const seen = { settings: 0, tickets: 0, signOuts: 0 }
 const pages: PageClient<App>[] = []
 let ticketStatus = 200
 let cluster: UserCluster
@@ -30,6 +31,7 @@ function emptyIndexedDb(): object {
 
 async function loginServer(path: string, { headers }: RequestInit): Promise<Response> {
   const { addresses, manifest, tokens } = cluster
+  if (path.endsWith('settings')) seen.settings++
   if (path.endsWith('settings')) return Response.json({ manifest: manifestToJson(manifest), addresses, account: 'a@b' })
   seen.tickets++
   const publicKey = present(new Headers(headers).get(PUBLIC_KEY_HEADER), 'a key')
@@ -50,12 +52,13 @@ test.before(async () => {
 })
 test.before.each(() => {
   Object.assign(globalThis, { indexedDB: emptyIndexedDb(), fetch: loginServer })
-  Object.assign(seen, { tickets: 0, signOuts: 0 })
+  Object.assign(seen, { settings: 0, tickets: 0, signOuts: 0 })
   ticketStatus = 200
 })
 test.after.each(() => {
   for (const page of pages.splice(0)) page.close()
   Object.assign(globalThis, real)
+  Reflect.deleteProperty(globalThis, 'location')
   Reflect.deleteProperty(crypto.subtle, 'generateKey')
 })
 test.after(() => cluster.stop())
@@ -90,6 +93,21 @@ test('an operation that fails with SIGNED_OUT tells the page, also after an outa
   assert.is(seen.signOuts, 0)
   ticketStatus = 401
   await until('the page is told', () => seen.signOuts === 1)
+})
+
+test('another tab’s sign-out closes the client, but a slow answer from before the sign-in does not', async () => {
+  Object.assign(globalThis, { location: {} })
+  const beforeSignInMs = Date.now() - 1
+  const page = await openPage()
+  await announceSession('/other-application', { account: null, askedAtMs: Date.now() })
+  await announceSession('/musig', { account: 'a@b', askedAtMs: Date.now() })
+  await announceSession('/musig', { account: null, askedAtMs: beforeSignInMs })
+  await until('the page has asked for itself', () => seen.settings === 2)
+  await page.client.query('mine', { timeoutMs })
+  assert.is(seen.signOuts, 0)
+  await announceSession('/musig', { account: 'other@b', askedAtMs: Date.now() })
+  await until('the page is told', () => seen.signOuts === 1)
+  assert.ok(page.client.isClosed)
 })
 
 test('a browser that cannot create, store or read back an Ed25519 key gets an error that says so', async () => {

@@ -13,7 +13,7 @@ async function bundleHooks(): Promise<string> {
     bundle: true,
     platform: 'node',
     format: 'cjs',
-    packages: 'external',
+    external: ['react', '@chainsafe/*', 'sodium-native', 'koffi'],
     write: false,
     logLevel: 'silent',
   })
