@@ -2,6 +2,8 @@
 // time limit: 400 s
 /** The template's page under `npm run dev`: in Chromium, with StrictMode and hot reloading, on four signers. */
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
 import type { Page, WebSocket } from 'playwright-core'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -44,11 +46,11 @@ const printed = (text: string, times = 1) =>
     PATIENCE_MS,
   )
 
-async function expectBookings(page: Page, count: number): Promise<void> {
-  const feedback = cardOn(page, 'Catalogue')
+async function expectBookings(page: Page, count: number, card = 'Catalogue', success = CONFIRMED): Promise<void> {
+  const feedback = cardOn(page, card)
     .getByRole('status')
-    .filter({ hasText: /confirmed|Refused|Error/ })
-  assert.is(await feedback.textContent(), CONFIRMED)
+    .filter({ hasText: /confirmed|succeeded|Refused|Error/ })
+  assert.is(await feedback.textContent(), success)
   await bookingOn(page)
     .nth(count - 1)
     .waitFor()
@@ -70,7 +72,8 @@ async function bookOnceEachTime(page: Page): Promise<void> {
   await button.click()
   await printed('[machine] booking drill', 3)
   await page.reload()
-  await expectBookings(page, 3)
+  await expectBookings(page, 3, 'Before the reload', 'It has succeeded.')
+  assert.is(await cardOn(page, 'Catalogue').getByRole('status').textContent(), '')
 
   await page.evaluate('losesResponses = true')
   await button.click()
@@ -137,6 +140,12 @@ async function visit(page: Page, origin: string): Promise<void> {
   assert.equal(errors, [])
 }
 
+/** `fetch` cannot set the header Host. */
+async function statusFor(origin: string, host: string): Promise<number | undefined> {
+  const [response] = (await once(get(`${origin}/main.tsx`, { headers: { host } }), 'response')) as [IncomingMessage]
+  return response.resume().statusCode
+}
+
 async function verifyProof(): Promise<void> {
   const command = 'verify proof proof.json --manifest .musig/clusters/bookings/manifest.json --json'
   assert.match(await musig(command), /"valid": ?true.*Hammer drill/s)
@@ -162,6 +171,7 @@ else
     try {
       await printed('The shop north is at')
       assert.is((await fetch(`${origin}/@fs${project.home}/keys/north-login.json`)).status, 403)
+      assert.equal([await statusFor(origin, 'localhost'), await statusFor(origin, 'other.example')], [200, 403])
       const options = { offline: false, flags: [ONLY_LOOPBACK] }
       await withChromium(async (browser) => visit(await browser.newPage(), origin), options)
       await endProcess(dev)

@@ -1,11 +1,13 @@
 import { useList, useSubmit } from 'musig-paxos/app/react'
 import type { Client } from './client.js'
 import { formatPeriod } from './format.js'
+import { PagingButtons, usePaging } from './paging.js'
 import { ProofButton } from './proof-button.js'
 import { Button, Card, Feedback } from './ui.js'
 
 export function BookingList({ app }: { app: Client }) {
-  const bookings = useList(app, 'booking.latest', [app.account], { limit: 50 })
+  const paging = usePaging()
+  const bookings = useList(app, 'booking.latest', [app.account], paging.range)
   const cancel = useSubmit(app, 'cancel')
 
   return (
@@ -31,7 +33,7 @@ export function BookingList({ app }: { app: Client }) {
         ))}
       </ul>
       {bookings.status === 'live' && bookings.rows.length === 0 && <p className="detail">You have no bookings yet.</p>}
-      {bookings.next !== null && <p className="detail">Earlier bookings are not shown.</p>}
+      <PagingButtons list={bookings} paging={paging} />
       {bookings.rows.length > 0 && (
         <p className="detail">
           Independent servers confirm each booking. Its proof is a file with their signatures, which can be checked

@@ -3,12 +3,13 @@ import { useState } from 'react'
 import { type Booking, Contact, shopOf } from '../machine/tables.js'
 import type { Client } from './client.js'
 import { formatPeriod } from './format.js'
+import { PagingButtons, usePaging } from './paging.js'
 import { Button, Card } from './ui.js'
 
 /** Shows a shop's staff the contacts of those who have booked its items. */
 export function BorrowerList({ app }: { app: Client }) {
-  const [after, setAfter] = useState<string | null>(null)
-  const bookings = useList(app, 'booking.borrowers', [`staff/${shopOf(app.account)}`], { after })
+  const paging = usePaging()
+  const bookings = useList(app, 'booking.borrowers', [`staff/${shopOf(app.account)}`], paging.range)
 
   return (
     <Card title="Borrowers" data={bookings}>
@@ -17,11 +18,10 @@ export function BorrowerList({ app }: { app: Client }) {
           <Borrower key={`${booking.member} ${booking.ref}`} app={app} booking={booking} />
         ))}
       </ul>
-      {bookings.status === 'live' && bookings.rows.length === 0 && after === null && (
+      {bookings.status === 'live' && bookings.rows.length === 0 && paging.range.after === null && (
         <p className="detail">No open booking has a contact.</p>
       )}
-      {after !== null && <Button onClick={() => setAfter(null)}>First page</Button>}
-      {bookings.next !== null && <Button onClick={() => setAfter(bookings.next)}>Next page</Button>}
+      <PagingButtons list={bookings} paging={paging} />
     </Card>
   )
 }

@@ -8,6 +8,7 @@ import { Catalogue } from './catalogue.js'
 import type { Client } from './client.js'
 import { ContactForm } from './contact-form.js'
 import { Header } from './header.js'
+import { ResumedRequests } from './resumed-requests.js'
 import { Welcome } from './welcome.js'
 
 export function Page() {
@@ -29,6 +30,7 @@ function Sections({ app }: { app: Client }) {
   const member = useRow(app, 'member', [app.account])
   return (
     <>
+      <ResumedRequests app={app} />
       <Catalogue app={app} member={member} />
       <BookingList app={app} />
       {member.row?.isStaff && <BorrowerList app={app} />}
