@@ -3,6 +3,7 @@ import { useMemo } from 'react'
 import type { CollectionName, KeyOf, KeyStartOf, RangeOf, RowOf } from '../app/app-types.js'
 import type { App } from '../app/define-app.js'
 import type { Page } from '../app/keys.js'
+import { DEFAULT_PAGE_ROWS } from '../app/pages.js'
 import type { AppClient } from '../app-client/app-client.js'
 import { keepOpen } from '../app-client/retries.js'
 import type { WatchOptions } from '../client/watching/watch.js'
@@ -35,7 +36,7 @@ export function useRow<A extends App, Name extends CollectionName<A>>(
 }
 
 /**
- * Watches a page of `AppClient.list`. `rows` is empty while it loads.
+ * Watches a page of `AppClient.list`. `rows` is empty while it loads, unless only `limit` has grown.
  *
  * @example
  * const { rows, next, status } = useList(app, 'booking', [app.account], { limit: 20 })
@@ -46,9 +47,19 @@ export function useList<A extends App, Name extends CollectionName<A>, const Sta
   start: Start,
   range: RangeOf<A, Name, Start> = {},
 ): LiveStatus & Page<RowOf<A, Name>> {
-  return useWatch<Page<RowOf<A, Name>>>(app, [name, start, range], { rows: [], next: null }, (onPage, options) =>
-    app.watchList(name, start, onPage, { ...range, ...options }),
-  )
+  const listJson = JSON.stringify([name, start, { ...range, limit: undefined }])
+  // biome-ignore lint/correctness/useExhaustiveDependencies: another client or list must not show these rows.
+  const latest = useMemo((): { page?: Page<RowOf<A, Name>> } => ({}), [app, listJson])
+  // Without the rows so far, “Load more” would empty the list, and the page would lose its scroll position.
+  const fits = latest.page && latest.page.rows.length <= (range.limit ?? DEFAULT_PAGE_ROWS)
+  const meanwhile = (fits && latest.page) || { rows: [], next: null }
+  return useWatch<Page<RowOf<A, Name>>>(app, [name, start, range], meanwhile, (onPage, options) => {
+    function keepPage(page: Page<RowOf<A, Name>>): void {
+      latest.page = page
+      onPage(page)
+    }
+    return app.watchList(name, start, keepPage, { ...range, ...options })
+  })
 }
 
 function useWatch<Value>(app: object, subject: unknown[], empty: Value, start: StartWatch<Value>): LiveStatus & Value {

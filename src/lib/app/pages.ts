@@ -7,7 +7,7 @@ import { isDescending, type Key, type KeyPart, type ListRange, listPrefix, type 
  */
 export const PAGE_PATH = /^(in:[^*]*)\*([1-9]\d*)(?:@(\d+))?(?:<([^*:]*):)?(?:,(.+))?$/s
 export const MAX_PAGE_ROWS = 200
-const DEFAULT_PAGE_ROWS = 100
+export const DEFAULT_PAGE_ROWS = 100
 /** No rest of a key sorts after this text, because a key has at most 128 bytes. */
 const HIGHEST_REST = '\u{10ffff}'.repeat(32)
 
