@@ -12,6 +12,7 @@ async function examine({ omitting = -1, lucky = -1 }) {
   const timesIn = (list: number[], signer: number) => list.filter((one) => one === signer).length
   await examineSigners({
     signers: SIGNERS,
+    maxByzantine: 15,
     signal: new AbortController().signal,
     onProgress() {},
     async settle() {},

@@ -9,7 +9,7 @@ import type { ConflictingLoad } from './conflicting-transaction-workload.js'
 /** The root signers of one conflict, and of one that ends in a recovery. */
 const RIVALS = { conflict: 8, recovery: 4 }
 /** Two recoveries are usually enough, but a root signer may decide its batch before it is interrupted. */
-const MAX_RECOVERY_ATTEMPTS = 5
+const MAX_RECOVERY_ATTEMPTS = 6
 /** The turns without a conflict that every signer gets. */
 const TURNS = 2
 /** A signer gets conflicts until it has ordered a batch on the slow path, but no more than these. */
@@ -23,6 +23,8 @@ const FOLLOW_UP = { turns: 10, laps: 3 }
 export interface Examination {
   load: Pick<ConflictingLoad, 'takeTurns' | 'conflict' | 'forceRecovery'>
   signers: readonly number[]
+  /** A signer is suspected of lateness if more signers than these report it. */
+  maxByzantine: number
   /** Waits until the messages that are missing now are overdue. */
   settle(): Promise<void>
   /** Returns undefined if no node responds. */
@@ -50,13 +52,15 @@ export async function examineSigners(examination: Examination): Promise<void> {
 }
 
 /** Forces recoveries until every signer has had to send a promise in one. */
-async function forceRecoveries({ load, signers, onProgress, signal }: Examination): Promise<void> {
+async function forceRecoveries({ load, signers, maxByzantine, onProgress, signal }: Examination): Promise<void> {
+  // Each rival reports the interrupted signer as late, which must not be enough to get it suspected.
+  const rivals = Math.max(2, Math.min(RIVALS.recovery, maxByzantine))
   let spared = signers
   for (let attempt = 1; attempt <= MAX_RECOVERY_ATTEMPTS && signers.length > 1 && !signal.aborted; attempt++) {
     onProgress(`forced recovery ${attempt}`)
     const isUseful = (root: number, coordinator: number) => spared.some((one) => one !== root && one !== coordinator)
     const recovery = await load.forceRecovery(
-      shuffled(signers).slice(0, RIVALS.recovery),
+      shuffled(signers).slice(0, rivals),
       ({ root, coordinator }) => signers.length === 2 || isUseful(root, coordinator),
     )
     if (recovery) spared = spared.filter((one) => one === recovery.root || one === recovery.coordinator)
