@@ -13,11 +13,12 @@ export function localCaveats(status: ClusterStatus, folder: ClusterFolder): stri
   const lines: string[] = []
   if (status.deltaMs > 0 && isLargeCluster(status) && !status.slowMessages)
     lines.push(
-      `With ${status.n} signers on one machine, messages can take longer than ${status.deltaMs} ms during a conflict; this status says when they do.`,
+      `With ${status.n} signers on one machine, messages can take longer than ${status.deltaMs} ms during a conflict.`,
     )
   if (processes < pids.length && folder.read().pack > 1)
     lines.push(
-      `The signers share ${processes === 1 ? 'one process' : `${processes} processes`}; within a process they exchange messages through memory. For one process per signer: musig cluster down${at} && musig cluster up --pack 1${at}`,
+      `The signers share ${processes === 1 ? 'one process' : `${processes} processes`}; within a process they exchange messages through memory.`,
+      `For one process per signer: musig cluster down${at} && musig cluster up --pack 1${at}`,
     )
   return [...lines, `The cluster’s files are in ${folder.path}`]
 }
