@@ -7,7 +7,7 @@
  */
 import { type DataForms, formsOf, formsPath, lastChangeOf } from '../app/data-forms.js'
 import { LAYOUT_KEY, LAYOUT_PATH, type Layout, type Scope } from '../app/keys.js'
-import { MusigError } from '../base/errors.js'
+import { invariant, MusigError } from '../base/errors.js'
 import type { Client, NodeRef } from '../client/client.js'
 import { withDeadline } from '../client/connections/deadline.js'
 import { readIfPresent } from './read-if-present.js'
@@ -77,14 +77,20 @@ export class FormCheck {
     this.requireKnownForm(subject.name)
   }
 
-  /** Judges by the answers so far. */
   requireKnownForm(name: string): void {
-    if (!this.#newest || !this.#known) return
+    const mismatch = this.findMismatch(name)
+    if (mismatch) throw mismatch
+  }
+
+  /** Judges by the answers so far. */
+  findMismatch(name: string): VersionMismatch | undefined {
+    invariant(this.#newest || !this.named, 'a reader that names its version has got past `before` without an answer')
+    if (!this.#newest || !this.#known) return undefined
     const [changedAt, [, newest]] = [lastChangeOf(this.#newest, name), this.#known]
-    if (changedAt <= newest) return
+    if (changedAt <= newest) return undefined
     const reader = this.named ? 'was built for' : 'has started with'
     const change = changedAt === this.#newest.completeAfter ? 'may have changed' : 'has changed'
-    throw new VersionMismatch(
+    return new VersionMismatch(
       `an upgrade to dataVersion ${changedAt} ${change} “${name}”, but this program ${reader} version ${newest}; reload the page, or update the program`,
     )
   }

@@ -1,7 +1,7 @@
 /** Reads and watches rows and pages, and delivers only the forms that the program knows. */
 import { type Key, type KeyPart, type ListRange, type Page, type Scope, storedKey } from '../app/keys.js'
 import { explainMissingList, pageOf, pagePath, withVersion } from '../app/pages.js'
-import { MusigError } from '../base/errors.js'
+import { MusigError, present } from '../base/errors.js'
 import type { Client, NodeRef, QueryOptions, ReadOptions } from '../client/client.js'
 import { DEFAULT_TIMEOUT_MS } from '../client/client-options.js'
 import { NothingAt } from '../client/state-queries.js'
@@ -50,7 +50,7 @@ export class RowReader {
       const version = check.pageVersion
       const query = { ...options, timeoutMs: subject.leftMs() }
       const page = await readIfPresent<Page<Row>>(this.client, withVersion(path, version), query)
-      if ((await isCurrent(check, subject, path, { page, version })) && page) return page
+      if (await isCurrent(check, subject, path, { page, version })) return present(page, 'a current page')
     }
   }
 
@@ -62,7 +62,7 @@ export class RowReader {
   ): Promise<() => void> {
     const path = storedKey(name, key)
     const check = this.#checkFor(options)
-    await check.before(subjectOf(name, key[0], options))
+    await this.requireKnownForm(name, key[0], options)
     const source: WatchSource<WatchedValue<Row>> = {
       open: (onValue, ownOptions) => this.client.watch([path], onValue, ownOptions),
       async check({ epoch }) {
@@ -87,7 +87,9 @@ export class RowReader {
     const check = this.#checkFor({})
     await check.before(subjectOf(name, start[0], options))
     const source: WatchSource<PageAnswer<Row>> = {
-      open: (onValue, ownOptions) => {
+      open: async (onValue, ownOptions) => {
+        // This throws the right error. A watch would reconnect all others of the client at each attempt.
+        if (check.findMismatch(name)) await this.list(name, start, options)
         const version = check.pageVersion
         return this.client.watchPage({
           ...ownOptions,
@@ -100,7 +102,7 @@ export class RowReader {
     }
     const deliver = withoutRepeats<PageAnswer<Row>>(
       ({ page }) => JSON.stringify(page),
-      ({ page }) => page && onPage(page),
+      ({ page }) => onPage(present(page, 'a current page')),
     )
     return new CheckedWatch(this.client, source, deliver, options).start()
   }
