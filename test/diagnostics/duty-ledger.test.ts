@@ -1,7 +1,11 @@
 /** Blame for a missing message stops where the message stopped, and a late message clears it. */
+import { encode as encodeCbor } from 'cborg'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { decodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { present } from '../../src/lib/base/errors.js'
+import { emptyView } from '../../src/lib/core/model/arrival-view.js'
+import { decodeBatch } from '../../src/lib/core/model/transaction.js'
 import { DutyLedger, LEDGER_LIMITS } from '../../src/lib/diagnostics/duty-ledger.js'
 import { coverageOf, findOmissions, isLedger } from '../../src/lib/inspect/faults/find-omissions.js'
 import { HOP_MS, type Sent, SmallCluster } from '../core/small-cluster.js'
@@ -55,6 +59,22 @@ test('a signer that got only a forged certificate from its parent need not pass 
   const votes = { ...certificate.votes, signature: new Uint8Array(96) }
   cluster.inject(inner, lower, { type: 'certificate', certificate: { ...certificate, votes } })
   cluster.run(2 * SETTLE_MS)
+  assert.equal(omissions(), [])
+})
+
+test('a root signer cannot keep a signer from answering with a badly signed copy of its batch', () => {
+  const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
+  const { id, leaf } = propose()
+  const { batch } = present(cluster.signers[0]?.journal.get(id), 'the batch')
+  const fields = (decodeCbor(batch.bytes, batch.bytes.length) as Map<string, Plain>).set(
+    'signature',
+    new Uint8Array(64),
+  )
+  const spoilt = decodeBatch(cluster.manifest.clusterId, encodeCbor(fields))
+  cluster.inject(0, leaf, { type: 'propose', batch: spoilt, reference: emptyView() })
+  // The signer hears of the batch again only after it has closed the round.
+  delayIf(({ to, message }) => to === leaf && message.type !== 'propose', SETTLE_MS)
+  cluster.run(3 * SETTLE_MS)
   assert.equal(omissions(), [])
 })
 
