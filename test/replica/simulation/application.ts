@@ -11,8 +11,14 @@ import type { RuntimeOptions } from '../../../src/lib/execution/open-runtime.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
 import type { RunningVersion, StepPosition } from '../../../src/lib/execution/versions/running-version.js'
 import { defaultKeysOf, startDefaultQuery } from '../../../src/lib/machines/default-keyed-queries.js'
-import { failedResult, type KeyedApplication } from '../../../src/lib/machines/keyed-application.js'
+import {
+  type EntryReader,
+  failedResult,
+  type KeyedApplication,
+  type QueryReads,
+} from '../../../src/lib/machines/keyed-application.js'
 import type { StoredEntry, StoredValue } from '../../../src/lib/machines/keyed-state-machine.js'
+import { PLAIN_PAGES_PATH } from '../../../src/lib/machines/plain-pages.js'
 import type { DurableValueStore } from '../../../src/lib/storage/value-store.js'
 import { addTimers, belongsToTimers } from './timer-application.js'
 
@@ -41,12 +47,37 @@ export function missingKeyOf({ deps, payload }: Transaction, listOf: (key: strin
 
 const decodeList = (text: StoredValue): string[] => JSON.parse(text ?? '{"ids":[]}').ids
 
+const PAGE_PREFIX = 'page:'
+const PAGE_ENTRIES = 100
+
+/**
+ * Returns the path whose answer has the values of the keys with this prefix, and which signers can push.
+ * It looks like a listing, or a client would read it as a key.
+ */
+export const pagePathOf = (prefix: string) => `${PAGE_PREFIX}${prefix}*`
+
+function keysOf(path: string): QueryReads {
+  if (path === PLAIN_PAGES_PATH) return []
+  return path.startsWith(PAGE_PREFIX)
+    ? { prefix: path.slice(PAGE_PREFIX.length, -1), limit: PAGE_ENTRIES }
+    : defaultKeysOf(path)
+}
+
+function startQuery(path: string): EntryReader<unknown> {
+  if (path !== PLAIN_PAGES_PATH && !path.startsWith(PAGE_PREFIX)) return startDefaultQuery(path)
+  const entries: [string, unknown][] = []
+  return {
+    add: (key, text) => entries.push([key, JSON.parse(text)]) < PAGE_ENTRIES,
+    finish: () => path === PLAIN_PAGES_PATH || Object.fromEntries(entries),
+  }
+}
+
 /** A receipt holds the version of the code, and the values that the transaction found. */
 function applicationOf(version: number, missingKeys: Map<Id, string | undefined>): KeyedApplication {
   return {
     check: () => undefined,
-    keysOf: defaultKeysOf,
-    startQuery: startDefaultQuery,
+    keysOf,
+    startQuery,
     apply(transaction, { txId }, read) {
       const { deps } = transaction
       const missing = missingKeyOf(transaction, (key) => decodeList(read(key)))

@@ -65,6 +65,7 @@ export class Cluster implements World {
     'successful calls': 0,
     'failed calls': 0,
     'watched values': 0,
+    'pages of lists': 0,
     'false responses': 0,
   }
   /** What has happened in this run, for the summary of a sweep. */

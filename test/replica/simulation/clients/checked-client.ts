@@ -65,10 +65,8 @@ export class CheckedClient {
       openSocket: (target, events) => {
         assert.ok(target.agent, 'a WebSocket would leave the simulation')
         cluster.log(habits, `opens ${target.url}`)
-        return openSocket(
-          target,
-          liar && target.url.host === addressOf(liar.host).host ? liar.falsifyStream(events) : events,
-        )
+        const told = liar && target.url.host === addressOf(liar.host).host ? liar.falsifyStream(events) : events
+        return openSocket(target, network.refuseWhenFull(target.url, told))
       },
     })
     this.#client = this.#program.run(

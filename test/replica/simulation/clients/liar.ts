@@ -19,6 +19,8 @@ import type { Host } from '../host.js'
 import type { ApiServer } from './api-server.js'
 
 export const MAX_KEEP_MS = 5_000
+/** What the liar does with the pages of one connection. If it withholds their changes, it withholds hints too. */
+const PAGE_LIES = ['none', 'withhold', 'replay', 'invent'] as const
 
 export class Liar {
   readonly #isSubtle: boolean
@@ -26,6 +28,7 @@ export class Liar {
   readonly #mutations: Mutations
   /** The true documents so far, by route. */
   readonly #sent = new Map<string, object[]>()
+  readonly #oldestPages = new Map<string, string>()
 
   constructor(
     private readonly cluster: Cluster,
@@ -45,10 +48,24 @@ export class Liar {
   /** Returns events that falsify the messages of a WebSocket before they pass them on. */
   falsifyStream(events: SocketEvents): SocketEvents {
     const withholds = this.dice.chance(0.3)
+    const lie = this.dice.pick(PAGE_LIES)
+    const started = new Set<string>()
     const received = (text: string) => {
-      if (!withholds || !text.includes('"proof"')) events.received(this.#falsify('stream', text))
+      const { page, changed, proof } = JSON.parse(text)
+      const topic: string | undefined = page ?? changed?.[0]
+      const isChange = topic !== undefined && started.has(topic)
+      if (topic !== undefined) started.add(topic)
+      if (proof ? withholds : isChange && (lie === 'withhold' || lie === 'replay')) return
+      events.received(this.#falsify('stream', page === undefined ? text : this.#falsifyPage(lie, page, text)))
     }
     return { ...events, received }
+  }
+
+  /** No signature covers a page, so even a subtle liar can replay or invent one. */
+  #falsifyPage(lie: (typeof PAGE_LIES)[number], page: string, text: string): string {
+    const oldest = getOrAdd(this.#oldestPages, page, () => text)
+    if (lie === 'replay') return oldest
+    return lie === 'invent' ? text.replaceAll('\\"],', '\\",\\"invented\\"],') : text
   }
 
   #serve(own: ApiServer, request: IncomingMessage, response: ServerResponse): void {

@@ -12,6 +12,7 @@ import { INDIRECT } from '../application.js'
 import type { Cluster } from '../cluster.js'
 import { FAKE } from '../host.js'
 import { type CheckedClient, OVERRUN_MS } from './checked-client.js'
+import { CheckedWatch } from './checked-watch.js'
 
 /** The lists of these keys only grow, so the length of a list shows its age. */
 const KEYS = ['hot', 'hot', 'hot', 'other']
@@ -55,8 +56,20 @@ export class User {
     }
     if (this.#isPlain) return this.read(key, timeoutMs)
     if (dice.chance(0.1)) return this.watch([...new Set([key, dice.pick(KEYS)])], timeoutMs, dice.pick([300, 5_000]))
+    if (dice.chance(0.1)) return this.#glance(key, timeoutMs)
     if (dice.chance(0.1)) return Promise.all(KEYS.slice(1).map((one) => this.read(one, dice.pick(TIMEOUTS_MS))))
     return dice.chance(0.15) ? this.#lookUp(timeoutMs) : this.read(key, timeoutMs)
+  }
+
+  write(key: string, timeoutMs: number): Promise<void> {
+    return this.#submit([this.#newTransaction(key)], timeoutMs, false)
+  }
+
+  /** Opens a list or a watched query for a moment. */
+  async #glance(key: string, timeoutMs: number): Promise<void> {
+    const { cluster, dice } = this
+    const watch = new CheckedWatch(cluster, this.client, this.lastChecks, dice.pick(['list', 'list', 'query']), key)
+    if (await watch.start(timeoutMs)) cluster.spawn(cluster.sleep(dice.pick([300, 5_000])).then(() => watch.stop()))
   }
 
   /** Some transactions expire too soon or too late, or have a wrong or a needless signature. */

@@ -16,14 +16,18 @@ import { CheckedClient, type ClientHabits } from './checked-client.js'
 import { MAX_KEEP_MS } from './liar.js'
 import { Program } from './program.js'
 import { User } from './user.js'
+import { Viewer } from './viewer.js'
 
 const BOUND_MS = 200_000
 const TIMEOUT_MS = 10_000
 const RETRY_MS = 1_000
+/** Other runs have one viewer, whose troubles end with the faults of the cluster. */
+const VIEWERS_WITH_CLIENT_FOCUS = 3
 
 export class Users {
   readonly #dice: Dice
-  readonly #users: User[] = []
+  readonly #users: (User | Viewer)[] = []
+  readonly #viewers: Viewer[] = []
   readonly #tasks: Promise<unknown>[] = []
   /** Without a Byzantine signer, one that follows the protocol lies to clients. */
   readonly #liar: Host<Voting>
@@ -62,6 +66,41 @@ export class Users {
       cluster.network.lagging = []
     }
     for (const mayWrite of [true, false]) this.#spawn(runInTurn(mayWrite))
+    for (let left = cluster.variation.hasClientFocus ? VIEWERS_WITH_CLIENT_FOCUS : 1; left > 0; left--)
+      this.#startViewer(goesOn)
+  }
+
+  #startViewer(goesOn: () => boolean): void {
+    const { cluster } = this
+    const { hasClientFocus } = cluster.variation
+    // Without that focus, only a quorum is healed, so the viewer may need every honest signer in the end.
+    const liar = hasClientFocus || this.#liar.identity.isByzantine ? this.#liar : undefined
+    const faultShare = this.#dice.pick([0, 0, 0.02])
+    const habits = { faultShare, beside: undefined, token: TOKEN, verify: true, liar, troubles: new Map() }
+    const viewer = this.#add(Viewer, habits)
+    this.#viewers.push(viewer)
+    this.#spawn(viewer.run(goesOn, hasClientFocus))
+  }
+
+  /** Writes in bursts until the viewers' troubles are over. Their watches must then recover, and follow a last write. */
+  async #checkViewers(writer: User): Promise<void> {
+    const [{ cluster }, dice, viewers] = [this, this.#dice, this.#viewers]
+    const isCalm = () => !viewers.some(({ hasTroubles }) => hasTroubles)
+    while (!isCalm()) {
+      for (let left = dice.pick([1, 1, 4]); left > 0; left--) {
+        await writer.write(dice.pick(['hot', 'hot', 'other']), TIMEOUT_MS)
+        await cluster.sleep(dice.pick([100, 500]))
+      }
+      await cluster.within(dice.pick([3_000, 6_000, 10_000]), isCalm)
+    }
+    const findProblem = () => viewers.find(({ problem }) => problem)?.problem
+    const settle = async () => {
+      if (!(await cluster.within(BOUND_MS, () => !findProblem()))) throw new Stuck(`in the end, ${findProblem()}`)
+    }
+    await settle()
+    await writer.write('hot', TIMEOUT_MS)
+    await settle()
+    for (const { client } of viewers) this.#spawn(client.close())
   }
 
   /** The healed cluster must serve a client. Then all outcomes are checked. */
@@ -69,11 +108,12 @@ export class Users {
     const { cluster } = this
     // Only a quorum is healed, so the client may need every honest signer.
     const liar = this.#liar.identity.isByzantine ? this.#liar : undefined
-    const user = this.#newUser({ faultShare: 0, beside: undefined, token: TOKEN, verify: true, liar })
+    const user = this.#add(User, { faultShare: 0, beside: undefined, token: TOKEN, verify: true, liar })
     const isCurrent = await this.#expect('no watch starts', () => user.watch(['hot'], TIMEOUT_MS))
     await this.#expect('no submission succeeds', () => user.submitIndirect(TIMEOUT_MS))
     await this.#expect('no read succeeds', () => user.read('hot', TIMEOUT_MS))
     await this.#expect('a watch misses the latest value', async () => isCurrent())
+    await this.#checkViewers(user)
     await Promise.all([...this.#tasks, user.client.close(), cluster.sleep(MAX_KEEP_MS)])
     const running = () => cluster.honestMembers.filter(({ isUp }) => isUp)
     await this.#expect('the signers do not catch up', () =>
@@ -87,7 +127,7 @@ export class Users {
     // A client that does not verify is promised nothing if a signer lies.
     const verify = this.#liar.identity.isByzantine || dice.chance(0.8)
     const lagging = cluster.members.filter(({ identity }) => cluster.network.lagging.includes(identity))
-    const user = this.#newUser({
+    const user = this.#add(User, {
       verify,
       liar: verify ? this.#liar : undefined,
       faultShare: dice.pick([0, 0, 0.02, 0.15]),
@@ -106,7 +146,10 @@ export class Users {
     this.#spawn(cluster.sleep(dice.pick([0, 5, 100, 3_000])).then(() => user.client.close()))
   }
 
-  #newUser(habits: Omit<ClientHabits, 'name'>): User {
+  #add<T extends User | Viewer>(
+    Kind: new (cluster: Cluster, dice: Dice, client: CheckedClient) => T,
+    habits: Omit<ClientHabits, 'name'>,
+  ): T {
     const { cluster } = this
     const name = `client ${this.#users.length}`
     const dice = new Dice(`${name}/${cluster.variation.seed}`)
@@ -114,7 +157,7 @@ export class Users {
       { name },
       `starts ${JSON.stringify({ ...habits, liar: habits.liar?.name, beside: habits.beside?.name })}`,
     )
-    const user = new User(cluster, dice, new CheckedClient(cluster, dice, { name, ...habits }))
+    const user = new Kind(cluster, dice, new CheckedClient(cluster, dice, { name, ...habits }))
     this.#users.push(user)
     return user
   }
