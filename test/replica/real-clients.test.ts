@@ -5,6 +5,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { Client } from '../../src/lib/client/client.js'
+import { ListMachine } from '../../src/lib/client/watching/list-machine.js'
 import { formatTraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import { simulateReplicas, sweptVariation } from './simulation/run.js'
 import { replaceProperties } from './simulation/virtual-globals.js'
@@ -22,7 +23,7 @@ async function tracedRun() {
 test('a seed gives the same run, with every request and outcome of its clients', async () => {
   const [first, second] = [await tracedRun(), await tracedRun()]
   assert.equal(first.outcome.violations, [])
-  for (const name of ['successful calls', 'failed calls', 'watched values'])
+  for (const name of ['successful calls', 'failed calls', 'watched values', 'pages of lists'])
     assert.ok(first.outcome.totals?.[name], name)
   for (const [i, line] of first.lines.entries()) assert.is(second.lines[i], line)
   assert.equal(second.outcome, first.outcome)
@@ -50,5 +51,16 @@ for (const [found, methods] of FAULTS)
     const { violations } = await simulateReplicas(sweptVariation(SEED)).finally(restore)
     assert.match(violations[0] ?? '', found)
   })
+
+test('a run finds a list that is stale without a warning', async () => {
+  const { step } = ListMachine.prototype
+  const restore = replaceProperties(ListMachine.prototype, {
+    step(this: ListMachine, ...input: Parameters<ListMachine['step']>) {
+      return step.apply(this, input).filter(({ type }) => type !== 'report')
+    },
+  })
+  const { violations } = await simulateReplicas(sweptVariation(SEED)).finally(restore)
+  assert.match(violations[0] ?? '', /the list .* is stale for \d+ ms without a warning/)
+})
 
 test.run()
