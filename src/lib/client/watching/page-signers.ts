@@ -84,14 +84,14 @@ export class PageSigners {
     return this.graceMs(now) + Math.min(...this.#histories.map(({ waitingSince }) => waitingSince))
   }
 
-  /** Says what each signer has done last. */
+  /** Says what each signer has done last. One that cannot reach the others gives no answer either (WATCH-11). */
   describe(): string {
     const reasonOf = (candidate: Candidate): string => {
       const history = this.#sources.get(candidate.signer)?.history
       const earlier = this.#departures.get(candidate.signer)?.reason
       if (!history) return earlier ?? 'not asked'
       if (this.#isQueued(candidate)) return 'the connection waits behind other handshakes of this process'
-      if (this.#unreached.has(candidate.signer)) return `still connecting${earlier ? `, after: ${earlier}` : ''}`
+      if (this.#unreached.has(candidate.signer)) return `no answer yet${earlier ? ` (last time: ${earlier})` : ''}`
       if (history.pages.length === 0) return 'connected, but no page has arrived'
       return Number.isFinite(history.waitingSince) ? 'sent a page that no majority confirms' : 'sent no change'
     }
