@@ -105,6 +105,28 @@ test('nothing is owed over a link that was down, or by a signer that was not rea
   assert.equal(omissions(), [])
 })
 
+test('right after a pause of its process, a signer neither complains nor is liable', () => {
+  const { cluster, ledgers, propose, delayIf } = clusterWithLedgers()
+  const { lower, leaf } = propose()
+  delayIf(({ from }) => from === leaf)
+  cluster.run(SETTLE_MS)
+  const ledger = present(ledgers[lower], 'a ledger')
+  const stateAt = (afterMs: number, isStepped = true) => {
+    if (isStepped) ledger.recordStep({ type: 'tick', now: cluster.now + afterMs }, [])
+    const { missing, readyForMs } = ledger.report(cluster.now + afterMs)
+    return [missing.length, readyForMs > 0]
+  }
+  assert.equal(
+    [stateAt(0), stateAt(5000, false), stateAt(5000), stateAt(6000)],
+    [
+      [1, true],
+      [0, false],
+      [0, false],
+      [1, true],
+    ],
+  )
+})
+
 test('a signer is examined once it has proposed a batch, unless it claims to have just started', () => {
   const { cluster, reports, propose } = clusterWithLedgers(4)
   propose()
