@@ -14,6 +14,7 @@ import type { Manifest } from '../core/model/manifest.js'
 import type { Message, MessageOf } from '../core/model/message.js'
 import { promiseDigest, voteDigest } from '../core/model/signed-statement-digests.js'
 import type { Batch, Transaction } from '../core/model/transaction.js'
+import type { VoteSet } from '../core/model/vote-set.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 
 /**
@@ -44,6 +45,8 @@ export interface AttackContext {
   floodSize: FloodSize
   /** The state machine's validity check. Returns the reason if the transaction is invalid. */
   check(transaction: Transaction): string | undefined
+  /** Returns the votes that the wrapped signer has collected for a batch, as they arrived. */
+  votesOf(batchId: Id): readonly VoteSet[]
   /** Makes the wrapped signer act as the root signer of a batch, and returns the effects. */
   propose(batch: Batch, now: number): Effect[]
 }
