@@ -95,7 +95,7 @@ figure .wide,:is(#order,#tree,#signatures) .wide,.fold>.wide:has(>svg){border:1p
 .outline li li:last-child{border-color:transparent}
 .outline li li::before{content:"";position:absolute;left:-1px;width:.6rem;height:.8em;border:solid var(--faint);border-width:0 0 1px 1px}
 .outline li>div{padding-left:1em;text-indent:-1em}
-.outline li small{display:inline-block;text-indent:0}
+.outline li small{display:inline-block;margin-left:.375rem;text-indent:0}
 .outline b{font-weight:600;color:var(--tone)}
 .fold{padding-top:.75rem;border-top:1px solid var(--rule)}
 .fold>:not(summary)+*{margin-top:.75rem}
