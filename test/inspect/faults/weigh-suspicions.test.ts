@@ -116,4 +116,17 @@ test('it takes eight of 31 signers to get one suspected of omissions, and no tic
   assert.match(faultsWith(0, ALL.slice(2)), /^No evidence .* but signers 0.* unexamined/)
 })
 
+test('a signer that is in no recent certificate is suspected, unless most signers are late', () => {
+  const isDismissed = (late: readonly number[]) => {
+    const suspicion = late.map((signer) => {
+      return { signer, kind: 'late', reason: 'late in 1b', count: 1, since: SINCE, last: SINCE, batchIds: [] } as const
+    })
+    const missing = [{ signer: 14, missingInARow: 32 }]
+    const reports = ALL.map((node) => ({ by: `signer ${node}`, decisions: 32, missing, suspicion }))
+    const faults = mergeFaultReports([], reports, { maxByzantine: 15, silent: [] })
+    return faults.suspicion.find(({ kind }) => kind === 'absent')?.isDismissed
+  }
+  assert.equal([isDismissed([14]), isDismissed(ALL)], [false, true])
+})
+
 test.run()
