@@ -14,11 +14,13 @@
  *   leaving a ballot that no quorum has requested          general   4000000000  1
  *   two whose names begin with `0.5.0`                     prepared  1000        2
  *   four whose names begin with `client:`, odd seeds only  replicas  4000000001  4
+ *   seven whose names begin with `list,`                   replicas  4000000201  6
  *
  * The two missed rules of the guard each fail a scripted test. Of the bugs named `0.3.0`, four are
  * found by the check of a rule before they cause harm, and three need a lowered limit. Two are out
  * of reach: one needs ids with a chosen XOR, and one needs three Byzantine signers during a real
- * state sync. Leaving a ballot is found only with four signers and without early recovery.
+ * state sync. Leaving a ballot is found only with four signers and without early recovery. A list
+ * that never leaves a silent signer was missed by 18 odd seeds, and fails a scripted test.
  */
 
 /**
