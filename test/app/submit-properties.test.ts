@@ -200,7 +200,7 @@ class World {
     assert.is(new Set(effects).size, effects.length, 'each intent takes effect at most once')
     for (const component of this.tab.components) component.check(effects)
     for (const { input, outcome } of this.tab.resumed.get())
-      if (outcome) checkOutcome((input as Input).intent, outcome as Outcome, effects)
+      if (outcome) checkOutcome((input as Input).intent, outcome as unknown as Outcome, effects)
   }
 }
 
