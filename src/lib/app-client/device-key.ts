@@ -71,9 +71,10 @@ async function generateKey(): Promise<StoredKey> {
 
 /** It reads and writes in one transaction, so that two tabs cannot each store a key of their own. */
 function storeIfNeeded(name: string, created: StoredKey, refused: string | undefined): Promise<StoredKey> {
-  return inTransaction(async (keys) => {
+  return inTransaction(async (keys, completion) => {
     const stored = await resultOf(keys.get(name))
     if (stored && stored.publicKey !== refused) {
+      // The key itself is durable already, so the page need not wait for the transaction.
       if (stored.path === undefined) keys.put({ ...created, ...stored }, name)
       return stored
     }
@@ -81,13 +82,14 @@ function storeIfNeeded(name: string, created: StoredKey, refused: string | undef
     // device, and displace the account's other ones. Copying a key uses the same encoding.
     if (!structuredClone(created)?.privateKey) throw new Error('a stored key cannot be read again')
     keys.put(created, name)
+    await completion
     return created
   })
 }
 
 /** Deletes the keys that pass the test, and returns the public keys of the others. */
 export function deleteDeviceKeys(shouldDelete: (key: DeviceKeyEntry) => boolean): Promise<string[]> {
-  return inTransaction(async (keys) => {
+  return inTransaction(async (keys, completion) => {
     const kept: string[] = []
     for (const name of await resultOf(keys.getAllKeys())) {
       const stored = await resultOf(keys.get(name))
@@ -96,12 +98,15 @@ export function deleteDeviceKeys(shouldDelete: (key: DeviceKeyEntry) => boolean)
         kept.push(stored.publicKey)
       else keys.delete(name)
     }
+    await completion
     return kept
   })
 }
 
-/** Resolves when the changes are durable. */
-async function inTransaction<Result>(work: (keys: KeyStore) => Promise<Result>): Promise<Result> {
+/** `completion` resolves when the changes are durable. */
+async function inTransaction<Result>(
+  work: (keys: KeyStore, completion: Promise<void>) => Promise<Result>,
+): Promise<Result> {
   const opening = indexedDB.open(DATABASE)
   opening.onupgradeneeded = () => opening.result.createObjectStore(STORE)
   const database = await resultOf(opening)
@@ -111,8 +116,8 @@ async function inTransaction<Result>(work: (keys: KeyStore) => Promise<Result>):
       transaction.oncomplete = resolve
       transaction.onabort = () => reject(transaction.error)
     })
-    const [result] = await Promise.all([work(transaction.objectStore(STORE)), completion])
-    return result
+    completion.catch(() => {})
+    return await work(transaction.objectStore(STORE), completion)
   } finally {
     database.close()
   }
