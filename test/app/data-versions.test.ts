@@ -3,7 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { AppClient, type AppClientOptions } from '../../src/app-client.js'
-import { AppTestKit, type TestKit } from '../../src/app-testing.js'
+import { AppTestKit } from '../../src/app-testing.js'
 import { isFormsPath } from '../../src/lib/app/data-forms.js'
 import { LAYOUT_PATH } from '../../src/lib/app/keys.js'
 import { MusigError, present } from '../../src/lib/base/errors.js'
@@ -16,7 +16,7 @@ import { bundleOf } from './notes-kit.js'
 import type { Parcels } from './parcels.js'
 
 const MISMATCH = 'VERSION_MISMATCH'
-const kits: TestKit[] = []
+const kits: AppTestKit<Parcels>['kit'][] = []
 
 /** Answers as honest signers do, from the state that one booking and the upgrades up to `version` leave. */
 class StagedClient {
@@ -31,7 +31,7 @@ class StagedClient {
 
   constructor(private version: number) {}
 
-  app(options?: AppClientOptions): AppClient<Parcels> {
+  app(options?: AppClientOptions<Parcels>): AppClient<Parcels> {
     return new AppClient<Parcels>(this as unknown as Client, options)
   }
 

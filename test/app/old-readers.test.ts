@@ -85,7 +85,7 @@ async function startCluster(origin: string): Promise<AppClient<Parcels>> {
 }
 
 /** The first signer, which the client asks first, always repeats its first answer about the forms. */
-async function connectPastLiar(): Promise<(options?: AppClientOptions) => AppClient<Parcels>> {
+async function connectPastLiar(): Promise<(options?: AppClientOptions<Parcels>) => AppClient<Parcels>> {
   const { addresses, manifest, token } = userSettings()
   const liar = await LyingProxy.start(String(addresses[0]))
   let first: Awaited<ReturnType<NonNullable<typeof liar.lies.respond>>> | undefined

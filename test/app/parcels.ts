@@ -24,13 +24,15 @@ if (VERSION >= 2) parcels.index('price', ['id', 'price'], ({ id, price }) => [['
 if (VERSION === 3) for (const collection of [parcels, booked]) collection.migrate(3, convert)
 
 /** The input gets another name together with its other meaning, so that an old page's call fails. */
-function parseInput({ euros, cents }: { euros?: number; cents?: number }): number {
-  const price = VERSION < 3 ? euros : cents
-  if (price === undefined) throw new Error('the price is missing')
-  return price
+const UNIT = VERSION < 3 ? 'euros' : 'cents'
+
+function parseInput(input: { euros?: number; cents?: number }): typeof input {
+  if (input[UNIT] === undefined) throw new Error('the price is missing')
+  return input
 }
 
-const book = anyKey(parseInput, (_context, price) => {
+const book = anyKey(parseInput, (_context, input) => {
+  const price = Number(input[UNIT])
   const id = (depots.get('public', 'main')?.count ?? 0) + 1
   const parcel = VERSION < 3 ? { id, weight: 5, price } : { id, weightKg: 5, price }
   depots.put({ name: 'main', count: id })
