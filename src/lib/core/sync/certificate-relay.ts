@@ -5,6 +5,7 @@
  * between close signers take as long as ten writes.
  */
 import type { Id } from '../../base/bytes.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { isLargeCluster } from '../model/large-cluster.js'
 import type { MessageOf } from '../model/message.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -18,6 +19,7 @@ export const RELAY_MS = 5000
  * then only cost processor time. A signer therefore asks only after so many waits within the window.
  */
 export const LONG_WAITS = { count: 4, windowMs: 20_000, minGapMs: 250 } as const
+const MAX_MISSING_BATCHES = 4096
 /** Earlier releases take this for a request for no batch, and do nothing. */
 const REQUEST: MessageOf<'fetch'> = { type: 'fetch', ids: [] }
 
@@ -27,6 +29,8 @@ export class CertificateRelay {
   /** The times of the latest long waits. Those of one conflict count once. */
   #longWaitsAt: number[] = []
   #requestedAt = Number.NEGATIVE_INFINITY
+  /** For each missing batch, the first senders of its certificate. */
+  readonly #holders = new Map<Id, Set<number>>()
 
   /** `isWaiting` says whether a batch still waits for the certificates of earlier ones. */
   constructor(
@@ -67,6 +71,21 @@ export class CertificateRelay {
     return hasLockRound && n <= MAX_SIGNERS
   }
 
+  /**
+   * Notes a valid certificate whose batch is missing, and returns whether to ask its sender at once.
+   * The attacker may have named the batch first, so that the ordinary fetch waits a hop timeout for
+   * its response, and the certificates of the others would be useless. Of f + 1 senders, one is honest.
+   */
+  shouldAskHolder(batchId: Id, from: number): boolean {
+    const { now, byzantineBound } = this.ctx
+    if (now >= this.#requestedAt + RELAY_MS) return false
+    const holders = getOrAdd(this.#holders, batchId, () => new Set())
+    dropOldest(this.#holders, MAX_MISSING_BATCHES)
+    if (holders.has(from) || holders.size > byzantineBound) return false
+    holders.add(from)
+    return true
+  }
+
   onRequest(from: number): void {
     if (this.#hasRequests) this.#relaysUntil.set(from, this.ctx.now + RELAY_MS)
   }
@@ -74,6 +93,7 @@ export class CertificateRelay {
   /** Passes on a certificate that this signer has just committed. `from` has sent or assembled it. */
   onCommitted(message: MessageOf<'certificate'>, from: number, wasInRecovery: boolean): void {
     const { manifest, connected, self, now, upcalls } = this.ctx
+    this.#holders.delete(message.certificate.batchId)
     // A signer that the coordinator has left out would wait for another ballot, and charge an honest
     // signer for that time. In a large cluster, these messages would undo what the ballot's tree saves.
     if (wasInRecovery && manifest.hasLockRound && !isLargeCluster(manifest) && from !== self) {
