@@ -12,7 +12,7 @@ const DECISIONS: ReadonlySet<Message['type']> = new Set(['certificate', 'have', 
 
 function start(timing: Partial<Timing> = {}): SmallCluster {
   const cluster = new SmallCluster({ n: 5, deltaMs: 50, fanout: 4, timing: { reachBackMs: 0, ...timing } })
-  cluster.run(1000)
+  cluster.run(1000 + cluster.manifest.timing.recoveryTimeoutMs)
   return cluster
 }
 
@@ -46,8 +46,7 @@ test('a root signer does not suspect itself for its vote from before the rollbac
 })
 
 /** Gives root signer 0 a vote of signer 4 with a height that no log reaches, and returns the suspicions. */
-function suspicionsAfter(accident: (cluster: SmallCluster) => void, timing?: Partial<Timing>): string[] {
-  const cluster = start(timing)
+function suspicionsAfter(accident: (cluster: SmallCluster) => void, cluster = start()): string[] {
   drop(cluster, ({ from }) => from === 4)
   const batchId = cluster.propose(0, ['k']).id
   const view = { heights: new Map([['k', 3]]), pending: [] }
@@ -79,7 +78,18 @@ test('nobody suspects a voter that may have executed a batch that is in recovery
     cluster.crash(1)
     assert.ok(cluster.runUntil(() => cluster.sentOf('prepare', id).length > 0, 900))
   }
-  assert.equal(suspicionsAfter(beginRecovery, { recoveryTimeoutMs: 400 }), [])
+  assert.equal(suspicionsAfter(beginRecovery, start({ recoveryTimeoutMs: 400 })), [])
+})
+
+test('nobody suspects a voter that has restarted together with the root signer', () => {
+  const cluster = start()
+  for (const signer of [0, 4]) cluster.crash(signer)
+  for (const signer of [0, 4]) cluster.restart(signer)
+  cluster.run(1000)
+  assert.equal(
+    suspicionsAfter(() => {}, cluster),
+    [],
+  )
 })
 
 test('a voter is still suspected if no accident explains its height', () => {

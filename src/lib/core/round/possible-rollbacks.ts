@@ -7,13 +7,16 @@ import type { BatchSummary } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 export class PossibleRollbacks {
-  /** When each signer's latest connection replaced an earlier one. A rollback ends all its connections. */
-  readonly #reconnectedAt = new Map<number, number>()
+  /**
+   * When each signer's latest connection opened. A rollback ends all its connections. A first
+   * connection counts too, because this signer may have restarted in the same accident.
+   */
+  readonly #connectedAt = new Map<number, number>()
 
   constructor(private readonly ctx: SignerContext) {}
 
   onConnected(signer: number): void {
-    this.#reconnectedAt.set(signer, this.#reconnectedAt.has(signer) ? this.ctx.now : Number.NEGATIVE_INFINITY)
+    this.#connectedAt.set(signer, this.ctx.now)
   }
 
   /** Whether a past or coming rollback can explain the heights in a signer's vote on this batch. */
@@ -22,8 +25,8 @@ export class PossibleRollbacks {
     if (!isGuarded) return false
     // This includes the root signer itself, which has no connection to itself.
     if (!connected.has(voter)) return true
-    const reconnectedAt = this.#reconnectedAt.get(voter) ?? Number.NEGATIVE_INFINITY
-    if (now < reconnectedAt + manifest.timing.recoveryTimeoutMs) return true
+    const connectedAt = this.#connectedAt.get(voter) ?? Number.NEGATIVE_INFINITY
+    if (now < connectedAt + manifest.timing.recoveryTimeoutMs) return true
     // The voter may have executed a batch that the others are deciding again.
     return [...journal.pendingOn(keys)].some((named) => {
       const other = named === id ? undefined : journal.get(named)
