@@ -40,4 +40,18 @@ for (const repeatsOrder of [false, true])
     assert.ok(cluster.recordsOf(BUSY, 'accept').length > 0)
   })
 
+test('a restarted signer does not make do with fewer confirmations while another may be in its queue', () => {
+  const cluster = new SmallCluster({ n: 5, fanout: 4, deltaMs: DELTA_MS })
+  assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
+  for (const signer of [0, 3, 4]) cluster.crash(signer)
+  cluster.restart(0)
+  cluster.run(20 * DELTA_MS)
+  const signer = present(cluster.signers[0], 'a signer')
+  const now = cluster.now + cluster.manifest.timing.recoveryTimeoutMs
+  signer.step({ type: 'tick', now, waitingSince: cluster.now + 4 * DELTA_MS })
+  assert.is(signer.isVerifyingLog, true)
+  signer.step({ type: 'tick', now: now + 4 * DELTA_MS })
+  assert.is(signer.isVerifyingLog, false)
+})
+
 test.run()

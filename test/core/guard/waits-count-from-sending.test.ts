@@ -84,6 +84,25 @@ attack('GUARD-18: the pause after a new connection lasts until its INQUIRE has b
   return commitsEarly(setting, 'link')
 })
 
+attack('GUARD-6: an announced batch whose FETCH left late still keeps a fast certificate a lock', (setting) => {
+  const { story, disks } = setting
+  const { cluster } = story
+  cluster.run(20 * DELTA_MS)
+  const [u, b] = [story.batch(3), story.batch(4)]
+  story.arrive(u, story.honest)
+  story.arrive(b, [0, 2])
+  // Signer 1 gets a NOTICE without its batch, as when a signer repeats it on a new connection.
+  story.isHeld = ({ to }) => to === 1
+  story.order(story.orderOfVotes(b, story.votes(b, [0, 2, 3, 4])), [0])
+  story.isHeld = () => false
+  disks.areSlow = true
+  cluster.inject(0, 1, present(cluster.sentOf('notice', b.id)[0], 'a NOTICE').message)
+  story.give(story.fast(u, [0, 1, 3, 4]), [1])
+  const { journal } = present(cluster.signers[1], 'a signer')
+  assert.ok(cluster.runUntil(() => journal.hasArrived(b.id), 2 * SLOW_MS))
+  return journal.isDecided(u.id)
+})
+
 test('a NOTICE leaves at once, unless it carries a signature of its sender that may not be durable', () => {
   const cluster = new SmallCluster({ n: 5, deltaMs: DELTA_MS, fanout: 4 })
   cluster.run(20 * DELTA_MS)

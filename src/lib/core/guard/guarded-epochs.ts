@@ -81,8 +81,8 @@ export class GuardedEpochs implements EpochRules {
    * longer awaited (EPOCH-58).
    */
   requiredReports(agreeing: readonly number[], announcedAt: number | undefined): number {
-    const { manifest, journal, now, self, connected } = this.ctx
-    const isOverdue = announcedAt !== undefined && now >= announcedAt + manifest.timing.recoveryTimeoutMs
+    const { manifest, journal, heardUntil, self, connected } = this.ctx
+    const isOverdue = announcedAt !== undefined && heardUntil >= announcedAt + manifest.timing.recoveryTimeoutMs
     // An evicted signer serves nobody in the next epoch, so it stays to help slower signers.
     if (!isOverdue || removedSigner(this.ctx) === self) return manifest.quorum
     if (journal.closing) return manifest.syncByzantineBound + 1

@@ -92,15 +92,16 @@ export class LogVerdict {
    * wait is limited.
    */
   #mayYetBeConfirmed(unconfirmed: readonly Id[], findings: Findings): boolean {
-    const { now, manifest } = this.ctx
+    const { now, heardUntil, manifest } = this.ctx
     this.#doubtedAt ??= now
-    if (this.parts.notices.awaitsAnyBatch && now < this.#doubtedAt + manifest.timing.recoveryTimeoutMs) return true
+    if (this.parts.notices.awaitsAnyBatch && heardUntil < this.#doubtedAt + manifest.timing.recoveryTimeoutMs)
+      return true
     if (!unconfirmed.some((batchId) => this.#mayBeDeniedFalsely(batchId, findings))) return false
     // Until the rest of a quorum has responded, slow signers may still confirm the batch. That wait
     // is limited too, because they may be dead, or unable to respond before this signer helps them.
     const mayHearMore = findings.missingBySigner.length + findings.contradicting < manifest.quorum - 1
     const patienceMs = SLOW_SIGNER_TIMEOUTS * manifest.timing.recoveryTimeoutMs
-    return !findings.isOverdue || (mayHearMore && now < this.#doubtedAt + patienceMs)
+    return !findings.isOverdue || (mayHearMore && heardUntil < this.#doubtedAt + patienceMs)
   }
 
   /**

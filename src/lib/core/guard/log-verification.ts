@@ -176,7 +176,7 @@ export class LogVerification {
   }
 
   get #isOverdue(): boolean {
-    return this.ctx.now >= this.#beganAt + this.ctx.manifest.timing.recoveryTimeoutMs
+    return this.ctx.heardUntil >= this.#beganAt + this.ctx.manifest.timing.recoveryTimeoutMs
   }
 
   /** The number of missing batches at which the comparison with a signer is abandoned for now. */

@@ -10,7 +10,7 @@ import { heightsOn } from '../model/arrival-view.js'
 import type { MessageOf } from '../model/message.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { Rechecks } from './rechecks.js'
-import type { ResponseWait } from './response-wait.js'
+import { ResponseWait } from './response-wait.js'
 
 /** What this signer knows about the slow-path rounds of one batch from NOTICE messages. */
 export interface NoticeState {
@@ -37,7 +37,7 @@ export class Notices {
    * dependency keys are unknown, so until the deadline they are assumed to conflict with every
    * batch. Only the deadlines limit their number, or invented batches could displace real ones.
    */
-  readonly #unknownBatchDeadlines = new Map<Id, number>()
+  readonly #unknownBatchDeadlines = new Map<Id, ResponseWait>()
   /** Signers that sent a NOTICE for a batch that never arrived. */
   readonly #distrustedSigners = new Set<number>()
   /** The senders and needed batches of the notices that have counted regardless of trust. */
@@ -120,17 +120,20 @@ export class Notices {
   awaitBatch(from: number, batchId: Id, isNeeded = false): void {
     const isExempt = isNeeded && !this.#exemptedNotices.has(`${from} ${batchId}`)
     if (isExempt) dropOldest(this.#exemptedNotices.add(`${from} ${batchId}`), MAX_EXEMPTIONS)
-    const { timers, now, manifest, journal } = this.ctx
+    const { timers, journal } = this.ctx
     const name = `unread ${from} ${batchId}`
     if (!isExempt && (timers.has(name) || this.#distrustedSigners.has(from))) return
     const deadlines = this.#unknownBatchDeadlines
-    const [isFirst, until] = [!deadlines.has(batchId), now + 4 * manifest.deltaMs]
-    deadlines.set(batchId, until)
-    timers.set(name, until, () => {
-      if (deadlines.get(batchId) === until) deadlines.delete(batchId)
+    const [isFirst, wait] = [!deadlines.has(batchId), new ResponseWait(this.ctx, 2).begin()]
+    deadlines.set(batchId, wait)
+    const expire = (): void => {
+      // The FETCH may have been waiting for the disk when this timer was set (GUARD-48).
+      if (!wait.isOver) return timers.set(name, wait.endsAt, expire)
+      if (deadlines.get(batchId) === wait) deadlines.delete(batchId)
       if (isFirst || !journal.hasArrived(batchId)) this.#distrustedSigners.add(from)
       if (deadlines.size === 0) this.rechecks.recheckAll()
-    })
+    }
+    timers.set(name, wait.endsAt, expire)
   }
 
   trustAgain(signer: number): void {

@@ -8,7 +8,10 @@ import type { SignerContext } from '../shared-signer-state.js'
 export class ResponseWait {
   #sentAt: number | undefined
 
-  constructor(private readonly ctx: SignerContext) {}
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly roundTrips = 1,
+  ) {}
 
   /** Begins the wait once the messages of the current step have left, and then calls `onBegun`. */
   begin(onBegun?: () => void): this {
@@ -21,7 +24,7 @@ export class ResponseWait {
 
   /** When the wait ends. Until it has begun, this is the earliest possible end, at which to ask again. */
   get endsAt(): number {
-    return (this.#sentAt ?? this.ctx.now) + 2 * this.ctx.manifest.deltaMs
+    return (this.#sentAt ?? this.ctx.now) + 2 * this.roundTrips * this.ctx.manifest.deltaMs
   }
 
   get isOver(): boolean {
