@@ -3,6 +3,7 @@
  * report, and never which of them were started with an attack strategy.
  */
 import { randomInt } from 'node:crypto'
+import { MAX_SIGNERS_IN_FLAT_TREE } from '../core/model/fanout.js'
 import type { FaultsData } from '../inspect/faults/merge-fault-reports.js'
 import type { ConflictingLoad } from './conflicting-transaction-workload.js'
 
@@ -14,6 +15,11 @@ const MAX_RECOVERY_ATTEMPTS = 6
 const TURNS = 2
 /** A signer gets conflicts until it has ordered a batch on the slow path, but no more than these. */
 const MAX_CONFLICTS = 4
+/**
+ * In a flat tree, uneven delays let a root signer order with a bare quorum, so that it has no choice
+ * of votes to misuse. A cluster that is small enough for one gets these conflicts with even delays too.
+ */
+const EVEN_CONFLICTS = 4
 /**
  * In a deep tree, a root signer has few children, so its omissions have enough witnesses only after
  * many turns. A signer about which too few others complain gets `turns` more, up to `laps` times.
@@ -85,6 +91,8 @@ async function giveConflicts({ load, onProgress, signal }: Examination, signers:
       if (conflicts > 0 && !ordering.includes(root)) left.set(root, conflicts)
     }
   }
+  for (let i = 0; i < EVEN_CONFLICTS && signers.length <= MAX_SIGNERS_IN_FLAT_TREE && !signal.aborted; i++)
+    await load.conflict(shuffled(signers), true)
 }
 
 function isFound(faults: FaultsData | undefined, signer: number): boolean {

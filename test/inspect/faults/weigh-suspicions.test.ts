@@ -112,7 +112,7 @@ test('it takes eight of 31 signers to get one suspected of omissions, and no tic
   }
   assert.match(faultsWith(7), /^✓.*Examined: .* 62 batches.*Not visible here/s)
   assert.match(faultsWith(8), /^\? Signer 30 is suspected.*never answered a proposal/s)
-  assert.match(faultsWith(8, ALL, Date.now() + 60_000), /^✓/)
+  assert.match(faultsWith(8, ALL, Date.now() + 60_000), /^No evidence .* nobody is suspected/)
   assert.match(faultsWith(0, ALL.slice(2)), /^No evidence .* but signers 0.* unexamined/)
 })
 
