@@ -10,6 +10,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Account, Reader, Sealed } from '../../../src/app.js'
 import type { Holder } from '../../../src/lib/app-client/sealed/holder.js'
+import { probeOf } from '../../../src/lib/app-client/sealed/kept-values.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun } from '../../long-run.js'
@@ -161,6 +162,7 @@ async function run(seed: number, newPlace: NewPlace, seen: Set<string>, moveCloc
         if (number === 0 && step !== 'after put') await processes.get(`${name} 1`)?.sealer.sync()
       }
       if (step !== 'before delete' && step !== 'before erase') return
+      if (given === probeOf(name)) return
       seen.add(step)
       if (!(step === 'before erase' ? model.erased.has(given as string) : model.mayDestroy(name, given as Sealed)))
         faults.push(`${name} destroys ${contents.get(given as Sealed) ?? given}`)
@@ -260,8 +262,11 @@ async function run(seed: number, newPlace: NewPlace, seen: Set<string>, moveCloc
     await repair(name, false)
   }
 
-  function killStore(name: Name) {
-    return world.all[name].place.whileDown(async () => {
+  async function killStore(name: Name) {
+    // A process that starts on a dead store pauses before its next attempt, which the model does not know.
+    for (const number of [0, 1]) await processes.get(`${name} ${number}`)?.ready()
+    await world.all[name].holder.ready()
+    await world.all[name].place.whileDown(async () => {
       const holder = anyProcess(name)
       if ((await holder.sealer.sync()).problems.length === 0) faults.push(`the dead store of ${name} is not reported`)
       const accounts = [...model.people.keys()].filter((account) => !model.erased.has(account))
