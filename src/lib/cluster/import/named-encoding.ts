@@ -76,7 +76,11 @@ const SHORT_ORDINARY_TEXT = [
   /[A-Za-z][Ā-ſȘ-ț]|[Ā-ſȘ-ț][A-Za-z]/,
   // macOS can store an accent after its letter.
   /[A-Za-z][\u0300-\u0303\u0308\u0327]/,
-  /[\p{sc=Cyrillic}\p{sc=Greek}\p{sc=Arabic}\p{sc=Hebrew}]{2}/u,
+  /[\p{sc=Cyrillic}\p{sc=Greek}\p{sc=Arabic}\p{sc=Hebrew}\p{sc=Armenian}]{2}/u,
+  // The other scripts of India, South-East Asia, Georgia and Ethiopia.
+  /[\u0900-\u17ff]{2}/,
+  // A surname can have one character. After a letter, it is more likely “é”, a no-break space and “»”.
+  /(?<![A-Za-z])[\u4e00-\u9fff\p{sc=Hangul}]/u,
 ]
 
 function isOrdinary(text: string, encoding: string): boolean {
