@@ -20,6 +20,8 @@ export interface Subject {
   name: string
   scope: Scope
   leftMs(): number
+  /** Set once a read barrier has failed, so that the further checks of this read do not wait for one. */
+  lacksBarrier?: true
 }
 
 /** A signer can respond with any code, so only this class may end a watch or an event loop. */
@@ -169,9 +171,19 @@ export class FormCheck {
   }
 
   /** A majority answers after a read barrier, so no signer can hide an upgrade. */
-  #query<Value>(path: string, { leftMs }: Subject): Promise<Value | undefined> {
+  async #query<Value>(path: string, subject: Subject): Promise<Value | undefined> {
     const { client, from } = this
-    return readIfPresent(client, path, { from, fresh: client.verifies && from === undefined, timeoutMs: leftMs() })
+    const fresh = client.verifies && from === undefined && !subject.lacksBarrier
+    if (!fresh || this.named) return readIfPresent(client, path, { from, fresh, timeoutMs: subject.leftMs() })
+    try {
+      return await readIfPresent(client, path, { fresh, timeoutMs: Math.ceil(subject.leftMs() / 2) })
+    } catch (error) {
+      if (!isOutage(error)) throw error
+      // A program that names no version must keep reading while the signers are too few for a barrier.
+      // A plain read still includes all that the client has seen.
+      subject.lacksBarrier = true
+      return this.#query(path, subject)
+    }
   }
 }
 
