@@ -38,6 +38,7 @@ const COUNT_ROWS = `{
 
 let service: BookingService
 const accountOn = async (page: Page) => present(await page.locator('#account').textContent(), 'an account')
+const userOn = async (page: Page) => present((await accountOn(page)).split('@')[0], 'a user')
 const signedOut = (page: Page) => page.getByRole('link', { name: 'Sign in' }).waitFor()
 
 async function openTab(browser: BrowserContext, path: string): Promise<Page> {
@@ -49,7 +50,7 @@ async function openTab(browser: BrowserContext, path: string): Promise<Page> {
 /** Returns the numbers of rows that the page has shown since the click. */
 async function loadMore(page: Page): Promise<number[]> {
   const secretKey = secretKeyOf('phone')
-  const login = { user: present((await accountOn(page)).split('@')[0], 'a user'), signedInAtMs: Date.now() }
+  const login = { user: await userOn(page), signedInAtMs: Date.now() }
   const ticket = await service.north.issuer.ticket(login, toHex(nodeEd25519.publicKey(secretKey)))
   const phone = new AppClient(service.client({ secretKey, fetchTicket: () => (ticket.ok ? ticket.result : '') }))
   async function book(day: number): Promise<void> {
@@ -90,6 +91,18 @@ async function returnAfterSignOut(browser: BrowserContext, page: Page): Promise<
   await signedOut(page)
 }
 
+/** The deleted key must give up its place, or five sign-ins would displace the phone. */
+async function signInAgain(browser: BrowserContext, page: Page): Promise<void> {
+  await signInAt(page, service.north.origin, 'ann')
+  const devices = await service.north.issuer.devicesOf(await userOn(page))
+  const phone = toHex(nodeEd25519.publicKey(secretKeyOf('phone')))
+  assert.equal(
+    devices.map(({ publicKey }) => publicKey === phone),
+    [true, false],
+  )
+  await browser.clearCookies()
+}
+
 async function warningInOutage(page: Page): Promise<string> {
   await service.stopProcesses()
   const notice = cardOn(page, 'Your bookings').getByText('could not connect')
@@ -105,6 +118,7 @@ async function serveCustomers(browser: BrowserContext): Promise<void> {
   await browser.clearCookies()
   await signInAt(page, service.north.origin, 'bob')
   await returnAfterSignOut(browser, page)
+  await signInAgain(browser, page)
   await signInAt(page, service.north.origin, 'cy')
   await page.getByText('You have no bookings yet.').waitFor()
   const warning = await warningInOutage(page)

@@ -2,6 +2,7 @@
 import { fromHex, toHex } from '../base/bytes.js'
 import { MusigError, reasonOf } from '../base/errors.js'
 import type { SigningKey } from '../client/signing-key.js'
+import { recordDeletedKey } from './deleted-keys.js'
 
 type PrivateKey = Parameters<typeof crypto.subtle.sign>[1]
 /** `path` is that of the login server, of which an origin can have several. Release 0.9.0 stored none. */
@@ -91,14 +92,16 @@ function storeIfNeeded(name: string, created: StoredKey, refused: string | undef
 export function deleteDeviceKeys(shouldDelete: (key: DeviceKeyEntry) => boolean): Promise<string[]> {
   return inTransaction(async (keys, completion) => {
     const kept: string[] = []
+    const deleted: string[] = []
     for (const name of await resultOf(keys.getAllKeys())) {
       const stored = await resultOf(keys.get(name))
       const account = name.slice(name.lastIndexOf(' ') + 1)
-      if (stored && !shouldDelete({ publicKey: stored.publicKey, path: stored.path, account }))
-        kept.push(stored.publicKey)
-      else keys.delete(name)
+      const isKept = stored && !shouldDelete({ publicKey: stored.publicKey, path: stored.path, account })
+      if (stored) (isKept ? kept : deleted).push(stored.publicKey)
+      if (!isKept) keys.delete(name)
     }
     await completion
+    for (const publicKey of deleted) recordDeletedKey(publicKey)
     return kept
   })
 }

@@ -12,6 +12,9 @@ export const PUBLIC_KEY_HEADER = 'musig-public-key'
 /** Carries the account that the page shows. Another tab may have signed in as somebody else since. */
 export const ACCOUNT_HEADER = 'musig-account'
 
+/** Carries the public keys that the browser has deleted, with commas between them. */
+export const DELETED_KEYS_HEADER = 'musig-deleted-keys'
+
 export const LOGIN_STATUS = { signedOut: 401, keyRefused: 410 }
 
 /** The answer to `GET …/settings`. */
