@@ -27,6 +27,8 @@ class StagedClient {
   lastOldBundle = 0
   isUser = false
   beforeRequest = (_path: string): void => {}
+  /** Whether enough signers are up for a read barrier, which needs more of them than a plain read. */
+  hasBarrier = true
   readonly #watches = new Set<() => void>()
 
   constructor(private version: number) {}
@@ -49,7 +51,8 @@ class StagedClient {
     return { value, at }
   }
 
-  async query(path: string) {
+  async query(path: string, { fresh = false } = {}) {
+    if (fresh && !this.hasBarrier) throw new MusigError('NO_QUORUM', 'too few signers respond')
     return (await this.read(path)).value
   }
 
@@ -218,6 +221,24 @@ test('a named version is never left unchecked, but a program without one keeps w
   assert.equal(await start(READERS['get'], narrow.app()), [42])
   for (const dataVersion of [0, 1.5, '1', [2, 1], [1, 2, 3], null])
     assert.throws(() => narrow.app({ dataVersion } as never), /give a whole number from 1/)
+})
+
+test('a reader that names no version reads without a barrier, as it always could, and is still checked', async () => {
+  for (const reader of [READERS['get'], READERS['list']])
+    for (const lastOldBundle of [0, 3]) {
+      const client = Object.assign(new StagedClient(2), { hasBarrier: false, lastOldBundle })
+      const app = client.app()
+      assert.equal(await start(reader, app), [42])
+      client.upgradeTo(3)
+      assert.equal(await start(reader, app), [MISMATCH])
+      assert.equal(await start(reader, client.app({ dataVersion: 3 })), ['NO_QUORUM'])
+    }
+})
+
+test('a program can wrap its client in a proxy, or derive an object from it', async () => {
+  const app = new StagedClient(2).app()
+  for (const wrapped of [new Proxy(app, {}), Object.create(app)])
+    for (const reader of Object.values(READERS)) assert.equal(await start(reader, wrapped), [42])
 })
 
 test('a signer that is switching tells a user when to ask again', async () => {

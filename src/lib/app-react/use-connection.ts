@@ -3,13 +3,16 @@ import { useState } from 'react'
 import type { App } from '../app/define-app.js'
 import { type ConnectPageOptions, connectPage, type PageClient } from '../app-client/connect-page.js'
 import { keepOpen } from '../app-client/retries.js'
+import type { Discloser } from '../app-client/sealed/sealer.js'
 import { ExternalState, useExternalState } from './external-state.js'
 
 /** The result of `useConnection`. `error` says why the latest attempt to connect has failed. */
-export type Connection<A extends App> =
+export type Connection<A extends App, Client = PageClient<A>> =
   | { status: 'loading'; app?: undefined; error?: Error }
   | { status: 'signed-out'; app?: undefined; error?: undefined }
-  | { status: 'signed-in'; app: PageClient<A>; error?: undefined }
+  | { status: 'signed-in'; app: Client; error?: undefined }
+
+type OwnConnection<A extends App> = Connection<A, PageClient<A> & Discloser>
 
 /**
  * Calls `connectPage` until it gets an answer, and closes the client when the component unmounts or the
@@ -18,14 +21,16 @@ export type Connection<A extends App> =
  * @example
  * const { status, app } = useConnection<Shop>()
  */
-export function useConnection<A extends App>(options: ConnectPageOptions<A> = {}): Connection<A> {
+export function useConnection<A extends App>(
+  options: ConnectPageOptions<A> = {},
+): Connection<A, PageClient<A> & Discloser> {
   // Unlike a memo, state survives a hot reload, and with it the client and all components below.
   const [connection] = useState(() => connectionState<A>(options))
   return useExternalState(connection)
 }
 
-function connectionState<A extends App>(options: ConnectPageOptions<A>): ExternalState<Connection<A>> {
-  return new ExternalState<Connection<A>>({ status: 'loading' }, (publish, signal) => {
+function connectionState<A extends App>(options: ConnectPageOptions<A>): ExternalState<OwnConnection<A>> {
+  return new ExternalState<OwnConnection<A>>({ status: 'loading' }, (publish, signal) => {
     async function connect(): Promise<() => void> {
       const app = await connectPage<A>({
         ...options,
