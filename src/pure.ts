@@ -35,6 +35,7 @@ export type {
 export type { DescribedBatch } from './lib/inspect/batch/build-diagram-data.js'
 export type {
   AskedBatch,
+  BatchOmission,
   BatchScore,
   Finding,
   NodeState,

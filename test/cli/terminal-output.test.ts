@@ -13,6 +13,7 @@ const root = fileURLToPath(new URL('../../src', import.meta.url))
  */
 const DOORS = [
   join('lib/cli/terminal-output.ts'),
+  join('lib/client/platform/browser-http.ts'),
   join('lib/client/platform/browser.ts'),
   join('lib/execution/threads/machine-thread.ts'),
   join('lib', 'node', 'process', 'process-entry-point.ts'),
