@@ -4,11 +4,13 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { decodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { present } from '../../src/lib/base/errors.js'
+import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
 import { emptyView } from '../../src/lib/core/model/arrival-view.js'
-import { decodeBatch } from '../../src/lib/core/model/transaction.js'
+import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
+import { type Batch, decodeBatch, makeBatch } from '../../src/lib/core/model/transaction.js'
 import { DutyLedger, LEDGER_LIMITS } from '../../src/lib/diagnostics/duty-ledger.js'
 import { coverageOf, findOmissions, isLedger } from '../../src/lib/inspect/faults/find-omissions.js'
-import { HOP_MS, type Sent, SmallCluster } from '../core/small-cluster.js'
+import { FAKE, HOP_MS, type Sent, SmallCluster, START_MS } from '../core/small-cluster.js'
 
 const SETTLE_MS = 10_000
 
@@ -41,6 +43,18 @@ function clusterWithLedgers(n = 15) {
   return { cluster, ledgers, reports, omissions, propose, delayIf }
 }
 
+function badlySigned({ manifest }: SmallCluster, { bytes }: Batch): Batch {
+  const fields = decodeCbor(bytes, bytes.length) as Map<string, Plain>
+  return decodeBatch(manifest.clusterId, encodeCbor(fields.set('signature', new Uint8Array(64))))
+}
+
+/** Returns a batch that signer 0 signs without proposing it. */
+function batchOfRoot(cluster: SmallCluster, sequence: number, aheadSeconds = 0): Batch {
+  const time = Math.floor((START_MS + cluster.now) / 1000) + aheadSeconds
+  const content = { epoch: 0, initiator: 0, sequence, time, transactions: [cluster.transaction([`own${sequence}`])] }
+  return makeBatch(FAKE.ed25519, cluster.manifest.clusterId, present(cluster.keys[0], 'keys').link, content)
+}
+
 test('a withheld certificate is blamed on the signer that had it, and not on those below', () => {
   const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
   const { inner, lower } = propose()
@@ -66,16 +80,50 @@ test('a root signer cannot keep a signer from answering with a badly signed copy
   const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
   const { id, leaf } = propose()
   const { batch } = present(cluster.signers[0]?.journal.get(id), 'the batch')
-  const fields = (decodeCbor(batch.bytes, batch.bytes.length) as Map<string, Plain>).set(
-    'signature',
-    new Uint8Array(64),
-  )
-  const spoilt = decodeBatch(cluster.manifest.clusterId, encodeCbor(fields))
-  cluster.inject(0, leaf, { type: 'propose', batch: spoilt, reference: emptyView() })
+  cluster.inject(0, leaf, { type: 'propose', batch: badlySigned(cluster, batch), reference: emptyView() })
   // The signer hears of the batch again only after it has closed the round.
   delayIf(({ to, message }) => to === leaf && message.type !== 'propose', SETTLE_MS)
   cluster.run(3 * SETTLE_MS)
   assert.equal(omissions(), [])
+})
+
+test('a root signer cannot keep a signer from answering by filling its window', () => {
+  const { cluster, omissions, delayIf } = clusterWithLedgers(7)
+  const fillers = Array.from({ length: LIMITS.undecidedPerInitiator }, (_, i) => batchOfRoot(cluster, i))
+  const batch = batchOfRoot(cluster, 0)
+  const [, inner = 0, leaf = 0] = treeOf(batch.id, 0, cluster.manifest).permutation
+  delayIf(({ from, to }) => from === 0 || to === 0)
+  for (const filler of fillers) cluster.inject(0, leaf, { type: 'have', batch: filler, certificate: null })
+  cluster.inject(0, inner, { type: 'propose', batch, reference: emptyView() })
+  cluster.run(3 * SETTLE_MS)
+  assert.ok(cluster.signers[leaf]?.journal.isDecided(batch.id))
+  assert.equal(
+    omissions().filter(([signer, , to]) => signer !== 0 && to !== 0),
+    [],
+  )
+})
+
+test('a root signer cannot make a signer forget that its parent has forwarded a batch', () => {
+  const { cluster, omissions } = clusterWithLedgers(7)
+  const batch = batchOfRoot(cluster, 0, 2)
+  const [, inner = 0, leaf = 0] = treeOf(batch.id, 0, cluster.manifest).permutation
+  const forward = (one: Batch) =>
+    cluster.inject(0, inner, { type: 'propose', batch: badlySigned(cluster, one), reference: emptyView() })
+  forward(batch)
+  for (let sent = 0; sent < LEDGER_LIMITS.earlyMessages; ) {
+    const filler = batchOfRoot(cluster, 1)
+    if (treeOf(filler.id, 0, cluster.manifest).parentOf(leaf) !== inner) continue
+    forward(filler)
+    sent++
+  }
+  cluster.run(10 * HOP_MS)
+  for (const to of [inner, leaf]) cluster.inject(0, to, { type: 'have', batch, certificate: null })
+  cluster.run(3 * SETTLE_MS)
+  assert.ok(cluster.settle(batch.id))
+  assert.equal(
+    omissions().filter(([signer]) => signer !== 0),
+    [],
+  )
 })
 
 test('a late answer clears the record', () => {
@@ -99,6 +147,7 @@ test('nothing is owed over a link that was down, or by a signer that was not rea
       omissions(reports().map((one) => (one.signer === leaf ? { ...one, duties: { ...one.duties, ...excuse } } : one))),
       [],
     )
+  assert.equal(omissions(reports().filter(({ signer }) => signer !== leaf)), [], 'without a ledger, that is unknown')
   cluster.cut(lower, leaf)
   cluster.join(lower, leaf)
   cluster.run(SETTLE_MS)
@@ -163,9 +212,10 @@ test('a malformed ledger is recognized', () => {
     { held: null },
     { roots: [null] },
     { readyForMs: '1' },
+    { missing: Array(100_000).fill(missing) },
     ...entries.map((one) => ({ missing: [one] })),
   ])
-    assert.not.ok(isLedger({ ...duties, ...bad } as never), JSON.stringify(bad))
+    assert.not.ok(isLedger({ ...duties, ...bad } as never), JSON.stringify(bad).slice(0, 200))
 })
 
 test.run()
