@@ -4,6 +4,7 @@
  */
 
 import type { Client, ReadOptions } from '../client/client.js'
+import type { ParticipationResponse } from '../contract/signer-set.js'
 import type { HistoryResponse } from '../contract/state.js'
 import type { Brief, Health, NodeStatus, PeerStatusResponse, SignerStatusResponse } from '../contract/status.js'
 import { checkResponse } from './response-check.js'
@@ -56,6 +57,12 @@ export async function readDigests(
 /** Reads a signer's health, which needs no token. Throws `BAD_ENCODING` if malformed. */
 export async function readHealth(client: Client, options: ReadOptions): Promise<Health> {
   return checkResponse(await client.health(options), 'HealthResponse', ['status']).status
+}
+
+/** Reads a node's conduct, except for its ledger, which `isLedger` checks. Throws `BAD_ENCODING` if malformed. */
+export async function readConduct(client: Client, options: ReadOptions): Promise<ParticipationResponse> {
+  const required = ['votes', 'latencyMs', 'decisions', 'signers'] as const
+  return checkResponse(await client.conduct(options), 'Participation', required, ['contested'])
 }
 
 /** Reads the history of a node's state machine. Throws `BAD_ENCODING` if malformed. */

@@ -263,6 +263,18 @@ test('a malformed status counts as no response of that signer', async () => {
   }
 })
 
+test('a malformed conduct is left out', async () => {
+  const latencyMs = { vote: null, commit: null, execute: null }
+  const sound = { votes: { given: 0, missed: 0 }, latencyMs, decisions: 0, signers: [] }
+  const malformed = [{ signers: 1 }, { signers: [null] }, { latencyMs: null }, { decisions: 'many' }]
+  for (const conduct of [sound, 'null', '5', ...malformed.map((field) => ({ ...sound, ...field }))]) {
+    overrides[4] = { conduct }
+    const nodes = new FaultReportCollector(client, 5, 0)
+    for (const report of [(await nodes.reports())[4], await nodes.withConduct(4, null)])
+      assert.equal(report?.conduct, conduct === sound ? sound : null, JSON.stringify(conduct))
+  }
+})
+
 test('a cluster is halted only if too few signers are ready, and its warnings name the fatal transaction', async () => {
   const txId = 'ab'.repeat(32)
   const machine = {

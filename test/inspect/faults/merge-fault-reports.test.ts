@@ -278,4 +278,23 @@ test('without evidence the text says whether any batch was contested, whatever o
   assert.match(await textOf([0], Date.parse(LATE)), /^Faults since 2026-02-01/m)
 })
 
+test('a node cannot fill the result with signers that do not exist, or with any number of reasons', async () => {
+  const invented = Array.from({ length: 5000 }, (_, i) => manifest.n + i)
+  const duties = {
+    ...{ epoch: 0, readyForMs: 60_000, batches: 1, roots: [], held: { proposal: [], certificate: [] } },
+    missing: invented.map((signer) => ({
+      signer,
+      duty: 'answer' as const,
+      batchId: 'ab'.repeat(32),
+      ageMs: 1,
+      isCertain: true,
+    })),
+  }
+  const conduct = { decisions: 32, signers: invented.map((signer) => ({ signer, missingInARow: 32 })), duties }
+  const suspicion = [seen(manifest.n, 'a ghost'), ...invented.map((i) => seen(1, `reason ${i}`))]
+  const found = await live([report(0, { status: { suspicion }, conduct })]).faults.collect()
+  assert.equal([...new Set(found.suspicion.map(({ signer }) => signer))], [1])
+  assert.ok(found.suspicion.length <= 1000)
+})
+
 test.run()

@@ -51,7 +51,7 @@ test('if most signers are late, the machine is slow and nobody is suspected, als
   assert.equal(findingsOf(faults, BATCH, ALL), [])
   assert.match(
     faultsText(faults, SCREEN),
-    /^✓ .*Suspected: nobody.*the machine or the network is slow\n +signers 2–30/s,
+    /^No evidence.*Suspected: nobody.*the machine or the network is slow\n +signers 2–30/s,
   )
 })
 
@@ -73,6 +73,22 @@ test('a slow machine explains an expired timeout, but no invalid share', () => {
   const share: Accusation = [0, 6, 'invalid vote share', 'invalid']
   assert.equal(suspectsOf(faultsOf([flood, share])), [5, 6])
   assert.equal(suspectsOf(faultsOf([flood, share, ...ALL.flatMap((signer) => byAll(signer))])), [6])
+})
+
+test('a node cannot change the kind of other nodes’ reports, nor invent a kind', () => {
+  const share = 'invalid vote share'
+  assert.equal(suspectsOf(faultsOf([[0, 0, share, 'late'], ...byAll(0, share, 'invalid').slice(0, 10)])), [0])
+  for (const kind of ['silent', 'omits', 'constructor', 'unknown']) {
+    const { suspicion } = faultsOf([[0, 6, 'does not answer', kind as SuspicionKind]])
+    assert.equal(
+      suspicion.map((one) => one.kind),
+      ['invalid'],
+    )
+  }
+})
+
+test('signers without a ledger get no tick', () => {
+  assert.match(faultsText(faultsOf([]), SCREEN), /^No evidence .* but signers 0–30 are unexamined/)
 })
 
 test('a provably faulty signer can neither make others suspected nor hide a slow one', () => {

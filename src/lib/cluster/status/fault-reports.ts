@@ -11,7 +11,7 @@ import { queryAll, RESPONSE_TIMEOUT_MS } from '../../client/query-all-nodes.js'
 import type { ParticipationResponse } from '../../contract/signer-set.js'
 import type { Brief, EvidenceSummary, PeerStatusResponse, SignerStatusResponse } from '../../contract/status.js'
 import { nodeName } from '../cluster-folder.js'
-import { readPeerStatus, readSignerStatus } from '../validate-status-responses.js'
+import { readConduct, readPeerStatus, readSignerStatus } from '../validate-status-responses.js'
 
 /** The maximum number of proofs read from one signer. */
 const MAX_PROOFS = 1024
@@ -67,7 +67,7 @@ export class FaultReportCollector {
     const nodes = [...this.#nodes.values()]
     const [statuses, conducts] = await Promise.all([
       this.#statuses(nodes),
-      queryAll(nodes, (from) => this.#client.conduct({ from, timeoutMs: RESPONSE_TIMEOUT_MS }).catch(blameNode)),
+      this.#askAll(nodes, (from, timeoutMs) => readConduct(this.#client, { from, timeoutMs }).catch(blameNode)),
     ])
     // If no node accepts the token, repeat the request so that the client throws the reason.
     if (statuses.every((status) => status === undefined)) await this.#client.briefStatus()
@@ -81,7 +81,7 @@ export class FaultReportCollector {
 
   /** Completes the report of a signer whose status is known. A refusal of the token leaves out only its conduct. */
   async withConduct(signer: number, status: NodeFaultReport['status']): Promise<NodeFaultReport> {
-    const conduct = await this.#client.conduct({ from: signer, timeoutMs: RESPONSE_TIMEOUT_MS }).catch(() => null)
+    const conduct = await readConduct(this.#client, { from: signer, timeoutMs: RESPONSE_TIMEOUT_MS }).catch(() => null)
     return faultReportOf(signer, status, conduct)
   }
 
@@ -92,16 +92,23 @@ export class FaultReportCollector {
     return peers.flatMap((peer, i) => (statuses[i] ? faultReportOf(peer, statuses[i], null) : []))
   }
 
-  async #statuses(nodes: readonly NodeRef[]): Promise<(NodeFaultReport['status'] | undefined)[]> {
+  #statuses(nodes: readonly NodeRef[]): Promise<(NodeFaultReport['status'] | undefined)[]> {
     const ask = (from: NodeRef, timeoutMs: number): Promise<NodeFaultReport['status']> =>
       typeof from === 'number'
         ? readSignerStatus(this.#client, { from, timeoutMs }).catch(blameNode)
         : readPeerStatus(this.#client, from.peer, timeoutMs).catch(blameNode)
-    const statuses = await queryAll(nodes, (from) => ask(from, RESPONSE_TIMEOUT_MS))
+    return this.#askAll(nodes, ask)
+  }
+
+  async #askAll<T>(
+    nodes: readonly NodeRef[],
+    ask: (from: NodeRef, timeoutMs: number) => Promise<T>,
+  ): Promise<(T | null | undefined)[]> {
+    const responses = await queryAll(nodes, (from) => ask(from, RESPONSE_TIMEOUT_MS))
     const retryMs = this.#retryMs
-    if (retryMs === undefined || statuses.filter((status) => status === null).length < 2) return statuses
+    if (retryMs === undefined || responses.filter((response) => response === null).length < 2) return responses
     return queryAll([...nodes.entries()], async ([i, from]) =>
-      statuses[i] === null ? ask(from, retryMs) : statuses[i],
+      responses[i] === null ? ask(from, retryMs) : responses[i],
     )
   }
 

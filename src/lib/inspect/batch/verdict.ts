@@ -8,7 +8,7 @@ import { getOrAdd } from '../../base/collections.js'
 import { cut, wrap } from '../../base/terminal-width.js'
 import { timeText } from '../../base/time.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
-import { fewSigners, signersText } from '../drawing/signer-numbers.js'
+import { fewSigners, signerNamed, signersText } from '../drawing/signer-numbers.js'
 import { count, type Line, paragraph, shortId } from '../drawing/terminal-formatting.js'
 import type { FaultsData, ProvedFault } from '../faults/merge-fault-reports.js'
 import type { Finding, SignerFindings } from './diagram-data.js'
@@ -83,7 +83,7 @@ const MAX_REASON_SENTENCES = 3
 export function clusterFindings(faults: FaultsData, batchId?: string): SignerFindings {
   const findings = findingsOf(faults, batchId)
   const unresponsive = unresponsiveIn(faults)
-  const { unexamined = [] } = faults.coverage ?? {}
+  const unexamined = unexaminedIn(faults)
   const omissions = batchId === undefined ? [] : omissionsIn(faults, batchId)
   // An empty list clears the signers, which the responses of a few nodes cannot do.
   const isKnown = findings.length > 0 || 2 * faults.silent.length < faults.asked.length
@@ -94,6 +94,12 @@ export function clusterFindings(faults: FaultsData, batchId?: string): SignerFin
     ...(faults.disruption?.stall && { isStalled: true }),
     ...(omissions.length > 0 && { omissions }),
   }
+}
+
+/** If no signer has reported a ledger, for example because all are too old, nobody is examined. */
+function unexaminedIn({ coverage, asked, evicted = [] }: FaultsData): readonly number[] {
+  const signers = asked.flatMap((name) => signerNamed(name) ?? [])
+  return coverage?.unexamined ?? signers.filter((signer) => !evicted.includes(signer))
 }
 
 function unresponsiveIn({ suspicion }: FaultsData): number[] {
