@@ -281,17 +281,15 @@ longTest('several signers in each process; a seed gives the same cluster again',
 longTest('Ctrl-C during the start leaves no process and no folder', async () => {
   const child = spawn(process.execPath, [BIN, 'cluster', 'up', '-n', '5'], {
     env: { ...process.env, MUSIG_HOME: bench.home },
-    stdio: ['ignore', 'ignore', 'pipe'],
+    stdio: 'ignore',
   })
-  let pids: number[] = []
-  child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    if (!text.includes('Ready')) return
-    pids = recordOf().signers.flatMap(({ pid }) => pid ?? [])
-    child.kill('SIGINT')
-  })
-  const code = await new Promise((resolve) => child.on('close', resolve))
-  assert.is(code, 130)
-  assert.is(pids.length, 5)
+  const ended = new Promise((resolve) => child.on('close', resolve))
+  const startedPids = () =>
+    existsSync(join(clusterFolder(), 'cluster.json')) ? recordOf().signers.flatMap(({ pid }) => pid ?? []) : []
+  await until('all processes are started', () => startedPids().length === 5, 60_000, 5)
+  const pids = startedPids()
+  child.kill('SIGINT')
+  assert.is(await ended, 130)
   assert.not.ok(pids.some(runs))
   assert.equal(readdirSync(join(bench.home, 'clusters')), [])
 })
