@@ -297,4 +297,23 @@ test('a node cannot fill the result with signers that do not exist, or with any 
   assert.ok(found.suspicion.length <= 1000)
 })
 
+test('a distant signer that is in no certificate is not suspected while it is ready and answers', async () => {
+  const empty = { epoch: 0, readyForMs: 60_000, batches: 32, roots: [], held: { proposal: [], certificate: [] } }
+  const unanswered = { signer: 1, duty: 'answer', batchId: 'ab'.repeat(32), ageMs: 5000, isCertain: true } as const
+  const isDismissed = async ({ health = 'ready', isOwing = false, hasLedger = true }) => {
+    const conduct = { decisions: 32, signers: [{ signer: 1, missingInARow: 32 }] }
+    const { suspicion } = await live([
+      report(0, { conduct: { ...conduct, duties: { ...empty, missing: isOwing ? [unanswered] : [] } } }),
+      report(1, {
+        status: { suspicion: [], health },
+        conduct: { ...conduct, ...(hasLedger && { duties: { ...empty, missing: [] } }) },
+      }),
+    ]).faults.collect()
+    return suspicion.find(({ kind }) => kind === 'absent')?.isDismissed
+  }
+  assert.is(await isDismissed({}), true)
+  for (const doubt of [{ health: 'no quorum' }, { isOwing: true }, { hasLedger: false }])
+    assert.is(await isDismissed(doubt), false, JSON.stringify(doubt))
+})
+
 test.run()
