@@ -7,6 +7,7 @@ import { basename, dirname, join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Sealed } from '../../../src/app.js'
+import { ignoreUnusable } from '../../../src/app-login.js'
 import { sha256Id } from '../../../src/lib/base/hash.js'
 import { loadManifest, verifyProof } from '../../../src/pure.js'
 import { codeOf, failureOf } from '../notes-kit.js'
@@ -116,6 +117,21 @@ test('hostile names and malformed envelopes are provable, and stay inside the fo
   for (const { file } of sealed) assert.is(dirname(file.path), 'deep/in/here')
   assert.is(readdirSync(at('deep'), { recursive: true }).length, 2 + files.length)
   assert.not(existsSync(at('absolute.txt')))
+})
+
+test('whatever opens as JSON is proved as that JSON, even with the name of a file', async () => {
+  const asFile = '{"name":"offer.pdf","type":"application/pdf"}'
+  const nested = `{"price":4200,"padding":${'['.repeat(1000)}${']'.repeat(1000)}}`
+  const envelopes = [envelopeWith(asFile, '{"price":4200}'), envelopeWith(asFile, nested), envelopeWith('null', nested)]
+  for (const envelope of envelopes) await ann.transport.put(referenceOf(envelope), envelope)
+  const files = envelopes.map(referenceOf)
+  const disclosed = await ann.disclose(await store('f', { files }), files)
+  const proved = Object(verifyProof(genesis, disclosed)).sealed.map(({ value }: { value?: unknown }) => value)
+  const opened = await Promise.all(files.map((sealed) => ann.open(sealed, (value) => value).catch(ignoreUnusable)))
+  assert.equal(proved, [{ price: 4200 }, undefined, undefined])
+  assert.equal(opened, proved)
+  assert.match((await verify(disclosed)).stdout, /files: \{"price":4200\}, as the file "offer.pdf"/)
+  assert.match(await failureOf(() => ann.seal(JSON.parse(nested))), 'nested')
 })
 
 test('the largest file fits into a proof, and two of them are refused with advice', async () => {

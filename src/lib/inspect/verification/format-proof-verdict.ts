@@ -101,10 +101,11 @@ function valueRows({ values, sealed = [] }: ProvedValues): Row[] {
 }
 
 function sealedRow({ fields, value, file }: ProvedSealedValue): Row {
-  const content = file
-    ? `the file ${JSON.stringify(file.name)} (${file.type}, ${count(file.content.length, 'byte')})`
-    : limited(JSON.stringify(value))
-  return ['sealed', `${fields.join(' and ')}: ${content}`]
+  const forms = [
+    value !== undefined && limited(JSON.stringify(value)),
+    file && `the file ${JSON.stringify(file.name)} (${file.type}, ${count(file.content.length, 'byte')})`,
+  ]
+  return ['sealed', `${fields.join(' and ')}: ${forms.filter(Boolean).join(', as ')}`]
 }
 
 function signerRows({ clusterId, epoch, signers, n, needed, reconfigurations }: ProofSigners): Row[] {

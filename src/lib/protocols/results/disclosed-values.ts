@@ -1,10 +1,9 @@
 /** Checks the sealed values that a proof file discloses against its rows (reference/proof-verifier.md). */
-import { fromHex, fromUtf8, shorten } from '../../base/bytes.js'
+import { fromHex, shorten } from '../../base/bytes.js'
 import type { Json } from '../../base/canonical-json.js'
 import { MusigError } from '../../base/errors.js'
 import { sha256Id } from '../../base/hash.js'
-import { parseJson } from '../../base/json-depth.js'
-import { harmlessLabel, isEnvelopeOf, splitEnvelope } from '../../base/sealed-envelope.js'
+import { harmlessLabel, isEnvelopeOf, jsonIn, splitEnvelope } from '../../base/sealed-envelope.js'
 
 /** A sealed value in a proof file. `envelope` has its salt, its file name and its content, in hex. */
 export interface Disclosure {
@@ -12,12 +11,13 @@ export interface Disclosure {
   envelope: string
 }
 
-/** A sealed value that a valid proof file discloses. It has either `value` or `file`. */
+/** A sealed value that a valid proof file discloses. It has `value`, `file`, or both for a file whose content is JSON. */
 export interface ProvedSealedValue {
   reference: string
   /** The key of the row, and those of its fields that have the reference. */
   key: string
   fields: string[]
+  /** What `open` passes to its check. */
   value?: Json
   /** The name and the type are those that `openFile` gives. Content that is not JSON counts as a file too. */
   file?: { name: string; type: string; content: Uint8Array }
@@ -62,11 +62,18 @@ export function placeOf(reference: string, rows: readonly Row[]): { key: string;
 function contentOf(reference: string, envelope: Uint8Array): Pick<ProvedSealedValue, 'value' | 'file'> {
   try {
     const { file, content } = splitEnvelope(reference, envelope)
-    const isFile = typeof Object(file).name === 'string'
-    return isFile
-      ? { file: { ...harmlessLabel(file), content } }
-      : { value: parseJson(fromUtf8(content) ?? '') as Json }
+    if (typeof Object(file).name !== 'string') return { value: jsonIn(content) as Json }
+    return { ...valueIfJson(content), file: { ...harmlessLabel(file), content } }
   } catch {
     return { file: { ...harmlessLabel({ name: 'malformed-envelope' }), content: envelope } }
+  }
+}
+
+/** `open` ignores a file's name, so an owner could otherwise have a price proved as a PDF that shows another. */
+function valueIfJson(content: Uint8Array): { value?: Json } {
+  try {
+    return { value: jsonIn(content) as Json }
+  } catch {
+    return {}
   }
 }
