@@ -8,6 +8,7 @@ import type { Sealed } from '../../../src/app.js'
 import { folderStore, type SealedStore } from '../../../src/app-login.js'
 import { bytesOf } from '../../../src/lib/app-client/sealed/sealer.js'
 import { inChunks } from '../../../src/lib/base/collections.js'
+import { until } from '../../until.js'
 import { failureOf } from '../notes-kit.js'
 import { Companies, type Company, newFolder, removeFolders, submitQuickly } from './companies.js'
 import { kindsOfPlaces, PostgresPlaces } from './places.js'
@@ -221,6 +222,41 @@ test('the status reports a store that hangs', async () => {
   }
   assert.equal((await north.sealed.sync()).problems, [])
   assert.match(problems.join(), 'for 30 seconds')
+})
+
+test('a store that hangs is probed ever more rarely, so that the probes do not use up its connections', async () => {
+  const { north } = await Companies.open()
+  const [timeouts, answers]: [number[], (() => void)[]] = [[], []]
+  north.interrupt = (step) => step === 'before probe' && new Promise<void>((answer) => answers.push(answer))
+  const realTimeout = globalThis.setTimeout
+  const hurried = (work: () => void, ms: number) => {
+    if (ms < 30_000) return realTimeout(work, ms)
+    timeouts.push(ms)
+    setImmediate(work)
+    return realTimeout(() => {}, ms)
+  }
+  Object.assign(globalThis, { setTimeout: hurried })
+  try {
+    for (let i = 0; i < 3; i++) assert.match((await north.sealed.sync()).problems.join(), 'does not respond')
+  } finally {
+    globalThis.setTimeout = realTimeout
+  }
+  assert.equal(timeouts, [30_000, 60_000, 120_000])
+  north.interrupt = undefined
+  assert.equal((await north.sealed.sync()).problems, [])
+  for (const answer of answers) answer()
+})
+
+test('the lost values of an account leave the status as soon as it is erased', async () => {
+  const { north, ann } = await Companies.open()
+  const restore = await north.place.backUp()
+  ann.submit('save', { id: 'a', readers: [], terms: await ann.seal(1) })
+  await restore()
+  // The pause before the next attempt has then grown to an hour.
+  for (let i = 0; i < 11; i++) assert.is((await north.sealed.sync()).missing, 1)
+  ann.submit('leave', {})
+  north.holder.upkeep.start(() => {})
+  await until('nothing is missing', () => north.sealed.status().missing === 0).finally(() => north.holder.upkeep.stop())
 })
 
 test.after(() => databases.remove().then(removeFolders))

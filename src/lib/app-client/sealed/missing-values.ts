@@ -1,5 +1,6 @@
 /** The values that a company must hold and lacks, with the time of each one's next attempt. */
-import { originOf, type Sealed } from '../../app/sealed/references.js'
+import { issuerOf } from '../../app/keys.js'
+import { type Owner, originOf, ownerOf, type Sealed } from '../../app/sealed/references.js'
 import { getOrAdd } from '../../base/collections.js'
 
 /** Anybody can commit references without values. A later audit finds those that do not fit. */
@@ -33,6 +34,11 @@ export class MissingValues {
 
   delete(sealed: Sealed): void {
     this.#byOrigin.get(originOf(sealed))?.delete(sealed)
+  }
+
+  deleteAllOf(owner: Owner): void {
+    const values = this.#byOrigin.get(issuerOf(owner))
+    for (const sealed of values?.keys() ?? []) if (ownerOf(sealed) === owner) values?.delete(sealed)
   }
 
   /** Returns the values that are due at a time of `performance.now()`, those with the fewest attempts first. */
