@@ -204,24 +204,42 @@ class World {
   }
 }
 
-test('each call takes effect at most once, none is dropped silently, and each outcome belongs to its call', async () => {
+async function inWorld(scenario: (world: World) => Promise<void>): Promise<void> {
   const real = { setTimeout, now: Date.now, storage: Object.getOwnPropertyDescriptor(globalThis, 'sessionStorage') }
-  const property = fc.asyncProperty(fc.array(action, { maxLength: 80, size: 'max' }), async (steps) => {
-    Object.defineProperty(globalThis, 'sessionStorage', { value: {}, configurable: true })
-    const world = new World()
-    Date.now = () => world.nowMs
-    Object.assign(globalThis, { setTimeout: (end: () => void) => void world.tab.pauses.push(end) })
-    try {
+  Object.defineProperty(globalThis, 'sessionStorage', { value: {}, configurable: true })
+  const world = new World()
+  Date.now = () => world.nowMs
+  Object.assign(globalThis, { setTimeout: (end: () => void) => void world.tab.pauses.push(end) })
+  try {
+    await scenario(world)
+    await world.finish()
+  } finally {
+    Date.now = real.now
+    globalThis.setTimeout = real.setTimeout
+    if (real.storage) Object.defineProperty(globalThis, 'sessionStorage', real.storage)
+    else Reflect.deleteProperty(globalThis, 'sessionStorage')
+  }
+}
+
+test('each call takes effect at most once, none is dropped silently, and each outcome belongs to its call', async () => {
+  const property = fc.asyncProperty(fc.array(action, { maxLength: 80, size: 'max' }), (steps) =>
+    inWorld(async (world) => {
       for (const step of steps) await world.run(step)
-      await world.finish()
-    } finally {
-      Date.now = real.now
-      globalThis.setTimeout = real.setTimeout
-      if (real.storage) Object.defineProperty(globalThis, 'sessionStorage', real.storage)
-      else Reflect.deleteProperty(globalThis, 'sessionStorage')
-    }
-  })
+    }),
+  )
   await fc.assert(property, { seed: freshSeed(), numRuns: 500, includeErrorInReport: true })
 })
+
+test('if two calls may both still take effect, a repeat of the first keeps its own id', () =>
+  inWorld(async (world) => {
+    for (let click = 0; click < 2; click++) await world.run({ type: 'click', place: 0, isPrepared: false })
+    for (let call = 0; call < 2; call++) {
+      await world.run({ type: 'network', place: 0, fate: 'delayed' })
+      await world.run({ type: 'pause ends', place: 0 })
+      await world.run({ type: 'network', place: 0, fate: 'refused' })
+    }
+    world.tab.mounted[0]?.click(1, false)
+    await settle()
+  }))
 
 test.run()
