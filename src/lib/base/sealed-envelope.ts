@@ -3,7 +3,7 @@
  * `null` for JSON. The value's reference is `OWNER#DIGEST`, with the SHA-256 of the envelope.
  */
 import { equalBytes, fromUtf8, utf8 } from './bytes.js'
-import { parseJson } from './json-depth.js'
+import { parseExactly } from './json-depth.js'
 
 export const SALT_BYTES = 32
 export const MAX_NAME_LENGTH = 255
@@ -45,9 +45,8 @@ export function harmlessLabel(file: unknown): FileLabel {
   }
 }
 
-/** Opening and proving share this parser, or an owner could seal JSON that opens, and that no proof shows. */
 export function jsonIn(bytes: Uint8Array): unknown {
-  return parseJson(fromUtf8(bytes) ?? '')
+  return parseExactly(fromUtf8(bytes) ?? '')
 }
 
 function startOf(reference: string): Uint8Array {

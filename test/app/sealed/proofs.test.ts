@@ -7,7 +7,6 @@ import { basename, dirname, join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Sealed } from '../../../src/app.js'
-import { ignoreUnusable } from '../../../src/app-login.js'
 import { sha256Id } from '../../../src/lib/base/hash.js'
 import { loadManifest, verifyProof } from '../../../src/pure.js'
 import { codeOf, failureOf } from '../notes-kit.js'
@@ -119,19 +118,18 @@ test('hostile names and malformed envelopes are provable, and stay inside the fo
   assert.not(existsSync(at('absolute.txt')))
 })
 
-test('whatever opens as JSON is proved as that JSON, even with the name of a file', async () => {
+test('whatever opens as JSON is proved as that JSON, and as a file if it is too deep to print', async () => {
   const asFile = '{"name":"offer.pdf","type":"application/pdf"}'
   const nested = `{"price":4200,"padding":${'['.repeat(1000)}${']'.repeat(1000)}}`
   const envelopes = [envelopeWith(asFile, '{"price":4200}'), envelopeWith(asFile, nested), envelopeWith('null', nested)]
   for (const envelope of envelopes) await ann.transport.put(referenceOf(envelope), envelope)
   const files = envelopes.map(referenceOf)
   const disclosed = await ann.disclose(await store('f', { files }), files)
-  const proved = Object(verifyProof(genesis, disclosed)).sealed.map(({ value }: { value?: unknown }) => value)
-  const opened = await Promise.all(files.map((sealed) => ann.open(sealed, (value) => value).catch(ignoreUnusable)))
-  assert.equal(proved, [{ price: 4200 }, undefined, undefined])
-  assert.equal(opened, proved)
+  const proved = Object(verifyProof(genesis, disclosed)).sealed
+  const opened = await Promise.all(files.map((sealed) => ann.open(sealed, (value) => Object(value).price)))
+  assert.equal([proved[0].value, opened], [{ price: 4200 }, [4200, 4200, 4200]])
+  for (const { file } of proved.slice(1)) assert.is(Buffer.from(file.content).toString(), nested)
   assert.match((await verify(disclosed)).stdout, /files: \{"price":4200\}, as the file "offer.pdf"/)
-  assert.match(await failureOf(() => ann.seal(JSON.parse(nested))), 'nested')
 })
 
 test('the largest file fits into a proof, and two of them are refused with advice', async () => {

@@ -3,7 +3,6 @@ import { isSealed, type Owner, ownerOf, type Sealed, type SealedFile } from '../
 import { concat, concatAll, toHex, utf8 } from '../../base/bytes.js'
 import { getOrAdd, inChunks } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
-import { findExcessiveNesting, MAX_DOCUMENT_DEPTH } from '../../base/json-depth.js'
 import { randomBytes } from '../../base/random-bytes.js'
 import {
   DISCLOSURE_LIMITS,
@@ -96,7 +95,7 @@ export function sealerOf(owner: Owner, transport: SealedTransport): Sealer & Dis
   }
 
   return {
-    seal: async (value) => put(null, utf8(jsonOf(value))),
+    seal: async (value) => put(null, utf8(JSON.stringify(value, refuseLoss))),
     async sealFile(file) {
       const { name = 'file', type, size } = file
       checkSize(size)
@@ -196,12 +195,6 @@ function checkSize(bytes: number): void {
 function harmlessFile(file: unknown, content: Uint8Array): File {
   const { name, type } = harmlessLabel(file)
   return new File([content as Uint8Array<ArrayBuffer>], name, { type })
-}
-
-function jsonOf(value: unknown): string {
-  const text = JSON.stringify(value, refuseLoss)
-  if (findExcessiveNesting(text, MAX_DOCUMENT_DEPTH) === undefined) return text
-  throw new MusigError('BAD_INPUT', `a sealed value can be nested at most ${MAX_DOCUMENT_DEPTH} levels deep`)
 }
 
 /** A `File`, a `Map` or `NaN` would silently be sealed as `{}` or `null`. */

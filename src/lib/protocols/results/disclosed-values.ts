@@ -1,9 +1,10 @@
 /** Checks the sealed values that a proof file discloses against its rows (reference/proof-verifier.md). */
-import { fromHex, shorten } from '../../base/bytes.js'
+import { fromHex, fromUtf8, shorten } from '../../base/bytes.js'
 import type { Json } from '../../base/canonical-json.js'
 import { MusigError } from '../../base/errors.js'
 import { sha256Id } from '../../base/hash.js'
-import { harmlessLabel, isEnvelopeOf, jsonIn, splitEnvelope } from '../../base/sealed-envelope.js'
+import { parseJson } from '../../base/json-depth.js'
+import { harmlessLabel, isEnvelopeOf, splitEnvelope } from '../../base/sealed-envelope.js'
 
 /** A sealed value in a proof file. `envelope` has its salt, its file name and its content, in hex. */
 export interface Disclosure {
@@ -19,7 +20,7 @@ export interface ProvedSealedValue {
   fields: string[]
   /** What `open` passes to its check. */
   value?: Json
-  /** The name and the type are those that `openFile` gives. Content that is not JSON counts as a file too. */
+  /** The name and the type are those that `openFile` gives. Content that is not JSON, or too deep to print, is a file too. */
   file?: { name: string; type: string; content: Uint8Array }
 }
 
@@ -62,8 +63,9 @@ export function placeOf(reference: string, rows: readonly Row[]): { key: string;
 function contentOf(reference: string, envelope: Uint8Array): Pick<ProvedSealedValue, 'value' | 'file'> {
   try {
     const { file, content } = splitEnvelope(reference, envelope)
-    if (typeof Object(file).name !== 'string') return { value: jsonIn(content) as Json }
-    return { ...valueIfJson(content), file: { ...harmlessLabel(file), content } }
+    const parsed = valueIfJson(content)
+    if (typeof Object(file).name === 'string') return { ...parsed, file: { ...harmlessLabel(file), content } }
+    return 'value' in parsed ? parsed : { file: { ...harmlessLabel({ name: 'value.json' }), content } }
   } catch {
     return { file: { ...harmlessLabel({ name: 'malformed-envelope' }), content: envelope } }
   }
@@ -72,7 +74,7 @@ function contentOf(reference: string, envelope: Uint8Array): Pick<ProvedSealedVa
 /** `open` ignores a file's name, so an owner could otherwise have a price proved as a PDF that shows another. */
 function valueIfJson(content: Uint8Array): { value?: Json } {
   try {
-    return { value: jsonIn(content) as Json }
+    return { value: parseJson(fromUtf8(content) ?? '') as Json }
   } catch {
     return {}
   }
