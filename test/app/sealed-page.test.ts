@@ -218,6 +218,7 @@ async function auditAndSearchSigners(): Promise<void> {
     assert.is(log.filter((line) => line.includes('an attempt to book')).length, 1)
   }
   assert.match(service.serverOutput, 'The shop west is at https:')
+  assert.match(service.serverOutput, 'The store is audited. Accounts without a pseudonym: 0')
   assert.equal(markersIn([service.serverOutput]), [])
 }
 
