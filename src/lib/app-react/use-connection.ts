@@ -21,6 +21,9 @@ type OwnConnection<A extends App> = Connection<A, PageClient<A> & Discloser>
  * @example
  * const { status, app } = useConnection<Shop>()
  */
+export function useConnection<A extends App>(options: ConnectPageOptions<A>): Connection<A, PageClient<A> & Discloser>
+// The last signature is the one that `Parameters` sees, so its options must fit every application.
+export function useConnection<A extends App>(options?: ConnectPageOptions): Connection<A, PageClient<A> & Discloser>
 export function useConnection<A extends App>(
   options: ConnectPageOptions<A> = {},
 ): Connection<A, PageClient<A> & Discloser> {
