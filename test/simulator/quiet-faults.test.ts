@@ -24,6 +24,16 @@ test('the root signer names the child that forges the votes of its subtree', () 
   assert.equal([...accused.keys()], [...byzantine])
 })
 
+for (const lie of ['boast', 'invent', 'flip', 'equivocate', 'bad-share', 'lie-subtree', 'replay-any'])
+  test(`no honest signer is blamed for passing on votes of the strategy ${lie} that a quorum needs`, () => {
+    const scenario = { ...DEEP_TREE, lie, liars: 4, txs: 10, windowMs: 3000, limitMs: 15_000 }
+    const { accused, byzantine } = observeFaults(scenario, { settleMs: 2000 })
+    assert.equal(
+      [...accused].filter(([signer]) => !byzantine.has(signer)),
+      [],
+    )
+  })
+
 test('a coordinator names the signer whose promise has a blocker without a justification', () => {
   const scenario = { ...DEEP_TREE, lie: 'false-blockers', txs: 8, windowMs: 50, contention: 1, loss: 0.15 }
   const { accused, byzantine, result } = observeFaults(scenario)
