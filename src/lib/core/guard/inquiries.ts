@@ -53,7 +53,7 @@ export class Inquiries {
     this.#queuedWait ??= new ResponseWait(this.ctx)
     const wait = this.#queuedWait
     this.#queued.set(about, questionAbout(about, held))
-    timers.set('inquire', now, () => {
+    timers.setIfEarlier('inquire', now, () => {
       const questions = [...this.#queued.values()]
       this.#queued.clear()
       this.#queuedWait = undefined

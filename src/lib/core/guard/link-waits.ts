@@ -84,8 +84,8 @@ export class LinkWaits {
    * signer therefore gets one pause per recovery timeout, and can extend a pause only once.
    */
   #grantPause(signer: number): boolean {
-    const { now, manifest, rules } = this.ctx
-    if (now >= this.finalityResumesAt) this.#pausedBy.clear()
+    const { heardUntil, manifest, rules } = this.ctx
+    if (heardUntil >= this.finalityResumesAt) this.#pausedBy.clear()
     if (!rules.settling || this.#pausedBy.has(signer)) return false
     if (!this.ctx.passesRateLimit('settling', signer, manifest.timing.recoveryTimeoutMs)) return false
     this.#pausedBy.add(signer)

@@ -40,7 +40,7 @@ export class RecoveryWindow {
   onBatchCommitted(batchId: Id): void {
     this.#line.delete(batchId)
     this.#waiting.delete(batchId)
-    if (this.#waiting.size > 0) this.ctx.timers.set('recovery turns', this.ctx.now, () => this.#giveTurns())
+    if (this.#waiting.size > 0) this.ctx.timers.setIfEarlier('recovery turns', this.ctx.now, () => this.#giveTurns())
   }
 
   #window(): Id[] {
