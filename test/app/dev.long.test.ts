@@ -57,6 +57,7 @@ test('a saved file upgrades the application, but a changed index only with a new
   project.edit('src/machine/tables.ts', '{2,}', '{4,}')
   await printed('the index item.search has changed, but no migration would run; raise dataVersion to 2')
   assert.match(await musig(`query 'in:public:item.search:saw*' --fresh`), 'Circular saw')
+  project.edit('src/page/page.tsx', 'dataVersion: 1', 'dataVersion: 2')
   project.edit('src/machine/machine.ts', 'dataVersion: 1', 'dataVersion: 2')
   await until(
     'the layout is new',
