@@ -5,16 +5,20 @@ import * as assert from 'uvu/assert'
 import { SharedInbox } from '../../../src/lib/node/links/shared-inbox.js'
 
 /** Each frame has 100 bytes, and takes 10 ms of a slice of 20 ms. */
-function busyInbox(bytes: number) {
+function busyInbox(bytes: number, linkBytes = bytes) {
   let now = 0
-  const inbox = new SharedInbox({ sliceMs: 20, bytes, entryBytes: 0 }, () => now)
+  const inbox = new SharedInbox({ sliceMs: 20, bytes, linkBytes, entryBytes: 0 }, () => now)
   const handled: { frame: number; waitingSince: number | undefined }[] = []
-  const add = (frames: number) => {
+  const add = (frames: number, backlog = { bytes: 0 }) => {
     for (let frame = 0; frame < frames; frame++)
-      inbox.add(() => {
-        now += 10
-        handled.push({ frame, waitingSince: inbox.waitingSince })
-      }, 100)
+      inbox.add(
+        () => {
+          now += 10
+          handled.push({ frame, waitingSince: inbox.waitingSince })
+        },
+        backlog,
+        100,
+      )
   }
   return { inbox, add, handled }
 }
@@ -35,7 +39,7 @@ test('the event loop turns between slices, and each frame tells since when it ha
 })
 
 test('a full queue handles its oldest frames at once, and drops none', async () => {
-  const { add, handled } = busyInbox(300)
+  const { add, handled } = busyInbox(300, 10_000)
   add(50)
   assert.is(handled.length, 47)
   await nextTurn()
@@ -46,13 +50,27 @@ test('a full queue handles its oldest frames at once, and drops none', async () 
   )
 })
 
+test('a flood on one link leaves no more than its own limit ahead of another link’s frame', async () => {
+  const { add, handled } = busyInbox(10_000, 300)
+  const flooded = { bytes: 0 }
+  add(50, flooded)
+  assert.is(handled.length, 47)
+  // Links within their limits still leave the event loop its turn.
+  add(3)
+  add(3)
+  assert.is(handled.length, 47)
+  while (handled.length < 56) await nextTurn()
+  assert.is(flooded.bytes, 0)
+})
+
 test('what a delivery adds runs after it', () => {
   const inbox = new SharedInbox(undefined, () => 0)
   const order: string[] = []
+  const backlog = { bytes: 0 }
   inbox.add(() => {
-    inbox.add(() => order.push('closed'))
+    inbox.add(() => order.push('closed'), backlog)
     order.push('frame')
-  })
+  }, backlog)
   assert.equal(order, ['frame', 'closed'])
 })
 
