@@ -68,7 +68,7 @@ test('faults: only the Byzantine signer is proved faulty, with exit code 1; each
 
 test('cluster status names the faulty signer, and still exits with 0', async () => {
   const { stdout } = await cluster.good(['cluster', 'status'])
-  assert.match(stdout, /^Degraded: signer 3 is provably faulty\nCluster [\s\S]*musig cluster evict 3/)
+  assert.match(stdout, /^Degraded: signer 3 is provably faulty\nCluster [\s\S]*musig cluster evict 3/, stdout)
 })
 
 test('faults: --since hides older entries, an invalid time is rejected, and there is text output', async () => {
