@@ -89,22 +89,29 @@ async function checkTransfers(server: ServerProcess, prefix: string) {
 
 test('a server refuses oversized files and full quotas clearly, and keeps no transfer in memory', async () => {
   const server = await startProcess(newFolder())
-  const { atOnce, content } = await checkTransfers(server, 'f')
-  const oversized = Buffer.alloc(17 * MIB)
-  assert.match(
-    await atOnce('oversized files', ({ transport, terms }) => failureOf(() => transport.put(terms, oversized))),
-    /^the value is too large.*$/,
-  )
-  for (const user of ['f0', 'f1'])
-    for (let i = 0; i < 3; i++) await server.calledBy(user).sealFile(new File([content], 'a'))
-  let count = 0
-  assert.match(
-    await atOnce('files beyond a quota', ({ terms, envelope }) =>
-      failureOf(() => server.calledBy(`f${count++ % 2}`).transport.put(terms, envelope)),
-    ),
-    /^the quota for sealed values is used up.*$/,
-  )
-  server.kill()
+  try {
+    const { atOnce, content } = await checkTransfers(server, 'f')
+    const oversized = Buffer.alloc(17 * MIB)
+    assert.match(
+      await atOnce('oversized files', ({ transport, terms }) => failureOf(() => transport.put(terms, oversized))),
+      /^the value is too large.*$/,
+    )
+    for (const user of ['f0', 'f1'])
+      for (let i = 0; i < 3; i++) await server.calledBy(user).sealFile(new File([content], 'a'))
+    // A value that is stored already would count as a repeated upload, and be accepted.
+    const fresh = randomBytes(16 * MIB)
+    const terms = `f0@north#${sha256Id(fresh)}` as Sealed
+    let count = 0
+    assert.match(
+      await atOnce('files beyond a quota', () =>
+        failureOf(() => server.calledBy(`f${count++ % 2}`).transport.put(terms, fresh)),
+      ),
+      /^the quota for sealed values is used up.*$/,
+    )
+  } finally {
+    // It would otherwise take the next test's erasure from the queue.
+    server.kill()
+  }
 })
 
 const reason = noServer()
