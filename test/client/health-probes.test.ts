@@ -1,0 +1,43 @@
+// runs in CI
+/** Waits that share a probe count its answer only if it came within their own limit. */
+import { once } from 'node:events'
+import { createServer, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { createEndpoints } from '../../src/lib/client/connections/endpoints.js'
+import { HealthProbes } from '../../src/lib/client/connections/health-probes.js'
+
+const closing = new AbortController()
+const server = createServer().listen(0, '127.0.0.1')
+await once(server, 'listening')
+const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+
+test.after(() => {
+  closing.abort()
+  server.close()
+  server.closeAllConnections()
+})
+
+/** Lets a wait for a probe time out. A second wait then joins that probe, just as the node answers. */
+async function joinAsTheAnswerArrives(timeoutMs: number): Promise<boolean> {
+  const [endpoint] = createEndpoints([address], 'signer', { connections: 1 })
+  assert.ok(endpoint)
+  const probes = new HealthProbes(closing.signal)
+  const requested = once(server, 'request')
+  assert.is(await probes.canCommit(endpoint, 20), false)
+  const [, response] = (await requested) as [unknown, ServerResponse]
+  const joined = probes.canCommit(endpoint, timeoutMs)
+  response.end('{"status":"ready"}')
+  return joined
+}
+
+test('a late answer does not count for a wait that joins the probe after its limit', async () => {
+  assert.is(await joinAsTheAnswerArrives(10), false)
+})
+
+test('the same answer counts for a wait with a longer limit', async () => {
+  assert.is(await joinAsTheAnswerArrives(60_000), true)
+})
+
+test.run()
