@@ -11,6 +11,8 @@ import type { ConflictingLoad } from './conflicting-transaction-workload.js'
 const RIVALS = { conflict: 8, recovery: 4 }
 /** Two recoveries are usually enough, but a root signer may decide its batch before it is interrupted. */
 const MAX_RECOVERY_ATTEMPTS = 6
+/** With a lock round, a recovery may also begin before some signers have accepted. */
+const MAX_RECOVERY_ATTEMPTS_WITH_LOCK_ROUND = 12
 /** The turns without a conflict that every signer gets. */
 const TURNS = 2
 /** A signer gets conflicts until it has ordered a batch on the slow path, but no more than these. */
@@ -27,10 +29,11 @@ const EVEN_CONFLICTS = 4
 const FOLLOW_UP = { turns: 10, laps: 3 }
 
 export interface Examination {
-  load: Pick<ConflictingLoad, 'takeTurns' | 'conflict' | 'forceRecovery'>
+  load: Pick<ConflictingLoad, 'takeTurns' | 'conflict' | 'forceRecovery' | 'sparedBy'>
   signers: readonly number[]
   /** A signer is suspected of lateness if more signers than these report it. */
   maxByzantine: number
+  hasLockRound: boolean
   /** Waits until the messages that are missing now are overdue. */
   settle(): Promise<void>
   /** Returns undefined if no node responds. */
@@ -57,19 +60,21 @@ export async function examineSigners(examination: Examination): Promise<void> {
   }
 }
 
-/** Forces recoveries until every signer has had to send a promise in one. */
-async function forceRecoveries({ load, signers, maxByzantine, onProgress, signal }: Examination): Promise<void> {
+/** Forces recoveries until every signer has had to report an accept in a promise. */
+async function forceRecoveries(examination: Examination): Promise<void> {
+  const { load, signers, maxByzantine, hasLockRound, onProgress, signal } = examination
+  const maxAttempts = hasLockRound ? MAX_RECOVERY_ATTEMPTS_WITH_LOCK_ROUND : MAX_RECOVERY_ATTEMPTS
   // Each rival reports the interrupted signer as late, which must not be enough to get it suspected.
   const rivals = Math.max(2, Math.min(RIVALS.recovery, maxByzantine))
   let spared = signers
-  for (let attempt = 1; attempt <= MAX_RECOVERY_ATTEMPTS && signers.length > 1 && !signal.aborted; attempt++) {
+  for (let attempt = 1; attempt <= maxAttempts && signers.length > 1 && !signal.aborted; attempt++) {
     onProgress(`forced recovery ${attempt}`)
     const isUseful = (root: number, coordinator: number) => spared.some((one) => one !== root && one !== coordinator)
     const recovery = await load.forceRecovery(
       shuffled(signers).slice(0, rivals),
       ({ root, coordinator }) => signers.length === 2 || isUseful(root, coordinator),
     )
-    if (recovery) spared = spared.filter((one) => one === recovery.root || one === recovery.coordinator)
+    if (recovery) spared = await load.sparedBy(recovery, spared)
     if (spared.length === 0 || (recovery && signers.length === 2 && attempt > 1)) return
   }
 }
