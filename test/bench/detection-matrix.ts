@@ -1,26 +1,29 @@
 /**
  * Repeats the table in docs/simulator.md, *What is found*: for each strategy, `musig cluster provoke`
  * and `musig inspect faults` name the planted signers and no others, although the cluster's folder
- * no longer lists them. `MUSIG_MATRIX_STRATEGIES` and `MUSIG_MATRIX_SIGNERS` (31 or 7) select a part.
+ * no longer lists them. `MUSIG_MATRIX_STRATEGIES` (comma-separated) selects some rows.
  */
-// time limit: 3600 s
-// alone
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { GROUP_ATTACKS } from '../../src/lib/byzantine/attack-catalog.js'
 import type { FaultsData } from '../../src/lib/inspect/faults/merge-fault-reports.js'
+import { documentedFindings } from '../cluster/documented-findings.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { jsonOf } from '../commands/musig.js'
-import { documentedFindings } from './documented-findings.js'
 
-const CLUSTERS = [
-  { n: 31, flags: [], signer: 12, group: [12, 13, 14] },
-  { n: 7, flags: ['--tolerance', '1/3'], signer: 2, group: [2] },
-] as const
+interface Column {
+  n: 31 | 7
+  flags: readonly string[]
+  /** The planted signer, and the planted signers of an attack that takes a group. */
+  signer: number
+  group: readonly number[]
+  /** Further flags of `cluster up` for single strategies. */
+  flagsFor?: Readonly<Record<string, readonly string[]>>
+}
+
 const STRATEGIES = process.env['MUSIG_MATRIX_STRATEGIES']?.split(',')
-const SIGNERS = process.env['MUSIG_MATRIX_SIGNERS']
 
 async function faultsAfterProvoking(flags: readonly string[]): Promise<FaultsData> {
   const cluster = new LiveCluster()
@@ -37,13 +40,15 @@ async function faultsAfterProvoking(flags: readonly string[]): Promise<FaultsDat
   }
 }
 
-for (const { n, flags, signer, group } of CLUSTERS.filter((one) => !SIGNERS || String(one.n) === SIGNERS))
+/** Adds a test for each row of one column of the table. */
+export function testFindings({ n, flags, signer, group, flagsFor = {} }: Column): void {
   for (const [strategy, finding] of [['none', 'nothing'], ...documentedFindings(n)] as const) {
     if (STRATEGIES && !STRATEGIES.includes(strategy)) continue
     test(`${n} signers, ${strategy}: ${finding}`, async () => {
       const planted: readonly number[] = strategy === 'none' ? [] : GROUP_ATTACKS.includes(strategy) ? group : [signer]
       const byzantine = planted.length === 0 ? [] : ['--byzantine', `${planted[0]}-${planted.at(-1)}:${strategy}`]
-      const { evidence, suspicion, coverage } = await faultsAfterProvoking(['-n', String(n), ...flags, ...byzantine])
+      const allFlags = ['-n', String(n), ...flags, ...(flagsFor[strategy] ?? []), ...byzantine]
+      const { evidence, suspicion, coverage } = await faultsAfterProvoking(allFlags)
       const proved = evidence.flatMap(({ signers }) => signers)
       const suspected = suspicion.filter(({ isDismissed }) => !isDismissed)
       const honest = [...proved.map((one) => ({ signer: one, reason: 'a proof' })), ...suspected]
@@ -56,5 +61,4 @@ for (const { n, flags, signer, group } of CLUSTERS.filter((one) => !SIGNERS || S
         assert.ok(proved.length > 0 || suspected.some(({ kind }) => kind !== 'silent'), 'it is missed')
     })
   }
-
-test.run()
+}
