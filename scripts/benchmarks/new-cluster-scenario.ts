@@ -6,6 +6,6 @@ import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenari
 
 /** The scenario has no transactions; the caller submits its own. */
 export function newClusterScenario(n: number, tolerance: string): Scenario {
-  const [fanout, deltaMs] = [String(defaultFanout(n, parseTolerance(tolerance))), deltaFor(0, tolerance)]
+  const [fanout, deltaMs] = [String(defaultFanout(parseTolerance(tolerance))), deltaFor(0, tolerance)]
   return { ...DEFAULT_SCENARIO, n, tolerance, fanout, deltaMs, txs: 0, timeBoundMs: 10_000, priority: 'epoch' }
 }
