@@ -157,7 +157,7 @@ async function run(cluster: TemporaryCluster, signal: AbortSignal) {
   const rules = ['--tolerance', '1/3', '--machine', machine, '--retention', `${retention}s`]
   await cluster.up(['-n', String(SIGNERS), '--pack', '1', ...rules])
   const { manifest, addresses, token } = openBenchTarget(cluster.home, cluster.cluster)
-  const client = new Client({ addresses: [...addresses], token })
+  const client = new Client({ addresses: [...addresses], token, verify: false })
   const [load, over, thirdMs] = [new CountedLoad(client, manifest, keys), new AbortController(), 20_000 * minutes]
   try {
     const loading = load.run(rate, over.signal)

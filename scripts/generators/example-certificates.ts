@@ -87,7 +87,7 @@ async function make(): Promise<void> {
 
 try {
   mkdirSync(out, { recursive: true })
-  musig('cluster', 'up', '-n', String(N), '--pack', '1', '--seed', 'five signers')
+  musig('cluster', 'up', '-n', String(N), '--tolerance', '1/2', '--pack', '1', '--seed', 'five signers')
   await make()
   copyFileSync(join(cluster, 'manifest.json'), join(out, 'manifest.json'))
 } finally {

@@ -35,7 +35,18 @@ test('an application that fails to restore or digest a base makes the audit inco
     }`,
   )
   const sink = `--sink=history:${history},base-every=1s`
-  await cluster.good(['cluster', 'up', '-n', '1', '--delta=0', '--peers=1', sink, '--machine', machine])
+  await cluster.good([
+    'cluster',
+    'up',
+    '-n',
+    '1',
+    '--delta=0',
+    '--peers=1',
+    sink,
+    '--allow-unsandboxed',
+    '--machine',
+    machine,
+  ])
   await cluster.tx(['submit', 'hello', '--deps', 'key'])
   await cluster.good(['cluster', 'renew'])
   await until('the base', () => existsSync(join(history, '0000000000.base.gz')))

@@ -32,7 +32,7 @@ test.after(async () => {
 test('a signer that accepts connections but never responds does not keep a client from the other signers', async () => {
   const silent = createServer((socket) => socket.on('error', () => {}).resume())
   await listening(silent)
-  const client = new Client({ addresses: [at(silent), files.addresses[0] ?? ''], token: TOKEN })
+  const client = new Client({ addresses: [at(silent), files.addresses[0] ?? ''], token: TOKEN, verify: false })
   const codes: string[] = []
   for (const work of [
     () => client.list({ timeoutMs: 8000 }),
@@ -52,7 +52,7 @@ test('a signer that accepts connections but never responds does not keep a clien
 test('a response that is not an object causes a documented error, not a TypeError', async () => {
   const liar = createHttpServer((_, response) => response.end('null'))
   await listening(liar)
-  const client = new Client({ addresses: [at(liar)], token: TOKEN })
+  const client = new Client({ addresses: [at(liar)], token: TOKEN, verify: false })
   const errors: unknown[] = []
   for (const work of [
     () => client.query('doc:d'),
@@ -70,7 +70,7 @@ test('a message that is not a transaction is not delivered to a subscriber, whos
   const liar = createHttpServer()
   new WebSocketServer({ server: liar }).on('connection', (socket) => socket.send('null'))
   await listening(liar)
-  const client = new Client({ addresses: [at(liar)], token: TOKEN })
+  const client = new Client({ addresses: [at(liar)], token: TOKEN, verify: false })
   const uncaught: string[] = []
   const note = (error: Error) => uncaught.push(error.message)
   process.on('uncaughtException', note)
@@ -91,7 +91,7 @@ test('a signer retains nothing from finished requests', async () => {
     for (const signal of all) lasting.add(signal)
     return any(all)
   }
-  const client = new Client({ addresses: files.addresses, token: TOKEN })
+  const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   const { txId } = await client.submit(putDocument(files.manifest, 'kept', {}))
   for (let i = 0; i < 500; i++) await client.wait(txId)
   client.close()

@@ -33,7 +33,7 @@ async function codeOf(work: Promise<unknown>): Promise<string> {
 test.before(async () => {
   files = await clusterFiles(4, 'client')
   signers = await Promise.all(files.configs.map((_, i) => startSigner(files, i)))
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   await until('all are connected', async () => {
     const states = await Promise.all(files.addresses.map((_, from) => client.status({ from })))
     return states.every(({ connected }) => connected.length === 3)
@@ -83,7 +83,11 @@ test('the client looks up by prefix, lists, and fetches batches, certificates an
 })
 
 test('the client fails over to another signer with the same transaction', async () => {
-  const elsewhere = new Client({ addresses: [NOBODY, NOBODY, ...files.addresses.slice(2)], token: TOKEN })
+  const elsewhere = new Client({
+    addresses: [NOBODY, NOBODY, ...files.addresses.slice(2)],
+    token: TOKEN,
+    verify: false,
+  })
   const { status, txId } = await elsewhere.submit(putDocument(files.manifest, 'moved', {}), { to: 0 })
   assert.is(status, 'executed')
   assert.is((await elsewhere.show(txId)).status, 'executed')
@@ -91,7 +95,7 @@ test('the client fails over to another signer with the same transaction', async 
 })
 
 test('a signer that was named for one request does not become the preferred signer', async () => {
-  const own = new Client({ addresses: files.addresses, token: TOKEN })
+  const own = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   assert.is((await own.status({ from: 3 })).index, 3)
   assert.is((await own.status()).index, 0)
   await own.submit(putDocument(files.manifest, 'named', {}), { to: 2 })
@@ -160,9 +164,9 @@ test('if the connection breaks after the request, the transaction is retried at 
     breaking.listen(0, '127.0.0.1', () => resolve((breaking.address() as { port: number }).port)),
   )
   const bad = `http://127.0.0.1:${port}`
-  const mixed = new Client({ addresses: [bad, ...files.addresses], token: TOKEN })
+  const mixed = new Client({ addresses: [bad, ...files.addresses], token: TOKEN, verify: false })
   assert.is((await mixed.submit(putDocument(files.manifest, 'broken', {}), { to: 0 })).status, 'executed')
-  const only = new Client({ addresses: [bad], token: TOKEN })
+  const only = new Client({ addresses: [bad], token: TOKEN, verify: false })
   const error = await only
     .submit(putDocument(files.manifest, 'lost', {}), { timeoutMs: 500 })
     .catch((reason: unknown) => reason)
@@ -175,9 +179,9 @@ test('if the connection breaks after the request, the transaction is retried at 
 })
 
 test('errors state what is known about the outcome', async () => {
-  const nobody = new Client({ addresses: [NOBODY], token: TOKEN })
-  const stranger = new Client({ addresses: files.addresses, token: 'x'.repeat(64) })
-  const without = new Client({ addresses: files.addresses })
+  const nobody = new Client({ addresses: [NOBODY], token: TOKEN, verify: false })
+  const stranger = new Client({ addresses: files.addresses, token: 'x'.repeat(64), verify: false })
+  const without = new Client({ addresses: files.addresses, verify: false })
   const transaction = putDocument(files.manifest, 'err', {})
   assert.is(await codeOf(nobody.submit(transaction)), 'UNREACHABLE')
   assert.is(await codeOf(nobody.status()), 'UNREACHABLE')
@@ -189,8 +193,8 @@ test('errors state what is known about the outcome', async () => {
   assert.is(await codeOf(client.show('12')), 'BAD_INPUT')
   assert.is(await codeOf(client.query('doc:none')), 'NOT_FOUND')
   assert.is(await codeOf(client.status({ from: 4 })), 'BAD_INPUT')
-  assert.throws(() => new Client({ addresses: ['http://example.com:80'] }), /not on this machine/)
-  assert.throws(() => new Client({ addresses: [] }), /at least one/)
+  assert.throws(() => new Client({ addresses: ['http://example.com:80'], verify: false }), /not on this machine/)
+  assert.throws(() => new Client({ addresses: [], verify: false }), /at least one/)
   assert.throws(() => new Client({ clusterFile: '/nowhere/cluster.json' }), /musig cluster up/)
   for (const one of [nobody, stranger, without]) one.close()
 })
@@ -216,11 +220,11 @@ test('the error prefers a busy signer to an unreachable one, and both to one tha
     [[busy.address, ending.address], 'BUSY'],
     [[busy.address, strange.address, strange.address], 'BUSY'],
   ] as const) {
-    const weighing = new Client({ addresses: [...addresses], token: TOKEN })
+    const weighing = new Client({ addresses: [...addresses], token: TOKEN, verify: false })
     assert.is(await codeOf(weighing.submit(transaction, { to: 0 })), code)
     weighing.close()
   }
-  const reading = new Client({ addresses: [ignorant.address, NOBODY, ignorant.address], token: TOKEN })
+  const reading = new Client({ addresses: [ignorant.address, NOBODY, ignorant.address], token: TOKEN, verify: false })
   assert.is(await codeOf(reading.show('123456')), 'UNREACHABLE')
   // Some signers were reached, so the error must not blame reachability.
   const message = await reading.show('123456').then(String, (error: Error) => error.message)
@@ -234,7 +238,7 @@ test('an unresponsive signer causes a timeout within the time limit', async () =
   const port = await new Promise<number>((resolve) =>
     silent.listen(0, '127.0.0.1', () => resolve((silent.address() as { port: number }).port)),
   )
-  const waiting = new Client({ addresses: [`http://127.0.0.1:${port}`], token: TOKEN })
+  const waiting = new Client({ addresses: [`http://127.0.0.1:${port}`], token: TOKEN, verify: false })
   const submitted = waiting.submit(putDocument(files.manifest, 'silent', {}), { timeoutMs: 100 })
   assert.is(await codeOf(submitted), 'TIMED_OUT')
   // The error states the limit that the client applied: the timeout, and a second for the response.
@@ -248,7 +252,7 @@ test('if all signers are unresponsive, the error says so', async () => {
   const silent = createServer(() => {}).listen(0, '127.0.0.1')
   await new Promise((resolve) => silent.once('listening', resolve))
   const address = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`
-  const waiting = new Client({ addresses: [address, address], token: TOKEN })
+  const waiting = new Client({ addresses: [address, address], token: TOKEN, verify: false })
   const message = await waiting.status({ timeoutMs: 1000 }).catch((error: Error) => error.message)
   assert.is(message, 'cannot reach any of 2 signers: no response; is the cluster up?')
   waiting.close()
@@ -312,6 +316,7 @@ test('a subscription leaves an unresponsive signer', async () => {
   const through = new Client({
     addresses: [`http://127.0.0.1:${(between.address() as AddressInfo).port}`, files.addresses[1] ?? ''],
     token: TOKEN,
+    verify: false,
   })
   const heard: string[] = []
   await through.subscribe(({ txId }) => heard.push(txId))
@@ -334,6 +339,7 @@ test('closing the client ends pending calls, and no call starts afterwards', asy
   const waiting = new Client({
     addresses: [`http://127.0.0.1:${(silent.address() as AddressInfo).port}`, NOBODY],
     token: TOKEN,
+    verify: false,
   })
   const submitted = codeOf(waiting.submit(putDocument(files.manifest, 'never', {})))
   await new Promise((resolve) => silent.once('connection', (socket) => socket.once('data', resolve)))
@@ -397,6 +403,7 @@ test('any malformed response from a signer causes a documented error', async () 
   const fooled = new Client({
     addresses: [`http://127.0.0.1:${(impostor.address() as AddressInfo).port}`],
     token: TOKEN,
+    verify: false,
   })
   for (const code of ['INTERNAL', 'INTERNAL', 'INTERNAL', 'NOT_FOUND', 'BAD_ENCODING', 'BAD_ENCODING']) {
     assert.is(await codeOf(fooled.status({ from: 0 })), code, answers[0])

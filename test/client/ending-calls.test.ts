@@ -25,7 +25,7 @@ async function run(send: Platform['send'], script: (client: Client) => Promise<v
   ]
   try {
     await time.run(
-      program.run(() => script(new Client({ addresses: ['http://127.0.0.1:1'] }))),
+      program.run(() => script(new Client({ addresses: ['http://127.0.0.1:1'], verify: false }))),
       60_000,
     )
     return [...program.handles].map(({ description }) => description)

@@ -15,7 +15,10 @@ async function withSigners(count: number, use: (setup: Setup) => Promise<void>, 
   const files = await clusterFiles(n, 'forged-copies')
   const { manifest, addresses } = files
   const signers = await Promise.all(addresses.slice(0, count).map((_, index) => startSigner(files, index)))
-  const [verifying, plain] = [new Client({ addresses, manifest }), new Client({ addresses, token: TOKEN })]
+  const [verifying, plain] = [
+    new Client({ addresses, manifest }),
+    new Client({ addresses, token: TOKEN, verify: false }),
+  ]
   try {
     await use({ verifying, plain, clusterId: manifest.clusterId, put: (value) => putDocument(manifest, 'a', value) })
   } finally {

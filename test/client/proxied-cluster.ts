@@ -23,7 +23,7 @@ export async function startProxiedCluster(
   const { manifest, addresses } = files
   const signers = await Promise.all(addresses.map((_, index) => startSigner(files, index)))
   const proxies = await Promise.all(addresses.map((address) => LyingProxy.start(address)))
-  const writer = new Client({ addresses, token: TOKEN })
+  const writer = new Client({ addresses, token: TOKEN, verify: false })
   const clients: Client[] = []
   /** Returns a verifying client, and the messages with which it has reported culprits. */
   const connect = (options: Partial<ClientOptions> = {}) => {

@@ -65,7 +65,7 @@ test.before.each(() => {
   mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'Date'] })
   mock.method(platform, 'openSocket', node.openSocket)
   performance.now = () => Date.now()
-  client = new Client({ addresses: ['http://127.0.0.1:1'] })
+  client = new Client({ addresses: ['http://127.0.0.1:1'], verify: false })
 })
 test.after.each(() => {
   client.close()

@@ -34,7 +34,7 @@ async function answered(batchId: string, signer: number): Promise<BatchResponse>
 }
 
 test('signers execute more than they keep in memory', async () => {
-  await cluster.document(['cluster', 'up', '-n', '4', '--machine', 'append'])
+  await cluster.document(['cluster', 'up', '-n', '4', '--tolerance', '1/2', '--machine', 'append'])
   const { batchId } = await cluster.tx(['submit', 'one', '--deps', 'first'])
   assert.ok(batchId)
   first = await answered(batchId, 0)

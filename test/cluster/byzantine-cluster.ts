@@ -61,6 +61,7 @@ export class LyingCluster extends LiveCluster {
       'up',
       '-n',
       String(n),
+      ...(more.includes('--tolerance') ? [] : ['--tolerance', '1/2']),
       '--pack',
       '1',
       '--machine',

@@ -65,6 +65,8 @@ test('up prints a one-line warning and marks each Byzantine signer, also after r
     'up',
     '-n',
     '4',
+    '--tolerance',
+    '1/2',
     '--pack',
     '3',
     '--machine',

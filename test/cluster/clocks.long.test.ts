@@ -149,7 +149,16 @@ const MACHINES = {
 for (const [name, code] of Object.entries(MACHINES))
   test(`the state machine ${name} gets the time only in a cluster with a time bound`, async () => {
     const resultWith = async (...flags: string[]) => {
-      await bench.good(['cluster', 'up', '-n', '1', '--machine', bench.file(name, code, 0o700), ...flags])
+      await bench.good([
+        'cluster',
+        'up',
+        '-n',
+        '1',
+        '--allow-unsandboxed',
+        '--machine',
+        bench.file(name, code, 0o700),
+        ...flags,
+      ])
       const { receipt } = await bench.tx(['submit', 'x', '--deps', 'a'])
       await bench.good(['cluster', 'rm'])
       return receipt?.result

@@ -259,7 +259,21 @@ longTest(
 
 longTest('several signers in each process; a seed gives the same cluster again', async () => {
   const up = done(
-    await cluster('up', '-n', '5', '--pack', '3', '--seed', 'a seed', '--regions', 'eu,us', '--tree', 'regional'),
+    await cluster(
+      'up',
+      '-n',
+      '5',
+      '--tolerance',
+      '1/2',
+      '--pack',
+      '3',
+      '--seed',
+      'a seed',
+      '--regions',
+      'eu,us',
+      '--tree',
+      'regional',
+    ),
   ) as unknown as ClusterStatus
   assert.is(new Set(up.signers.map(({ pid }) => pid)).size, 2)
   const manifest = JSON.parse(readFileSync(join(clusterFolder(), 'manifest.json'), 'utf8'))
@@ -271,7 +285,21 @@ longTest('several signers in each process; a seed gives the same cluster again',
   assert.is(done(await cluster('up', '--seed', 'a seed'))['started'], 1)
   done(await cluster('rm'))
   const once = done(
-    await cluster('up', '-n', '5', '--pack', '5', '--seed', 'a seed', '--regions', 'eu,us', '--tree', 'regional'),
+    await cluster(
+      'up',
+      '-n',
+      '5',
+      '--tolerance',
+      '1/2',
+      '--pack',
+      '5',
+      '--seed',
+      'a seed',
+      '--regions',
+      'eu,us',
+      '--tree',
+      'regional',
+    ),
   ) as unknown as ClusterStatus
   assert.is(once.id, up.id)
   assert.equal(readFileSync(join(clusterFolder(), 'manifest.json'), 'utf8'), `${JSON.stringify(manifest, null, 2)}\n`)
@@ -279,7 +307,7 @@ longTest('several signers in each process; a seed gives the same cluster again',
 })
 
 longTest('Ctrl-C during the start leaves no process and no folder', async () => {
-  const child = spawn(process.execPath, [BIN, 'cluster', 'up', '-n', '5'], {
+  const child = spawn(process.execPath, [BIN, 'cluster', 'up', '-n', '5', '--tolerance', '1/2'], {
     env: { ...process.env, MUSIG_HOME: bench.home },
     stdio: 'ignore',
   })

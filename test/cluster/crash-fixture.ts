@@ -193,7 +193,7 @@ export class CrashBench {
     let client = this.#clients.get(signer)
     if (!client) {
       const token = readFileSync(this.folder.resolve('token'), 'utf8').trim()
-      client = new Client({ addresses: [this.folder.read().signers[signer]?.url ?? ''], token })
+      client = new Client({ addresses: [this.folder.read().signers[signer]?.url ?? ''], token, verify: false })
       this.#clients.set(signer, client)
     }
     return client

@@ -55,7 +55,7 @@ function running(text: string): string[] {
 }
 
 test('four signers in two processes run a module, each with its own module variables', async () => {
-  await cluster('up', '-n', '4', '--pack', '2', '--machine', file)
+  await cluster('up', '-n', '4', '--tolerance', '1/2', '--pack', '2', '--allow-unsandboxed', '--machine', file)
   assert.equal(receiptOf((await submit('one')).stdout), { ok: true, result: { count: 1, height: 1 } })
   assert.equal(receiptOf((await submit('two')).stdout), { ok: true, result: { count: 2, height: 2 } })
   const rejected = await submit('')
@@ -82,7 +82,7 @@ test('the cluster rejects a different state machine file', async () => {
   await cluster('down')
   writeFileSync(file, `${MODULE}// changed\n`)
   await bench.refused(
-    ['cluster', 'up', '--machine', file],
+    ['cluster', 'up', '--allow-unsandboxed', '--machine', file],
     2,
     'BAD_INPUT',
     /runs the state machine sha256:[0-9a-f]{12}, but .*list\.js is sha256:[0-9a-f]{12}/,
@@ -95,20 +95,25 @@ longTest('the cluster keeps its own copy of the state machine file', async () =>
   await cluster('up')
   assert.equal((await bench.document(['query', 'texts']))['value'], ['one', 'two'])
   writeFileSync(file, MODULE)
-  assert.is((await cluster('up', '--machine', file))['started'], 0)
+  assert.is((await cluster('up', '--allow-unsandboxed', '--machine', file))['started'], 0)
 })
 
 test('no cluster is created from a file that is not a state machine', async () => {
   await cluster('rm')
   const bad = bench.file('bad.js', 'export default class { check() {} }')
-  await bench.refused(['cluster', 'up', '--machine', bad], 2, 'BAD_INPUT', /has no method “apply”/)
+  await bench.refused(
+    ['cluster', 'up', '--allow-unsandboxed', '--machine', bad],
+    2,
+    'BAD_INPUT',
+    /has no method “apply”/,
+  )
   const mute = bench.file('mute', '#!/bin/sh\nexit 1\n', 0o700)
-  await bench.refused(['cluster', 'up', '--machine', mute], 2, 'BAD_INPUT', /exited with code 1/)
+  await bench.refused(['cluster', 'up', '--allow-unsandboxed', '--machine', mute], 2, 'BAD_INPUT', /exited with code 1/)
   assert.not.ok(existsSync(join(bench.home, 'clusters/default')))
 })
 
 longTest('killing a signer ends its subprocesses, and killed subprocesses are replaced with their state', async () => {
-  await cluster('up', '-n', '5', '--machine', program)
+  await cluster('up', '-n', '5', '--tolerance', '1/2', '--allow-unsandboxed', '--machine', program)
   const copy = join(bench.home, 'clusters/default/machine/obeys')
   assert.ok(existsSync(copy))
   assert.ok((await submit('one')).code === 0)
@@ -121,7 +126,7 @@ longTest('killing a signer ends its subprocesses, and killed subprocesses are re
       (await status()).signers[0]?.machine?.lastFailure?.error ?? '',
     ),
   )
-  assert.is((await cluster('up', '--machine', program))['started'], 0)
+  assert.is((await cluster('up', '--allow-unsandboxed', '--machine', program))['started'], 0)
   await cluster('kill', '0')
   await until('the end of the program of signer 0', () => running(`node ${copy}`).length === 8)
   await cluster('restart', '0')

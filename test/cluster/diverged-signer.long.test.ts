@@ -42,7 +42,21 @@ async function statusAt(url: string): Promise<NodeStatus & { health: string }> {
 test('a node names the first differing transaction, serves no results, and can be recovered', async () => {
   const [cause, sink] = [bench.file('cause', ''), join(bench.folder, 'sink.jsonl')]
   const file = bench.file('machine.mjs', machine(cause))
-  await bench.good(['cluster', 'up', '-n', '4', '--peers', '1', '--machine', file, '--sink', `jsonl:${sink}`])
+  await bench.good([
+    'cluster',
+    'up',
+    '-n',
+    '4',
+    '--tolerance',
+    '1/2',
+    '--peers',
+    '1',
+    '--allow-unsandboxed',
+    '--machine',
+    file,
+    '--sink',
+    `jsonl:${sink}`,
+  ])
   const { signers, peers } = await clusterStatus()
   const [signer = '', peer = ''] = [signers[0]?.url, peers[0]?.url]
   const folder = join(bench.home, 'clusters', 'default')

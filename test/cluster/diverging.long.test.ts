@@ -35,7 +35,16 @@ const bench = new LiveCluster()
 test.after(() => bench.end())
 
 async function up(quirk: string, ...more: string[]): Promise<void> {
-  await bench.good(['cluster', 'up', '-n', '4', ...more, '--machine', bench.file('machine.js', machine(quirk))])
+  await bench.good([
+    'cluster',
+    'up',
+    '-n',
+    '4',
+    ...more,
+    '--allow-unsandboxed',
+    '--machine',
+    bench.file('machine.js', machine(quirk)),
+  ])
 }
 
 /** Receipts on which no majority agrees cannot be verified. */

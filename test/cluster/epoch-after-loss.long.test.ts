@@ -19,7 +19,7 @@ test.after(async () => {
 })
 
 test('a certificate of that epoch verifies with the cluster’s folder', async () => {
-  await cluster('up', '-n', '5', ...AT)
+  await cluster('up', '-n', '5', '--tolerance', '1/2', ...AT)
   assert.is((await bench.musig(['tx', 'submit', '--deps', 'acct:a', ...AT])).code, 0)
   const folder = new ClusterFolder(bench.home, NAME)
   await cluster('kill', '2', ...AT)

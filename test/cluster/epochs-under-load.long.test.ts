@@ -20,7 +20,7 @@ test.after(async () => {
 })
 
 test('signers are evicted and admitted under load, while one is killed during a reconfiguration and restarted', async () => {
-  const { client, clusterId } = await opened('change', '-n', '5', '--pack', '1')
+  const { client, clusterId } = await opened('change', '-n', '5', '--tolerance', '1/2', '--pack', '1')
   const load = new Load(client, clusterId, 5, 50)
   await load.grows(10)
   const [old] = load.told
@@ -94,7 +94,7 @@ test('signers are evicted and admitted under load, while one is killed during a 
 
   // All signers return to the last epoch from their records alone.
   await cluster('down', '--cluster', 'change')
-  await cluster('up', '-n', '4', '--cluster', 'change')
+  await cluster('up', '-n', '4', '--tolerance', '1/2', '--cluster', 'change')
   await sameAt(clientOf('change'), [1, 2, 4, 5], load.told.slice(-5))
 })
 

@@ -20,7 +20,7 @@ test.after(async () => {
 })
 
 test('after a Byzantine signer is evicted, the others continue without it', async () => {
-  const { client, clusterId } = await opened('liar', '-n', '5', '--byzantine', '2:equivocate')
+  const { client, clusterId } = await opened('liar', '-n', '5', '--tolerance', '1/2', '--byzantine', '2:equivocate')
   const { epoch } = await cluster<SignerSetChange>('evict', '2', '--cluster', 'liar')
   assert.is(epoch, 1)
   const result = await client.submit(transactionOf(clusterId, transferPayload('a', 'b', 1)), {

@@ -124,13 +124,33 @@ const KINDS: [machine: string, workload: Workload, code?: string][] = [
 for (const [machine, { before, after, paths }, code] of KINDS)
   test(`${machine}: an imported cluster has the same digest and answers, and needs the file once`, async () => {
     const own = code === undefined ? [] : ['--machine', bench.file(machine, code)]
-    await run('old', 'cluster', 'up', '-n', '2', ...(code === undefined ? ['--machine', machine] : own))
+    await run(
+      'old',
+      'cluster',
+      'up',
+      '-n',
+      '2',
+      '--allow-unsandboxed',
+      ...(code === undefined ? ['--machine', machine] : own),
+    )
     for (const args of before) await run('old', 'tx', ...args)
     const exported = await exportOf('old', '--from', '1')
     assert.is(exported['isDigestVerified'], true)
     await awaitDigest('old', [0, 1], exported['digest'])
 
-    await run('new', 'cluster', 'up', '-n', '3', '--peers', '1', '--genesis', fileOf('old.jsonl'), ...own)
+    await run(
+      'new',
+      'cluster',
+      'up',
+      '-n',
+      '3',
+      '--peers',
+      '1',
+      '--genesis',
+      fileOf('old.jsonl'),
+      '--allow-unsandboxed',
+      ...own,
+    )
     const nodes = [0, 1, 2, { peer: 0 }]
     await awaitDigest('new', nodes, exported['digest'])
     const answers = (cluster: string) => withClient(cluster, (client) => Promise.all(paths.map((p) => client.query(p))))
@@ -154,7 +174,7 @@ for (const machine of ['ledger/3', 'ledger/4'])
     await run('old', 'cluster', 'up', '-n', '2', '--machine', machine)
     for (const args of LEDGER.before) await run('old', 'tx', ...args)
     await exportOf('old')
-    await run('new', 'cluster', 'up', '-n', '4', '--pack', '1', '--genesis', fileOf('old.jsonl'))
+    await run('new', 'cluster', 'up', '-n', '4', '--tolerance', '1/2', '--pack', '1', '--genesis', fileOf('old.jsonl'))
     await run('new', 'tx', ...LEDGER.after)
     await run('new', 'cluster', 'admit')
     await awaitDigest('new', [4], (await exportOf('new', '--from', '0'))['digest'])
@@ -239,11 +259,11 @@ test('an upgraded cluster is exported with its current version, and an imported 
   const [first = '', second = ''] = [1, 2].map((version) =>
     bench.file(`v${version}.mjs`, `${WHOLE_STATE}// ${version}`),
   )
-  await run('old', 'cluster', 'up', '-n', '2', '--machine', first)
+  await run('old', 'cluster', 'up', '-n', '2', '--allow-unsandboxed', '--machine', first)
   await run('old', 'tx', ...count('a'))
   await run('old', 'machine', 'upgrade', second)
   assert.is((await exportOf('old'))['isDigestVerified'], true)
-  const up = ['cluster', 'up', '-n', '2', '--genesis', fileOf('old.jsonl'), '--machine']
+  const up = ['cluster', 'up', '-n', '2', '--genesis', fileOf('old.jsonl'), '--allow-unsandboxed', '--machine']
   await bench.refused([...up, first, '--cluster', 'new'], 2, 'BAD_INPUT', /use the state machine that was exported/)
   await run('new', ...up, second)
   const migration = 'export const migrateSnapshot = (snapshot) => JSON.parse(Buffer.from(snapshot))'
@@ -258,7 +278,7 @@ test('an upgraded cluster is exported with its current version, and an imported 
 
 /** Halts a new cluster with one batch of transactions on these keys. Returns the earlier export. */
 async function halt(cluster: string, code: string, keys: readonly string[]): Promise<Record<string, unknown>> {
-  await run(cluster, 'cluster', 'up', '-n', '2', '--machine', bench.file(`${cluster}.mjs`, code))
+  await run(cluster, 'cluster', 'up', '-n', '2', '--allow-unsandboxed', '--machine', bench.file(`${cluster}.mjs`, code))
   await run(cluster, 'tx', ...count('a'))
   const before = await exportOf(cluster)
   await withClient(cluster, async (client) => {

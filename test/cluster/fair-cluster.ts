@@ -46,7 +46,16 @@ export class FairCluster extends LiveCluster {
   }
 
   async start(...flags: string[]): Promise<void> {
-    await this.good(['cluster', 'up', '--order', 'fair', '--machine', this.machineFile(1), ...flags])
+    await this.good([
+      'cluster',
+      'up',
+      '--order',
+      'fair',
+      '--allow-unsandboxed',
+      '--machine',
+      this.machineFile(1),
+      ...flags,
+    ])
     this.connection = this.client()
     this.manifest = await this.connection.manifest()
   }

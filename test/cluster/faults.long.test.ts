@@ -35,7 +35,7 @@ async function shown(name: string, txId: string, signer: number): Promise<TxDocu
 }
 
 test('status shows pause and resume; a signer in a shared process first gets its own process; down stops paused signers', async () => {
-  await bench.good(['cluster', 'up', '-n', '4', '--pack', '2', '--cluster', 'packed'])
+  await bench.good(['cluster', 'up', '-n', '4', '--tolerance', '1/2', '--pack', '2', '--cluster', 'packed'])
   const { stdout } = await bench.good(['cluster', 'pause', '3', '2', '--cluster', 'packed'])
   assert.is(stdout, 'Signers 3, 2 are paused.\n')
   const before = await states('packed')
@@ -54,7 +54,7 @@ test('status shows pause and resume; a signer in a shared process first gets its
 })
 
 test('a client is told when there is no quorum, and its transaction is executed once a quorum is back', async () => {
-  await bench.good(['cluster', 'up', '-n', '4', '--cluster', 'four'])
+  await bench.good(['cluster', 'up', '-n', '4', '--tolerance', '1/2', '--cluster', 'four'])
   await bench.good(['cluster', 'kill', '3', '--cluster', 'four'])
   const outcome = await bench.musig([
     'tx',
@@ -96,7 +96,7 @@ test('a client is told when there is no quorum, and its transaction is executed 
 })
 
 test('with a quorum left everything commits, on the fast path too', async () => {
-  await bench.good(['cluster', 'up', '-n', '5', '--cluster', 'five'])
+  await bench.good(['cluster', 'up', '-n', '5', '--tolerance', '1/2', '--cluster', 'five'])
   await bench.good(['cluster', 'kill', '4', '--cluster', 'five'])
   const results: TxDocument[] = []
   for (let i = 0; i < 8; i++)

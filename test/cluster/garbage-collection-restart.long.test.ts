@@ -37,7 +37,19 @@ function transaction(key: string, expiry: number | null = null): Transaction {
 }
 
 test('garbage collection removes expired transactions and keeps the others, also after a restart', async () => {
-  await cluster('up', '-n', String(COUNT), '--snapshot-every', '2', '--machine', 'append', '--cluster', NAME)
+  await cluster(
+    'up',
+    '-n',
+    String(COUNT),
+    '--tolerance',
+    '1/2',
+    '--snapshot-every',
+    '2',
+    '--machine',
+    'append',
+    '--cluster',
+    NAME,
+  )
   const client = clientOf(NAME)
   const [short, lasting] = [transaction('a', Math.floor(Date.now() / 1000) + 60), transaction('a')]
   const [gone, stays] = [await client.submit(short), await client.submit(lasting)]

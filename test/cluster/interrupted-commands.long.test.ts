@@ -14,7 +14,7 @@ test.after(async () => {
 })
 
 test('an eviction that is interrupted while it still queries the signers evicts no signer', async () => {
-  await cluster('up', '--cluster', 'broken', '-n', '4')
+  await cluster('up', '--cluster', 'broken', '-n', '4', '--tolerance', '1/2')
   const stop = new AbortController()
   setTimeout(() => stop.abort(), 5)
   await evictSigner(bench.home, 'broken', 3, stop.signal).catch(() => {})
@@ -23,7 +23,7 @@ test('an eviction that is interrupted while it still queries the signers evicts 
 })
 
 test('a cluster restarts after an eviction that its record lacks, and a partition persists in a later epoch', async () => {
-  await cluster('up', '--cluster', 'stuck', '-n', '4')
+  await cluster('up', '--cluster', 'stuck', '-n', '4', '--tolerance', '1/2')
   const file = join(bench.home, 'clusters', 'stuck', 'cluster.json')
   const before = readFileSync(file, 'utf8')
   await cluster('evict', '3', '--cluster', 'stuck')

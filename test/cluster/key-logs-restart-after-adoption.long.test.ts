@@ -24,7 +24,21 @@ function summaries(): string {
 }
 
 test('old keys go, their heights still increase, and all digests agree after a restart', async () => {
-  await cluster('up', '-n', '4', '--pack', '4', '--snapshot-every', '2', '--machine', 'append/2', '--cluster', NAME)
+  await cluster(
+    'up',
+    '-n',
+    '4',
+    '--tolerance',
+    '1/2',
+    '--pack',
+    '4',
+    '--snapshot-every',
+    '2',
+    '--machine',
+    'append/2',
+    '--cluster',
+    NAME,
+  )
   const client = clientOf(NAME)
   const heightOf = async (key: string) => {
     const transaction = newTransaction(await client.manifest(), {

@@ -53,7 +53,7 @@ const lineIn = ({ txId, position }: Pick<TransactionResult, 'txId' | 'position'>
 test('rounds of failing transactions on new keys leave the checkpoint level', async () => {
   const sink = join(bench.home, 'executed.jsonl')
   const flags = ['--retention', '3s', '--machine', 'documents/3', '--peers', '1', '--sink', `jsonl:${sink}`]
-  await cluster('up', '-n', String(SIGNERS), '--cluster', NAME, ...flags)
+  await cluster('up', '-n', String(SIGNERS), '--tolerance', '1/2', '--cluster', NAME, ...flags)
   const client = clientOf(NAME)
   close = () => client.close()
   const manifest = await client.manifest()

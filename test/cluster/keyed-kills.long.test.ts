@@ -58,7 +58,7 @@ async function killAtRandom(random: SeededRandom, countReceipts: () => number): 
 test(`receipts and digests are those of a serial execution across kill -9 (seed ${seed})`, async () => {
   const file = join(cluster.home, 'machine.mjs')
   writeFileSync(file, source)
-  await cluster.up(['-n', String(SIGNERS.length), '--machine', file, '--machine-workers', '3'])
+  await cluster.up(['-n', String(SIGNERS.length), '--allow-unsandboxed', '--machine', file, '--machine-workers', '3'])
   const client = new Client({ clusterFile: cluster.folder.file })
   const manifest = await client.manifest()
   const sent = new Map<string, Transaction>()

@@ -55,7 +55,17 @@ test.after(async () => {
 })
 
 test('a root killed between phases: another coordinator finishes, and tx why says so', async () => {
-  const status = (await cluster('up', '-n', '5', '--pack', '1', '--cluster', 'root')) as unknown as ClusterStatus
+  const status = (await cluster(
+    'up',
+    '-n',
+    '5',
+    '--tolerance',
+    '1/2',
+    '--pack',
+    '1',
+    '--cluster',
+    'root',
+  )) as unknown as ClusterStatus
   const client = clientOf('root')
   clusterId = (await client.manifest()).clusterId
   const pid = (signer: number) => status.signers[signer]?.pid ?? 0

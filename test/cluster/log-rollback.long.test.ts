@@ -26,7 +26,7 @@ const cluster = new LiveCluster()
 const folder = join(cluster.home, 'clusters', 'default')
 
 test.before(async () => {
-  await cluster.good(['cluster', 'up', '-n', '4'])
+  await cluster.good(['cluster', 'up', '-n', '4', '--tolerance', '1/2'])
 })
 test.after(() => cluster.end())
 

@@ -20,7 +20,7 @@ const folder = join(cluster.home, 'clusters', 'default')
 let accounts = 0
 
 test.before(async () => {
-  await cluster.good(['cluster', 'up', '-n', '5'])
+  await cluster.good(['cluster', 'up', '-n', '5', '--tolerance', '1/2'])
 })
 test.after(() => cluster.end())
 

@@ -40,7 +40,7 @@ export class NetworkBench extends LiveCluster {
   }
 
   async start(): Promise<void> {
-    await this.cluster('up', '-n', String(this.n))
+    await this.cluster('up', '-n', String(this.n), '--tolerance', '1/2')
     const folder = join(this.home, 'clusters', 'default')
     this.#client = new Client({
       clusterFile: join(folder, 'cluster.json'),

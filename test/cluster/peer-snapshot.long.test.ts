@@ -144,7 +144,7 @@ async function aPort(): Promise<number> {
 test.before(async () => {
   await bundleSigner('test/cluster/byzantine-signer.ts', BUNDLES)
   files = await clusterFiles(N, 'peer-snapshot', undefined, 50)
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   for (let i = 0; i < N; i++) startSigner(i)
   const statuses = () => Promise.all([0, 1, 2, 3].map((from) => client.status({ from })))
   const all = async (holds: (status: Awaited<ReturnType<typeof client.status>>) => boolean) =>

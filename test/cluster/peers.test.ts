@@ -51,6 +51,8 @@ test('after up, the peers are caught up, recorded, and have the digests of the s
     'up',
     '-n',
     '5',
+    '--tolerance',
+    '1/2',
     '--pack',
     isLongRun ? '1' : '4',
     '--peers',

@@ -53,7 +53,7 @@ const load = [
 ]
 
 test('after a clean shutdown a signer re-executes almost nothing', async () => {
-  await cluster.document(['cluster', 'up', '-n', '5', '--pack', '1', '--machine', 'append'])
+  await cluster.document(['cluster', 'up', '-n', '5', '--tolerance', '1/2', '--pack', '1', '--machine', 'append'])
   await cluster.document(['bench', ...load])
   await until('all have the same', isLevel, 120_000)
   await cluster.good(['cluster', 'down'])

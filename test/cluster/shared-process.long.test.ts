@@ -21,7 +21,7 @@ const states = async () => (await status()).signers.map(({ state }) => state)
 const pids = async () => (await status()).signers.map(({ pid }) => pid)
 
 test('killing a signer spares the others in its process; up restarts it separately, and after down all share a process again', async () => {
-  await bench.good(['cluster', 'up', '-n', '5', '--pack', '5'])
+  await bench.good(['cluster', 'up', '-n', '5', '--tolerance', '1/2', '--pack', '5'])
   const shown = await bench.good(['cluster', 'status'])
   assert.match(shown.stdout, /^The signers share one process; .*\n.* musig cluster down && musig cluster up --pack 1$/m)
   const [shared] = await pids()

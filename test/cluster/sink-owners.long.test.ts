@@ -43,6 +43,8 @@ test('of two peers with one sink file, one writes and the other waits, and statu
     'up',
     '-n',
     '4',
+    '--tolerance',
+    '1/2',
     '--pack',
     '4',
     '--peers',

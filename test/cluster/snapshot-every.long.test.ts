@@ -84,6 +84,8 @@ test('signers of a new cluster prune', async () => {
     'up',
     '-n',
     '4',
+    '--tolerance',
+    '1/2',
     '--pack',
     '1',
     '--machine',

@@ -39,7 +39,7 @@ const pids = async () => (await status()).signers.map(({ pid }) => pid)
 
 test('a query or a check that exits fails alone, also after a restart from a snapshot', async () => {
   const file = bench.file('list.mjs', MODULE)
-  await bench.good(['cluster', 'up', '-n', '3', '--snapshot-every', '2', '--machine', file])
+  await bench.good(['cluster', 'up', '-n', '3', '--snapshot-every', '2', '--allow-unsandboxed', '--machine', file])
   for (let count = 1; count <= 6; count++) assert.is(await resultOf('text'), count)
   for (const { url } of (await status()).signers)
     await until(

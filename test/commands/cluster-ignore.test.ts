@@ -102,7 +102,7 @@ test('an order ends by itself, and a damaged file of orders does not stop the si
 test('a signer with the synchrony guard refuses an order', async () => {
   const guarded = await clusterFiles(4, 'guarded', undefined, 50)
   const signer = await startSigner(guarded, 0)
-  const own = new Client({ addresses: guarded.addresses, token: TOKEN })
+  const own = new Client({ addresses: guarded.addresses, token: TOKEN, verify: false })
   const publicKey = toHex(present(guarded.manifest.signers[3], 'a signer').publicKey)
   const outcome = await own.ignoreSigner(0, publicKey, 60).then(String, String)
   own.close()

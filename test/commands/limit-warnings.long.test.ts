@@ -16,7 +16,8 @@ const LIMIT_MS = 180_000
 let cluster: LiveCluster
 let opened = 0
 
-const up = (...flags: string[]) => cluster.good(['cluster', 'up', '-n', '5', '--machine', 'ledger', ...flags])
+const up = (...flags: string[]) =>
+  cluster.good(['cluster', 'up', '-n', '5', '--tolerance', '1/2', '--machine', 'ledger', ...flags])
 const submit = () => cluster.tx(['open', `account-${opened++}`, '1', '--to', '0'])
 
 /** The warnings about one limit. The disk of the machine that runs the tests may be full. */

@@ -28,8 +28,10 @@ export interface TxDocument {
 }
 
 export class LiveCluster extends Bench {
+  /** Starts the original design with its guard, unless `more` names a tolerance. */
   async up(machine: 'ledger' | 'documents' | 'append' = 'ledger', more: readonly string[] = []): Promise<void> {
-    await this.good(['cluster', 'up', '-n', '4', '--pack', '4', '--machine', machine, ...more])
+    const tolerance = more.some((word) => word.startsWith('--tolerance')) ? [] : ['--tolerance', '1/2']
+    await this.good(['cluster', 'up', '-n', '4', '--pack', '4', '--machine', machine, ...tolerance, ...more])
   }
 
   /**

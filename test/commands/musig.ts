@@ -168,7 +168,7 @@ export class Bench {
 function sharedProcessFlag(args: readonly string[], home: string): string[] {
   const flag = (name: string) => (args.includes(name) ? args[args.indexOf(name) + 1] : undefined)
   if (args[0] !== 'cluster' || args[1] !== 'up' || args.includes('--pack')) return []
-  const count = flag('-n') ?? '5'
+  const count = flag('-n') ?? '7'
   const hasOwnMachine = flag('--machine')?.includes('/')
   const exists = existsSync(join(home, 'clusters', flag('--cluster') ?? 'default', 'cluster.json'))
   return exists || hasOwnMachine || !/^[2-8]$/.test(count) ? [] : ['--pack', count]

@@ -72,7 +72,7 @@ async function stop(name: Name): Promise<void> {
   running.delete(name)
 }
 
-const clientOf = (name: Name) => new Client({ addresses: [apis.get(name) ?? ''], token: TOKEN })
+const clientOf = (name: Name) => new Client({ addresses: [apis.get(name) ?? ''], token: TOKEN, verify: false })
 
 /** Applies a reconfiguration that enough operators have approved. */
 const make = (by: Name, file: string, ...approvals: string[]) =>

@@ -14,7 +14,15 @@ const cluster = new LiveCluster()
 const proof = join(cluster.folder, 'proof.json')
 
 test.before(async () => {
-  await cluster.good(['cluster', 'up', '-n', '1', '--machine', cluster.file('machine.mjs', MACHINE)])
+  await cluster.good([
+    'cluster',
+    'up',
+    '-n',
+    '1',
+    '--allow-unsandboxed',
+    '--machine',
+    cluster.file('machine.mjs', MACHINE),
+  ])
   await cluster.tx(['submit', 'add', '--deps', 'debt:1,debt:2'])
 })
 test.after(() => cluster.end())

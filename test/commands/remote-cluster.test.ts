@@ -116,7 +116,7 @@ test('a client trusts only a server that proves possession of the key in the man
   } finally {
     client.close()
   }
-  assert.throws(() => new Client({ addresses, token: TOKEN }), /because its link key is unknown/)
+  assert.throws(() => new Client({ addresses, token: TOKEN, verify: false }), /because its link key is unknown/)
 })
 
 /** Registers the cluster locally under a name. */

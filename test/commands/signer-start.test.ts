@@ -59,7 +59,7 @@ test('the signer accepts transactions until Ctrl-C, and logs to stdout', async (
       })
     }),
   ])
-  const client = new Client({ addresses: files.addresses, token: TOKEN })
+  const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   assert.is((await client.submit(putDocument(files.manifest, 'x', {}))).status, 'executed')
   client.close()
   child.kill('SIGINT')

@@ -67,7 +67,7 @@ test.before(async () => {
   const all = Object.values(networkInterfaces()).flatMap((each) => each ?? [])
   const own = all.find(({ internal, family }) => !internal && family === 'IPv4')?.address
   files = await clusterFiles(N, 'tls', own ?? '127.0.0.1')
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   for (let i = 0; i < N; i++) start(i)
   await until('all are linked', linked, LIMIT_MS)
 })

@@ -40,7 +40,7 @@ export class SignerProcesses {
 
   private constructor(files: ClusterFiles) {
     this.files = files
-    this.client = new Client({ addresses: files.addresses, token: TOKEN })
+    this.client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
     this.signers = files.configs.map((config) => this.run(config))
   }
 

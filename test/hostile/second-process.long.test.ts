@@ -62,7 +62,7 @@ test('a second process in another folder gets no link and no vote; the first con
   const before = await disconnects()
   const { config, address } = await cluster.copied(SIGNER)
   const copy = cluster.run(config)
-  const its = new Client({ addresses: [address], token: TOKEN })
+  const its = new Client({ addresses: [address], token: TOKEN, verify: false })
   try {
     await until('every dialled peer to notice', async () => {
       const counts = await Promise.all(DIALLED.map((from) => cluster.metric(from, SECOND_SESSIONS)))
@@ -102,7 +102,7 @@ test('a second process in the same folder exits with a one-line error', async ()
 
 /** Waits until a process is linked to these signers. */
 async function awaitLinks(running: Running, address: string, wanted: readonly number[]): Promise<void> {
-  const client = new Client({ addresses: [address] })
+  const client = new Client({ addresses: [address], verify: false })
   let links: number[] | undefined
   try {
     await until(`links to ${wanted}`, async () => {

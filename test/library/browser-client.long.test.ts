@@ -156,7 +156,7 @@ else
     const project = new Project(['esbuild'])
     const [port = 0] = await freePorts(1)
     const origin = `http://localhost:${port}`
-    await cluster.good(['cluster', 'up', '-n', '5', '--pack', '5', '--machine', 'ledger'])
+    await cluster.good(['cluster', 'up', '-n', '5', '--tolerance', '1/2', '--pack', '5', '--machine', 'ledger'])
     await cluster.good([
       'access',
       'add',

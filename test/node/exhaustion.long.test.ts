@@ -130,7 +130,7 @@ test('idle connections neither end the signer nor lock out a writer', async () =
   const sockets = Array.from({ length: 400 }, () => connect(Number(new URL(address).port), '127.0.0.1'))
   for (const socket of sockets) socket.on('error', () => {}).resume()
   await untilRunning('the displacement', () => sockets.filter(({ closed }) => closed).length >= 300)
-  const writer = new Client({ addresses: [address], token: TOKEN })
+  const writer = new Client({ addresses: [address], token: TOKEN, verify: false })
   try {
     assert.ok((await writer.submit(transactionOf('d', 'value'), OPTIONS)).receipt?.ok)
     const { limits = [] } = await writer.status()

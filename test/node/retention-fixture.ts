@@ -32,7 +32,7 @@ export class RetentionCluster {
   openRuntime: RunningSignerOptions['openRuntime']
 
   private constructor(readonly files: ClusterFiles) {
-    this.client = new Client({ addresses: files.addresses, token: TOKEN })
+    this.client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   }
 
   /** Creates the files of `n` signers. The caller starts them. */

@@ -33,7 +33,7 @@ class KeyedCluster {
     readonly files: ClusterFiles,
     readonly machineFile: string,
   ) {
-    this.client = new Client({ addresses: files.addresses, token: TOKEN })
+    this.client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   }
 
   static async start(snapshotEvery: number, retentionSeconds?: number): Promise<KeyedCluster> {
@@ -111,7 +111,7 @@ class KeyedCluster {
     }
     await until(() => `all nodes agree: ${seen.join(', ')}`, haveOneState, LIMIT_MS, 200)
     for (const url of this.submitted > 0 ? [...this.files.addresses, ...peers.map(({ url }) => url)] : []) {
-      const reader = new Client({ addresses: [url], token: TOKEN })
+      const reader = new Client({ addresses: [url], token: TOKEN, verify: false })
       const count = Math.ceil(this.submitted / KEYS)
       await until(`${url} counts ${count}`, async () => (await reader.query('k0')) === count)
       reader.close()
@@ -214,7 +214,7 @@ pruning('a rollback undoes the writes of the discarded batches, which are then e
   await cluster.rollBack(3, executed)
   cluster.files.configs = configs
   await cluster.up(3)
-  const alone = new Client({ addresses: [cluster.files.addresses[3] ?? ''], token: TOKEN })
+  const alone = new Client({ addresses: [cluster.files.addresses[3] ?? ''], token: TOKEN, verify: false })
   const after = await alone.query('k*').catch(String)
   alone.close()
   for (const index of [0, 1, 2]) await cluster.up(index)

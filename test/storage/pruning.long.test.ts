@@ -57,7 +57,7 @@ const connected = async (count: number): Promise<boolean> => {
 test.before(async () => {
   files = await clusterFiles(N, 'pruning')
   files.configs = files.configs.map((config) => ({ ...config, snapshotEvery: EVERY }))
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   for (let i = 0; i < N; i++) await start(i)
   await until('all are connected', () => connected(N))
 })

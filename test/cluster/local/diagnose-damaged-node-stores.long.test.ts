@@ -38,7 +38,7 @@ async function followAdvice(stderr: string, ...flags: string[]): Promise<number>
 }
 
 test('a damaged signer in a shared process and a damaged peer stay down, and the advice works', async () => {
-  await cluster.good(['cluster', 'up', '-n', '5', '--pack', '5', '--peers', '1'])
+  await cluster.good(['cluster', 'up', '-n', '5', '--tolerance', '1/2', '--pack', '5', '--peers', '1'])
   await cluster.tx(['open', 'alice', '100'])
   await cluster.good(['cluster', 'down'])
   for (const store of ['signers/2/store', 'peers/0']) damage(store)

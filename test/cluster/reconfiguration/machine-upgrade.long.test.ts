@@ -98,7 +98,19 @@ test.after(() => bench.remove())
 
 test('a keyed state machine goes from version 1 to 3 under load, and later signers get all versions', () =>
   withCounters('keyed', async (cluster) => {
-    await cluster.musig('cluster', 'up', '-n', '5', '--peers', '1', '--machine', keyed(1))
+    await cluster.musig(
+      'cluster',
+      'up',
+      '-n',
+      '5',
+      '--tolerance',
+      '1/2',
+      '--peers',
+      '1',
+      '--allow-unsandboxed',
+      '--machine',
+      keyed(1),
+    )
     await upgradeTwice(cluster, [keyed(2, migrating(2)), keyed(3, migrating(3))], 0)
 
     await cluster.musig('cluster', 'replace', '4')
@@ -128,7 +140,7 @@ test('so does a stored cluster of release 2db75db7, from whole state to keyed st
 test('a failed rehearsal orders nothing, and a migration that fails unrehearsed is repaired', () =>
   withCounters('failing', async (cluster) => {
     const first = keyed(1)
-    await cluster.musig('cluster', 'up', '-n', '3', '--machine', first)
+    await cluster.musig('cluster', 'up', '-n', '3', '--allow-unsandboxed', '--machine', first)
     for (const key of COUNTERS) await cluster.count(key)
     const broken = keyed(4, `export function migrate(key) { throw new Error('no such field') }`)
     await cluster.refused(['machine', 'upgrade', broken], 1, 'CHECK_FAILED', /nothing was ordered: .*no such field/)

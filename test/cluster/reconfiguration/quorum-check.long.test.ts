@@ -20,7 +20,7 @@ async function good(args: string[]): Promise<void> {
 const refused = (args: string[], reason: RegExp) => bench.refused(['cluster', ...args], 3, 'NO_QUORUM', reason)
 
 test('a healthy signer is evicted only with --force while another is frozen, cut off, down or non-voting', async () => {
-  await cluster('up', '-n', '5', '--snapshot-every', '1000')
+  await cluster('up', '-n', '5', '--tolerance', '1/2', '--snapshot-every', '1000')
   await good(['tx', 'open', 'alice', '1'])
   await cluster('pause', '4')
   await refused(['evict', '3'], /after evicting signer-3: .*\(signer-4 is not responding\)/)

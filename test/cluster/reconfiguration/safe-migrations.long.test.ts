@@ -19,7 +19,7 @@ test.after(() => bench.remove())
 test('a migration runs once, also across a restart, and different results are an error', () =>
   withCounters('safe', async (cluster) => {
     const upgrade = async (file: string) => (await cluster.musig<MachineChange>('machine', 'upgrade', file)).rehearsal
-    await cluster.musig('cluster', 'up', '-n', '2', '--machine', fileOf('euros', 1, 'value'))
+    await cluster.musig('cluster', 'up', '-n', '2', '--allow-unsandboxed', '--machine', fileOf('euros', 1, 'value'))
     await cluster.count('counter:0')
     assert.is((await upgrade(fileOf('cents', 2, '100 * value')))?.migration?.changes?.changed, 1)
     await cluster.musig('cluster', 'restart', '1')

@@ -43,6 +43,7 @@ test('an upgrade releases the lock when it is interrupted, and when its signers 
       'up',
       '-n',
       '1',
+      '--allow-unsandboxed',
       '--machine',
       bench.file('1.mjs', apply),
     )

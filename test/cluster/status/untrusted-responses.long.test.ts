@@ -83,7 +83,7 @@ const record = await createCluster(
   new AbortController().signal,
 )
 const genesis = folder.manifest(record)
-const client = new Client({ addresses: record.signers.map(({ url }) => url) })
+const client = new Client({ addresses: record.signers.map(({ url }) => url), verify: false })
 const target = { home, cluster: 'default', api: undefined, tokenFile: undefined }
 /** A manifest that signer 4 has invented: it is the only signer. */
 const invented = nextEpochManifest(genesis, genesis.signers.slice(4))

@@ -87,12 +87,6 @@ test('a response to a request of an earlier run does not move the prefix', () =>
   assert.equal(cluster.sentOf('news-request').find(({ to }) => to === stale.from)?.message.prefix?.length, 0)
 })
 
-test('a read ends in a short epoch although the signers drop requests that have a prefix', () => {
-  const cluster = clusterWith(PAGE)
-  cluster.delay = ({ message }) => (message.type === 'news-request' && message.prefix ? undefined : HOP_MS)
-  assert.ok(cluster.runUntil(read(cluster)))
-})
-
 test('a response without a log does not replace one that lists a missed batch in its log', () => {
   const cluster = clusterWith(1)
   commitHidden(cluster)

@@ -28,7 +28,7 @@ const isReady = async (count: number) => {
 test.before(async () => {
   files = await clusterFiles(N, 'reads')
   signers.push(...(await Promise.all(files.configs.map((_, i) => startSigner(files, i)))))
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   await until('all are ready', () => isReady(N))
 })
 
@@ -42,7 +42,7 @@ const put = (id: string, value: number) => putDocument(files.manifest, id, { val
 const shown = (document: unknown) => (document as { document: { value: number } }).document.value
 
 test('a write through any signer is visible at every other signer, to the writer and to linearizable reads', async () => {
-  const stranger = new Client({ addresses: files.addresses })
+  const stranger = new Client({ addresses: files.addresses, verify: false })
   for (let value = 1; value <= WRITES; value++) {
     await client.submit(put('mine', value), { to: value % N })
     const [own, fresh, all] = await Promise.all([
@@ -94,7 +94,7 @@ longTest('a subscriber receives each transaction once across changes of signer a
     }
   }
   const read = async () => {
-    const stranger = new Client({ addresses: files.addresses })
+    const stranger = new Client({ addresses: files.addresses, verify: false })
     for (let turn = 0; !isOver; turn++) {
       const key = `w${turn % N}`
       const invokedMs = performance.now()

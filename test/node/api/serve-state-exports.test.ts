@@ -80,7 +80,7 @@ test('the number of exports is limited, and a vanished reader or a stop ends one
 
 test('the client reports a node that stops during an export', async () => {
   const { exports, url, close } = await endlessExports(600_000)
-  const client = new Client({ addresses: [url] })
+  const client = new Client({ addresses: [url], verify: false })
   try {
     const state = await client.exportState()
     if (state.type === 'entries') for await (const _ of state.entries) exports.close()

@@ -32,7 +32,7 @@ test(`a peer starts from a snapshot of ${STATE_MB} MiB with less than half of th
   const made = await clusterFiles(1, 'large', undefined, 0, { machine: await checkMachineFile(machineFile) })
   const files = { ...made, configs: made.configs.map((config) => ({ ...config, machineFile, snapshotEvery: 4 })) }
   const signer = await startSigner(files, 0)
-  const client = new Client({ addresses: files.addresses, token: TOKEN })
+  const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   const write = (key: number) =>
     newTransaction(files.manifest, { deps: [String(key).padStart(9, '0')], payload: new Uint8Array() })
   let peer: StartedPeer | undefined

@@ -22,7 +22,7 @@ test('peers answer every read over HTTP across two epochs, and never with an old
   const files = await clusterFiles(5, 'reads', undefined, 50, settings)
   const signers = await Promise.all(files.configs.map((_, index) => startSigner(files, index)))
   const peers = [await startPeer(files, 'plain'), await startPeer(files, 'confirming', { confirm: 3 })]
-  const client = new Client({ addresses: files.addresses, token: TOKEN })
+  const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   const epoch = () => Math.min(...signers.map(({ replica }) => replica.journal.manifest.epoch))
   let [written, reads, isOver] = [0, 0, false]
 

@@ -57,7 +57,7 @@ async function stop(of: StartedPeer): Promise<void> {
 test.before(async () => {
   files = await clusterFiles(N, 'peers')
   signers = await Promise.all(files.configs.map((_, i) => startSigner(files, i)))
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   await until('all are connected', async () => (await client.status({ from: 0 })).connected.length === N - 1)
 })
 
@@ -95,7 +95,7 @@ test('a peer serves the same reads as a signer, and accepts no transactions', as
   await put('a', 1)
   const of = await peer('peer')
   await level(of)
-  const reader = new Client({ addresses: [of.url], token: TOKEN })
+  const reader = new Client({ addresses: [of.url], token: TOKEN, verify: false })
   const [latest] = await reader.list()
   assert.ok(latest)
   assert.equal(

@@ -69,7 +69,7 @@ async function start(name: string, options: Parameters<typeof startPeer>[2]): Pr
 test.before(async () => {
   files = await clusterFiles(N, 'peer-snapshot')
   files.configs = files.configs.map((config) => ({ ...config, snapshotEvery: EVERY }))
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   for (let i = 0; i < N; i++) signers.push(await startSigner(files, i))
   await until('all are connected', async () => (await client.status({ from: 0 })).connected.length === N - 1)
   first = await put(0)
@@ -101,7 +101,7 @@ test('a peer cannot sync from an empty store, but can sync from a snapshot and t
 
 test('the peer serves reads for the contents of the snapshot', async () => {
   const [, peer] = peers
-  const reader = new Client({ addresses: [peer?.url ?? ''], token: TOKEN })
+  const reader = new Client({ addresses: [peer?.url ?? ''], token: TOKEN, verify: false })
   const { latencyMs: _, ...shown } = await reader.show(first)
   const { receipt, position, index, batchId } = await client.show(first, { from: 0 })
   assert.equal(shown, { ...shown, receipt, position, index, batchId, path: null, status: 'executed' })

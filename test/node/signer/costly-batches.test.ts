@@ -27,7 +27,7 @@ test('slow transactions fill the share, and a restarted signer says that it is e
   const settings = { machine: await checkMachineFile(machineFile), tolerance: { a: 1, b: 3 }, timeBoundMs: 60_000 }
   const cluster = await clusterFiles(1, 'costly', undefined, 0, settings)
   const files = { configs: cluster.configs.map((config) => ({ ...config, machineFile })) }
-  const client = new Client({ addresses: cluster.addresses })
+  const client = new Client({ addresses: cluster.addresses, verify: false })
   let starting = startSigner(files, 0)
   try {
     const first = await starting

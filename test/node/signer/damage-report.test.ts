@@ -16,7 +16,7 @@ test('the warning and the counter survive restarts, until the operator removes t
   const store = files.configs[0]?.store ?? ''
   async function startAndReport() {
     const signer = await startSigner(files, 0)
-    const client = new Client({ addresses: files.addresses, token: TOKEN })
+    const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
     try {
       const { limits = [] } = await client.status()
       const metrics = await (await fetch(`${signer.url}/metrics`, { headers: { connection: 'close' } })).text()

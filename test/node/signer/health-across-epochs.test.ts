@@ -10,7 +10,7 @@ import { startSigner } from '../signers-fixture.js'
 
 test('signers stay ready at an automatic epoch, but still report a real loss of the quorum', async () => {
   const files = await clusterFiles(2, 'health-across-epochs', undefined, 0, { retentionSeconds: 2 })
-  const client = new Client({ addresses: files.addresses, token: TOKEN })
+  const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   const lines: string[] = []
   const watched = await startSigner(files, 0, pino({}, { write: (line) => lines.push(line) }))
   const other = await startSigner(files, 1)

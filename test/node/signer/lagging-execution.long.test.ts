@@ -42,7 +42,7 @@ async function startCluster() {
   const start = (index: number) => startSigner({ ...files, openRuntime: runtimeOf(index) }, index)
   const signers = await Promise.all([0, 1, 2].map(start))
   const peer = await startPeer({ ...files, openRuntime: runtimeOf(3) }, 'peer')
-  const client = new Client({ addresses: files.addresses, token: TOKEN })
+  const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   const healthIs = (index: number, health: string) =>
     until(`signer ${index} is ${health}`, async () => (await client.status({ from: index })).health === health)
   for (const index of [0, 1, 2]) await healthIs(index, 'ready')

@@ -15,7 +15,7 @@ const DOCUMENT_BYTES = 10_000
 test('a small signer reports its usage, also after a restart, and has no warning', async () => {
   const made = await clusterFiles(1, 'limits')
   const files = { ...made, configs: made.configs.map((config) => ({ ...config, snapshotEvery: 1 })) }
-  const client = new Client({ addresses: files.addresses, token: TOKEN })
+  const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   const limits = async () => (await client.briefStatus()).limits ?? []
   const used = async (limit: string) => (await limits()).find(({ name }) => name === limit)?.used ?? -1
   const coversState = async () => (await used('snapshot-size')) > DOCUMENTS * DOCUMENT_BYTES

@@ -13,7 +13,7 @@ import { startSigner } from '../signers-fixture.js'
 for (const lost of [0, 1])
   test(`a link to signer ${lost}, which has lost its store, does not make the other one ready`, async () => {
     const files = await clusterFiles(2, 'readiness')
-    const client = new Client({ addresses: files.addresses, token: TOKEN })
+    const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
     const other = 1 - lost
     const signers = await Promise.all([0, 1].map((index) => startSigner(files, index)))
     const get = (path: string) => fetch(`${files.addresses[other]}${path}`)

@@ -86,7 +86,7 @@ async function connected(count: number): Promise<boolean> {
 test.before(async () => {
   files = await clusterFiles(N, 'process')
   signers = files.configs.map((config) => start(flagsOf(config)))
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   await until('all are connected', () => connected(N), 60_000)
 })
 

@@ -46,7 +46,7 @@ async function startCluster(settings: Partial<Manifest>) {
   const loaded = await Promise.all(files.configs.map((one) => loadConfig(one, crypto, new ManifestCache(crypto))))
   const signers = await Promise.all(SIGNERS.map((index) => startLives(files, index)))
   const peers: StartedPeer[] = []
-  const client = new Client({ addresses: files.addresses, token: TOKEN })
+  const client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   const status = (from: number) => client.status({ from })
   const when = (what: string, nodes: number[], holds: (status: Awaited<ReturnType<Client['status']>>) => unknown) => {
     let seen: unknown

@@ -63,7 +63,7 @@ const renumbered = (records: readonly SinkRecord[]) => records.map((record, inde
 
 test.before(async () => {
   files = await clusterFiles(N, 'sinks')
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   receiver = await new WebhookServer().up()
   // A folder is in place of the file, so the sink of signer 2 accepts nothing from the first batch
   // on.

@@ -61,7 +61,7 @@ test.before(async () => {
   files = await clusterFiles(N, 'sinks of peers')
   path = join(files.folder, 'executed.jsonl')
   sinks = [`jsonl:${path}`]
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
   for (let i = 0; i < N; i++) signers.push(await startSigner(files, i))
   await until('all are connected', async () => {
     const states = await Promise.all(signers.map((_, from) => client.status({ from })))

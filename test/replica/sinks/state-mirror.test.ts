@@ -55,7 +55,7 @@ test.before(async () => {
   files = await clusterFiles(1, 'mirror', undefined, 0, { machine, timeBoundMs: 60_000 })
   for (const config of files.configs) Object.assign(config, { machineFile, sinks: [`${server.url()},content=state`] })
   signer = await startSigner(files, 0)
-  client = new Client({ addresses: files.addresses, token: TOKEN })
+  client = new Client({ addresses: files.addresses, token: TOKEN, verify: false })
 })
 
 test.after.each(async () => {
