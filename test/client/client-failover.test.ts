@@ -4,6 +4,6 @@ import { test } from 'uvu'
 import { clusterFiles, TOKEN } from '../node/cluster-fixture.js'
 import { N, testFailover } from './failover-cases.js'
 
-testFailover(async () => [await clusterFiles(N, 'client-moves'), { token: TOKEN }])
+testFailover(async () => [await clusterFiles(N, 'client-moves'), { token: TOKEN, verify: false }])
 
 test.run()
