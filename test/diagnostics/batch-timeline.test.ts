@@ -23,8 +23,15 @@ test('timeline events are recorded in order, with the remote signer and the ball
   moments.recordStep(message(1, 4, propose), [arrives(1)])
   moments.recordStep(message(2, 5, propose), [])
   moments.recordStep(tick(3), [
-    { type: 'suspect', signer: 7, kind: 'late', reason: 'late in 1b', batchId: hex(1) },
-    { type: 'suspect', signer: 7, kind: 'invalid', reason: 'an invalid PROMISE', batchId: hex(1) },
+    { type: 'suspect', signer: 7, kind: 'late', code: 'late-vote', reason: 'late in 1b', batchId: hex(1) },
+    {
+      type: 'suspect',
+      signer: 7,
+      kind: 'invalid',
+      code: 'invalid-promise',
+      reason: 'an invalid PROMISE',
+      batchId: hex(1),
+    },
   ])
   const wanted = { type: 'timeout', batchId: hex(1), ballot: 2, signature: new Uint8Array(96) } as const
   moments.recordStep(tick(4), [

@@ -240,7 +240,9 @@ test('a signer that has committed the fence of a pruned epoch suspects nobody', 
     await s.commit(0)
     await s.expect('the epoch is collected', () => s.replica(0).journal.logs.horizonBatchIds[0] === fence)
     const suspicions: string[] = []
-    mock.method(NodeContext.prototype, 'suspect', (_: number, reason: string) => suspicions.push(reason))
+    mock.method(NodeContext.prototype, 'suspect', (_signer: number, _code: string, reason: string) =>
+      suspicions.push(reason),
+    )
     tamper(s, (_, __, message) => message)
     s.reconnect()
     await expectSnapshot(s, behind).finally(() => mock.restoreAll())

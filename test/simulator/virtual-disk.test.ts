@@ -11,7 +11,14 @@ import { VirtualDisk } from '../../src/lib/simulator/virtual-disk.js'
 
 const record = (name: string): DurableRecord => ({ type: 'promise', batchId: name, ballot: 1 })
 const persist = (name: string): Effect => ({ type: 'persist', record: record(name) })
-const send = (name: string): Effect => ({ type: 'suspect', signer: 0, kind: 'invalid', reason: name, batchId: null })
+const send = (name: string): Effect => ({
+  type: 'suspect',
+  signer: 0,
+  kind: 'invalid',
+  code: 'invalid-vote',
+  reason: name,
+  batchId: null,
+})
 
 /**
  * A disk whose writes complete when `finish` is called. `log` lists durable records (`+x`) and

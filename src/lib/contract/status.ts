@@ -1,7 +1,7 @@
 /** The status of a signer and of a peer. */
 import type { Id } from '../base/bytes.js'
-import type { SuspicionKind } from '../core/events-and-effects.js'
 import type { EvidenceKind } from '../core/model/evidence.js'
+import type { SuspicionCode, SuspicionKind } from '../core/model/suspicion.js'
 import type { RootUsage } from '../core/shares/root-shares.js'
 import type { StateRecoveryProgress } from '../core/state-loss/state-recovery.js'
 import type { AwaitedBatch } from '../core/sync/awaited-batches.js'
@@ -36,6 +36,8 @@ export interface Suspicion {
   signer: number
   /** The kind of behaviour. */
   kind: SuspicionKind
+  /** The observation, for programs. Nodes of release 0.10.0 omit it. */
+  code?: SuspicionCode
   /** The observation, for people. */
   reason: string
   /** The number of observations. */

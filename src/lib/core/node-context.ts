@@ -8,13 +8,14 @@ import { type Id, utf8 } from '../base/bytes.js'
 import { sha256Id } from '../base/hash.js'
 import type { Crypto } from '../bls/backend.js'
 import { Connections } from './connections.js'
-import type { Effect, ExecutedBatch, SuspicionKind } from './events-and-effects.js'
+import type { Effect, ExecutedBatch } from './events-and-effects.js'
 import { Journal } from './journal/journal.js'
 import type { JournalMemory } from './journal/storage-interfaces.js'
 import type { ArrivalView } from './model/arrival-view.js'
 import { ClockJumps } from './model/clock-jumps.js'
 import type { Manifest } from './model/manifest.js'
 import type { Message } from './model/message.js'
+import { KIND_OF_SUSPICION, type SuspicionCode } from './model/suspicion.js'
 import type { DurableRecord, ExecutingRecord, NonExecutingRecord } from './model/write-ahead-log-records.js'
 import { ALL_RULES, type Rules } from './rules-that-tests-can-disable.js'
 import { Timers } from './timers.js'
@@ -153,8 +154,8 @@ export class NodeContext {
   }
 
   /** Reports suspicious behaviour of a signer for which there is no proof. */
-  suspect(signer: number, reason: string, batchId: Id | null = null, kind: SuspicionKind = 'invalid'): void {
-    this.#effects.push({ type: 'suspect', signer, kind, reason, batchId })
+  suspect(signer: number, code: SuspicionCode, reason: string, batchId: Id | null = null): void {
+    this.#effects.push({ type: 'suspect', signer, kind: KIND_OF_SUSPICION[code], code, reason, batchId })
   }
 
   takeEffects(): Effect[] {

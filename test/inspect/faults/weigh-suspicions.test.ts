@@ -1,7 +1,7 @@
 /** A busy machine makes nobody suspected, and no number of reports pushes a proof off the screen. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { SuspicionKind } from '../../../src/lib/core/events-and-effects.js'
+import type { SuspicionKind } from '../../../src/lib/core/model/suspicion.js'
 import { findingsOf } from '../../../src/lib/inspect/batch/verdict.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
 import {

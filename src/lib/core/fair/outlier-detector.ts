@@ -50,7 +50,7 @@ export class OutlierDetector {
     const samples = getOrAdd(this.#samples, signer, () => [])
     if (samples.push(direction) > SAMPLES_KEPT) samples.shift()
     if (direction && samples.filter((one) => one === direction).length >= OUTLIERS_TO_SUSPECT)
-      this.ctx.suspect(signer, REASONS[direction], batchId, 'outlier')
+      this.ctx.suspect(signer, `${direction}-arrivals`, REASONS[direction], batchId)
   }
 }
 

@@ -67,10 +67,14 @@ export class ReportCollector {
     if (!attempt || attempt.fetch || attempt.responded.has(from)) return
     attempt.responded.add(from)
     if (report.signer !== from || report.root !== self)
-      return this.ctx.suspect(from, `it sent a report of signer ${report.signer} for signer ${report.root}`)
+      return this.ctx.suspect(
+        from,
+        'invalid-report',
+        `it sent a report of signer ${report.signer} for signer ${report.root}`,
+      )
     const problem =
       from === self ? undefined : validateReport(crypto.ed25519, manifest, report, upcalls.detector.onReport)
-    if (problem !== undefined) return this.ctx.suspect(from, problem)
+    if (problem !== undefined) return this.ctx.suspect(from, 'invalid-report', problem)
     attempt.reports.push(report)
     if (attempt.reports.length < fairThresholds.quorum) return
     // A count would not do, because a signer can disconnect after its response.

@@ -37,7 +37,8 @@ export class ReplacedCertificates {
     const manifest = journal.epochs.manifestOf(batch.epoch)
     if (!manifest || rankOf(certificate) <= rankOf(held ?? committed.certificate)) return
     const problem = validateCertificate(crypto, manifest, certificate)
-    if (problem !== undefined) return this.ctx.suspect(from, `a certificate with ${problem}`, batch.id)
+    if (problem !== undefined)
+      return this.ctx.suspect(from, 'invalid-certificate', `a certificate with ${problem}`, batch.id)
     if (isSameValue(manifest.clusterId, committed.value, certificate.value)) {
       // Suppose that ballots 0 and 2 certified this value, and ballot 1 another. If this signer
       // kept the certificate of ballot 0, a Byzantine signer could roll it back with that of ballot

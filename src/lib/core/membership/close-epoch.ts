@@ -144,7 +144,8 @@ export class EpochCloser {
     for (const [signer, other] of equal) {
       const publicKeys = [manifest.signers[signer]?.publicKey ?? new Uint8Array()]
       other.isValid ??= crypto.bls.verify([{ message, publicKeys }], other.signature)
-      if (!other.isValid) this.ctx.suspect(signer, 'a report of executed batches with an invalid signature', batchId)
+      if (!other.isValid)
+        this.ctx.suspect(signer, 'invalid-closing', 'a report of executed batches with an invalid signature', batchId)
     }
   }
 
@@ -152,7 +153,8 @@ export class EpochCloser {
   onClosed(from: number, { closing }: MessageOf<'closed'>): void {
     if (this.#closings.held) return
     const problem = this.#closings.receive(closing)
-    if (problem !== undefined) this.ctx.suspect(from, `a closing certificate with ${problem}`, closing.batchId)
+    if (problem !== undefined)
+      this.ctx.suspect(from, 'invalid-closing', `a closing certificate with ${problem}`, closing.batchId)
     else if (this.#closings.held) this.#onCertificateHeld(closing.batchId, from)
   }
 

@@ -123,7 +123,7 @@ export class AutomaticRenewal {
     attempt.responded.add(from)
     const entries = [{ message: this.#digestOf(time), signers: bitmapOf(manifest.n, [from]) }]
     if (validateSignatures(crypto, manifest, { entries, signature }) !== undefined)
-      return this.ctx.suspect(from, 'an invalid approval of a garbage-collection epoch')
+      return this.ctx.suspect(from, 'invalid-approval', 'an invalid approval of a garbage-collection epoch')
     if (attempt.approvals.set(from, signature).size < manifest.quorum) return
     this.#attempt = undefined
     const step = { type: 'renew', time } as const

@@ -221,7 +221,7 @@ export class Backstop {
     const turnMs = TURN_TIMEOUTS * this.ctx.manifest.timing.recoveryTimeoutMs
     for (const { signer, isProved } of suspects)
       if (!isProved && this.ctx.passesRateLimit('stall report', signer, turnMs))
-        this.ctx.suspect(signer, 'many of its batches stay undecided during a stall', null, 'flood')
+        this.ctx.suspect(signer, 'stalled-batches', 'many of its batches stay undecided during a stall')
   }
 }
 

@@ -6,6 +6,7 @@
  */
 import { type Bitmap, bitmapOf, setBitsOf } from '../../base/bitmap.js'
 import { type Id, toHex } from '../../base/bytes.js'
+import type { SuspicionCode } from '../model/suspicion.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /**
@@ -28,8 +29,8 @@ export function distinctShares<T extends Share>(n: number, shares: ReadonlyMap<n
 /** Describes the shares of one kind for one batch. */
 export interface ShareKind<T> {
   batchId: Id
-  /** The reason for which the signer of an invalid share is suspected. */
-  suspicion: string
+  /** Why the signer of an invalid share is suspected. */
+  suspicion: { code: SuspicionCode; reason: string }
   /** Returns each signature of a share, with the digest that it must sign. */
   signaturesOf(share: T): { message: Uint8Array; signature: Uint8Array }[]
 }
@@ -75,7 +76,7 @@ export class ShareVerifier {
       return true
     }
     this.#distrusted.add(signer)
-    this.ctx.suspect(signer, kind.suspicion, kind.batchId)
+    this.ctx.suspect(signer, kind.suspicion.code, kind.suspicion.reason, kind.batchId)
     return false
   }
 }

@@ -61,7 +61,7 @@ export class ShareCollector {
     const problem = votes.entries
       .map(({ view }) => validateView(view, id, keys, isTimestampChecked(manifest, keys)))
       .find((found) => found !== undefined)
-    if (problem !== undefined) return this.ctx.suspect(from, `a vote with ${problem}`, round.batch.id)
+    if (problem !== undefined) return this.ctx.suspect(from, 'invalid-vote', `a vote with ${problem}`, round.batch.id)
     const signature = multiSignatureOf(manifest, round.batch.id, votes)
     if (!this.#isWellFormed(round, from, signature) || !this.#add(round, 'vote', from, signature)) return
     for (const { view } of votes.entries) round.views.set(toHex(voteDigest(manifest, round.batch.id, view)), view)
@@ -98,7 +98,12 @@ export class ShareCollector {
     const problem = validateMultiSignatureForm(manifest.n, signature)
     const subtree = bitmapOf(manifest.n, round.tree.subtreeOf(from))
     if (problem === undefined && includesAll(subtree, signersOf(signature))) return true
-    this.ctx.suspect(from, problem ?? 'signature shares of signers outside its subtree', round.batch.id)
+    this.ctx.suspect(
+      from,
+      'invalid-share',
+      problem ?? 'signature shares of signers outside its subtree',
+      round.batch.id,
+    )
     return false
   }
 

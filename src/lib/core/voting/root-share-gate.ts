@@ -97,9 +97,9 @@ export class RootShareGate {
     if (batch.initiator !== self && isOverfilled(batch))
       this.ctx.suspect(
         batch.initiator,
+        'oversized-batch',
         'flooding with larger batches than any honest signer proposes',
         batch.id,
-        'flood',
       )
   }
 

@@ -119,9 +119,9 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
     this.#numbering = manifest
     for (const effect of effects) {
       if (effect.type !== 'suspect') continue
-      const { signer, kind, reason, batchId } = effect
+      const { signer, kind, code, reason, batchId } = effect
       const isNew = this.#suspicions.add(effect)
-      this.options.log[isNew ? 'warn' : 'debug']({ suspect: signer, kind, reason, batchId }, 'suspicion')
+      this.options.log[isNew ? 'warn' : 'debug']({ suspect: signer, kind, code, reason, batchId }, 'suspicion')
     }
     this.#updateHealth()
   }

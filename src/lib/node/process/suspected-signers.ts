@@ -9,7 +9,9 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 
 /** One observation of suspicious behaviour. */
-export type SuspectObservation = Pick<Suspicion, 'signer' | 'kind' | 'reason'> & { batchId: Id | null }
+export type SuspectObservation = Required<Pick<Suspicion, 'signer' | 'kind' | 'code' | 'reason'>> & {
+  batchId: Id | null
+}
 
 /** The maximum number of suspicions that are listed. */
 const MAX_SUSPICIONS = 1000
@@ -20,12 +22,12 @@ export class Suspicions {
   readonly #entries = new Map<string, Omit<Suspicion, 'since' | 'last'> & { since: number; last: number }>()
 
   /** Records an observation. Returns true if it added a new suspicion to the list. */
-  add({ signer, kind, reason, batchId }: SuspectObservation): boolean {
+  add({ signer, kind, code, reason, batchId }: SuspectObservation): boolean {
     const name = `${signer} ${reason}`
     const now = Date.now()
     const known = this.#entries.get(name)
     if (!known && this.#entries.size >= MAX_SUSPICIONS) return false
-    const entry = known ?? { signer, kind, reason, count: 0, since: now, last: now, batchIds: [] }
+    const entry = known ?? { signer, kind, code, reason, count: 0, since: now, last: now, batchIds: [] }
     entry.count++
     entry.last = now
     if (batchId !== null && !entry.batchIds.includes(batchId))

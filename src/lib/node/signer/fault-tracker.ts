@@ -94,7 +94,7 @@ export class FaultTracker {
   /** Records and logs a suspicion. */
   suspect(seen: SuspectObservation): void {
     this.suspicions.add(seen)
-    const { signer, kind, reason, batchId } = seen
-    this.#options.log.debug({ suspect: signer, kind, reason, batchId }, 'suspicion')
+    const { signer, kind, code, reason, batchId } = seen
+    this.#options.log.debug({ suspect: signer, kind, code, reason, batchId }, 'suspicion')
   }
 }

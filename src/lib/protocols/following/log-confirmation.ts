@@ -200,9 +200,8 @@ export class Confirmations {
       if (from <= height)
         this.#ctx.suspect(
           signer,
+          'other-log',
           `a log of key ${key} that differs from the one that ${this.#needed} signers report`,
-          null,
-          'other-history',
         )
   }
 

@@ -458,15 +458,14 @@ export class SnapshotVerification {
     this.stop()
     // Until now, the epoch under which the signatures were verified may have been false.
     for (const signer of this.#verdictsBySigner.unsound)
-      ctx.suspect(signer, 'a statement of its state that it did not sign')
+      ctx.suspect(signer, 'invalid-snapshot', 'a statement of its state that it did not sign')
     // The state at an earlier point may have had a forgery that a later batch has overwritten.
     const suspects = this.contradicted.filter((signer) => this.#differedAt.get(signer) === this.executed)
     for (const signer of suspects)
       ctx.suspect(
         signer,
+        'other-state',
         `a state that differs from the one that ${this.#verdictsBySigner.confirmed.size} signers report`,
-        null,
-        'other-history',
       )
     confirmed(this.confirmed)
   }
