@@ -121,7 +121,7 @@ test('files that share a process get their own verdicts, also after one of them 
 test('unknown flags are refused', () => {
   const result = run('--lnog')
   assert.is(result.status, 1)
-  assert.match(result.text, /unknown flag --lnog/)
+  assert.match(result.text, /Unknown option '--lnog'/)
 })
 
 test.run()

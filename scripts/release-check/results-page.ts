@@ -3,9 +3,8 @@ import { SWEEPS } from '../fault-tests/sweeps.js'
 import type { Section, Step, StepResult } from './step.js'
 import type { StepResults } from './step-results.js'
 
-/** The longest that a whole check should take on two cores. */
-const TARGET_MINUTES = 150
-const SLOWEST_SHOWN = 10
+/** The longest that the gate should take on two idle cores. */
+const GATE_MINUTES = 60
 
 /** The latest results of the steps that share a row. */
 type Row = readonly StepResult[]
@@ -75,37 +74,38 @@ function list(heading: string, items: readonly string[]): string {
 }
 
 /** Returns the page. It leaves out the rows whose steps have not run. */
-export function formatResultsPage(
-  steps: readonly Step[],
-  results: StepResults,
-  version: string,
-  omitted: readonly string[],
-): string {
-  const latestOf = (some: readonly Step[]): Row => some.flatMap((step) => results.of(step).slice(-1))
+export function formatResultsPage(steps: readonly Step[], results: StepResults, version: string): string {
+  const latestOf = (some: readonly Step[]): Row =>
+    some.filter((step) => results.stateOf(step) !== 'pending').flatMap((step) => results.latestOf(step) ?? [])
   const rowsOf = (section: Section): Map<string, Row> => {
     const own = steps.filter((step) => step.section === section && results.stateOf(step) !== 'pending')
     return new Map(own.map(({ row }) => [row, latestOf(own.filter((step) => step.row === row))]))
   }
   const all = latestOf(steps)
   const failed = steps.filter((step) => results.stateOf(step) === 'failed')
-  const retried = steps.filter((step) => results.stateOf(step) === 'passed' && results.of(step).length > 1)
+  const retried = steps.filter(
+    (step) => results.stateOf(step) === 'passed' && results.of(step).some((result) => result.failed > 0),
+  )
   const names = (some: readonly Step[]): string[] => some.map(({ name }) => `\`${name}\``)
   const verdict = failed.length > 0 ? 'failed' : all.length < steps.length ? 'is incomplete' : 'passed'
-  const commits = distinct(all.map(({ commit }) => commit))
-  const minutes = results.wallMinutes(steps)
-  const slowest = [...all]
+  const gateMinutes = results.wallMinutes(steps.filter(({ part }) => part === 'gate'))
+  const searchMinutes = results.wallMinutes(steps.filter(({ part }) => part === 'search'))
+  const slowestFirst = steps
+    .flatMap((step) => latestOf([step]).map((result) => ({ ...result, part: step.part })))
     .sort((a, b) => b.seconds - a.seconds)
-    .slice(0, SLOWEST_SHOWN)
-    .map(({ name, seconds }) => [`\`${name}\``, format(seconds)])
+    .map(({ name, part, commit, seconds }) => [`\`${name}\``, part, commit, format(seconds)])
   const swept = [...rowsOf('sweeps').values()].flat()
   const totals = ['transactions', 'epochs', 'restarts', 'state syncs'].map((name) => `${figure(swept, name)} ${name}`)
-  const notRun = omitted.map((name) => `\`${name}\``)
   return `# Results of the release check
 
-\`npm run release-check\` wrote this log for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. \`scripts/fault-tests/README.md\` in the archive describes the method, and how to read each section.
+\`npm run release-check\` wrote this log for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure. \`scripts/fault-tests/README.md\` in the archive describes the method, and how to read each section.
 
-The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. They took ${format(minutes)} minutes${minutes > TARGET_MINUTES ? `, **more than the target of ${TARGET_MINUTES}**` : ''}, and their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}. A later change repeated only the steps of its folders.`}
+The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. The gate took ${format(gateMinutes)} minutes${gateMinutes > GATE_MINUTES ? `, **more than the target of ${GATE_MINUTES}**` : ''}, and the search ${format(searchMinutes)}. The last section names the commit at which each step ran.
 ${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}
+## Continuous integration
+
+${testTable('Command', rowsOf('ci'))}
+
 ## Simulator sweeps
 
 ${sweepTable(rowsOf('sweeps'))}
@@ -119,6 +119,10 @@ ${testTable('File', rowsOf('models'))}
 ## Chaos runs
 
 ${chaosTable(rowsOf('chaos'))}
+
+## Detection matrix
+
+${testTable('File', rowsOf('matrix'))}
 
 ## Rolling upgrade
 
@@ -137,9 +141,9 @@ ${testTable('File', rowsOf('documentation'))}
 The long tests that run in CI are not repeated here.
 
 ${testTable('Folder', rowsOf('tests'))}
-${list('Tests were skipped for these reasons:', distinct(all.flatMap(({ skipReasons }) => skipReasons)).sort())}${list('These slow files did not run, because the check takes one from each group of similar files:', notRun)}
-## Slowest steps
+${list('Tests were skipped for these reasons:', distinct(all.flatMap(({ skipReasons }) => skipReasons)).sort())}
+## All steps
 
-${table(['Step', 'Seconds'], 1, slowest)}
+${table(['Step', 'Part', 'Commit', 'Seconds'], 3, slowestFirst)}
 `
 }

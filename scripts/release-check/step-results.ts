@@ -1,13 +1,17 @@
 /** Keeps the results of steps in a file with one JSON line each, so that a check can be resumed. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, truncateSync } from 'node:fs'
 import { dirname } from 'node:path'
+import type { Changes } from './changes.js'
 import type { Step, StepResult } from './step.js'
 
-/** The results of all runs of steps, including failed ones and those for other inputs. */
+/** The results of all runs of steps, including failed ones and those that later changes have outdated. */
 export class StepResults {
   readonly #results: StepResult[]
 
-  constructor(private readonly file: string) {
+  constructor(
+    private readonly file: string,
+    private readonly changes: Pick<Changes, 'leaveValid'>,
+  ) {
     mkdirSync(dirname(file), { recursive: true })
     const bytes = existsSync(file) ? readFileSync(file) : Buffer.alloc(0)
     // An interrupted write can leave an incomplete last line.
@@ -28,9 +32,14 @@ export class StepResults {
     this.#results.push(result)
   }
 
-  /** Returns the results of a step with its present inputs, oldest first. */
-  of({ name, inputs }: Step): StepResult[] {
-    return this.#results.filter((result) => result.name === name && result.inputs === inputs)
+  /** Returns the results of a step that still count, oldest first. */
+  of(step: Step): StepResult[] {
+    return this.#results.filter(({ name, commit }) => name === step.name && this.changes.leaveValid(step, commit))
+  }
+
+  /** Returns the last result of a step, whether or not it still counts. */
+  latestOf(step: Step): StepResult | undefined {
+    return this.#results.findLast(({ name }) => name === step.name)
   }
 
   /** The time in which at least one of these steps ran, including their failed runs. */
@@ -45,8 +54,11 @@ export class StepResults {
     return Math.ceil(totalMs / 60_000)
   }
 
+  /** A failure stays open until the step passes, whatever has changed. */
   stateOf(step: Step): 'pending' | 'passed' | 'failed' {
-    const latest = this.of(step).at(-1)
-    return !latest ? 'pending' : latest.failed > 0 ? 'failed' : 'passed'
+    const latest = this.latestOf(step)
+    if (!latest) return 'pending'
+    if (latest.failed > 0) return 'failed'
+    return this.changes.leaveValid(step, latest.commit) ? 'passed' : 'pending'
   }
 }

@@ -1,7 +1,19 @@
 /** The types that the parts of the release check share. */
 
 /** The sections of the results page. */
-export type Section = 'tests' | 'models' | 'sweeps' | 'chaos' | 'documentation' | 'upgrade' | 'containers'
+export type Section =
+  | 'ci'
+  | 'tests'
+  | 'models'
+  | 'sweeps'
+  | 'chaos'
+  | 'matrix'
+  | 'documentation'
+  | 'upgrade'
+  | 'containers'
+
+/** The gate runs on the release commit, and the search whenever the machine is idle. */
+export type Part = 'gate' | 'search'
 
 /** What one step found. Each test, simulated run or chaos run counts in one of the four numbers. */
 export interface Findings {
@@ -20,11 +32,12 @@ export interface Findings {
 export interface Step {
   /** A unique name, which starts with the command that repeats the step. */
   name: string
+  part: Part
   section: Section
   /** The steps with the same row are added up on the page. */
   row: string
-  /** Names the release, and the content of the folders whose change repeats the step. */
-  inputs: string
+  /** The files and folders whose change repeats the step. */
+  inputs: readonly string[]
   /** The path of the test file, if the step runs one. */
   testFile?: string
   alone: boolean
@@ -36,7 +49,6 @@ export interface Step {
 /** The record of one run of a step. */
 export interface StepResult extends Findings {
   name: string
-  inputs: string
   commit: string
   /** The Node version, system and processors. */
   machine: string

@@ -1,7 +1,8 @@
 /** Runs jobs, such as test files, several at a time. */
+import { availableParallelism } from 'node:os'
 
-/** How many jobs run at once. More real clusters would meet the product's own timeouts. */
-const CONCURRENCY = 2
+/** How many jobs run at once. More real clusters than cores would meet the product's own timeouts. */
+const CONCURRENCY = availableParallelism()
 /** The process priority of the extra lane, which uses the time while the other lanes wait. */
 const EXTRA_LANE_PRIORITY = 5
 

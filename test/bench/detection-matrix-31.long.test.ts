@@ -1,6 +1,8 @@
 /** What is found about each attack strategy among 31 signers with the default tolerance. */
 // time limit: 3600 s
 // alone
+// judges: src/lib/byzantine src/lib/core src/lib/diagnostics src/lib/inspect/faults src/lib/node/signer
+// judges: src/lib/bench src/commands/cluster/provoke.ts src/commands/inspect/faults.ts
 import { test } from 'uvu'
 import { testFindings } from './detection-matrix.js'
 
