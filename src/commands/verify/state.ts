@@ -1,13 +1,16 @@
 /** `musig verify state`: verifies a state export offline. */
+import { Flags } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
-import { exportRows, unconfirmedWarnings } from '../../lib/cluster/state-export/describe-export.js'
+import { allowUnsandboxedFlag } from '../../lib/cli/state-machine-flag.js'
+import { requireSandbox } from '../../lib/cluster/require-sandbox.js'
+import { exportRows, lacksConfirmation, unconfirmedWarnings } from '../../lib/cluster/state-export/describe-export.js'
 import { verifyExportFile } from '../../lib/cluster/state-export/verify-export.js'
 
 export default class VerifyState extends MusigCommand {
   static override summary = 'Verify a state export: its format, its checksum and its digest.'
   static override description =
-    'This shows that the file is complete and that its content has the digest in its header. It also shows whether the signers confirmed that digest to “state export”, and warns if not. That record is not signed, so rely on it only in a file that you exported and kept yourself. Exit code 1: the digest is wrong. Exit code 2: the file is malformed, cut off or damaged.'
+    'This shows that the file is complete and that its content has the digest in its header. It also shows whether the signers confirmed that digest to “state export”. That record is not signed, so rely on it only in a file that you exported and kept yourself. Exit code 1: the digest is wrong, or the export is unconfirmed. Exit code 2: the file is malformed, cut off or damaged.'
   static override examples = [
     '<%= config.bin %> verify state state.jsonl',
     '<%= config.bin %> verify state state.jsonl --machine dist/machine.js --json',
@@ -18,10 +21,14 @@ export default class VerifyState extends MusigCommand {
       description:
         'The file of your own state machine. The digest of a whole-state machine is verified only with this flag, which runs the file.',
     }),
+    ...allowUnsandboxedFlag,
+    'allow-unconfirmed': Flags.boolean({ description: 'Exit with 0 even if the export is unconfirmed.' }),
   }
 
   async run(): Promise<object> {
     const { args, flags } = await this.parse(VerifyState)
+    if (flags.machine !== undefined)
+      await requireSandbox(flags.machine, { allowUnsandboxed: flags['allow-unsandboxed'] })
     const summary = await verifyExportFile(args.file, flags.machine)
     this.log(`${args.file} is a complete export.`)
     this.table(['field', 'value'], exportRows(summary))
@@ -32,6 +39,10 @@ export default class VerifyState extends MusigCommand {
     for (const line of unconfirmedWarnings(summary)) this.warn(line)
     if (!summary.isDigestVerified)
       this.warn('only the state machine can verify the digest of its snapshot; give its file with --machine')
-    return summary
+    if (!lacksConfirmation(summary) || flags['allow-unconfirmed']) return summary
+    this.markCheckFailed()
+    const reason = 'an unconfirmed export does not pass; to accept it, give --allow-unconfirmed'
+    this.warn(reason)
+    return { ...summary, reason }
   }
 }

@@ -26,7 +26,7 @@ export function unconfirmedWarnings(summary: ExportSummary): string[] {
 }
 
 /** Initial values come from no node. A node cannot claim that, because it sends no confirmation. */
-function lacksConfirmation({ isConfirmed, confirmation }: ExportSummary): boolean {
+export function lacksConfirmation({ isConfirmed, confirmation }: ExportSummary): boolean {
   return !isConfirmed && confirmation?.needed !== 0
 }
 
