@@ -261,13 +261,13 @@ test('an upgraded cluster is exported with its current version, and an imported 
   )
   await run('old', 'cluster', 'up', '-n', '2', '--allow-unsandboxed', '--machine', first)
   await run('old', 'tx', ...count('a'))
-  await run('old', 'machine', 'upgrade', second)
+  await run('old', 'machine', 'upgrade', '--allow-unsandboxed', second)
   assert.is((await exportOf('old'))['isDigestVerified'], true)
   const up = ['cluster', 'up', '-n', '2', '--genesis', fileOf('old.jsonl'), '--allow-unsandboxed', '--machine']
   await bench.refused([...up, first, '--cluster', 'new'], 2, 'BAD_INPUT', /use the state machine that was exported/)
   await run('new', ...up, second)
   const migration = 'export const migrateSnapshot = (snapshot) => JSON.parse(Buffer.from(snapshot))'
-  await run('new', 'machine', 'upgrade', bench.file('v3.mjs', `${KEYED}\n${migration}`))
+  await run('new', 'machine', 'upgrade', '--allow-unsandboxed', bench.file('v3.mjs', `${KEYED}\n${migration}`))
   await run('new', 'cluster', 'down')
   await run('new', 'cluster', 'up', '--peers', '1')
   assert.equal((await run('new', 'tx', ...count('a')))['receipt'], { ok: true, result: 2 })

@@ -22,7 +22,7 @@ test('signers are admitted and evicted, and the state machine is upgraded', () =
     for (const command of [
       ['cluster', 'admit'],
       ['cluster', 'evict', '0'],
-      ['machine', 'upgrade', cluster.machineFile(2)],
+      ['machine', 'upgrade', '--allow-unsandboxed', cluster.machineFile(2)],
     ]) {
       await cluster.good(command)
       await cluster.awaitResults()

@@ -138,7 +138,7 @@ export class TemporaryCluster {
   }
 
   upgrade(file: string): Promise<void> {
-    return this.#musig(['machine', 'upgrade', file])
+    return this.#musig(['machine', 'upgrade', file, '--allow-unsandboxed'])
   }
 
   async #musig(args: readonly string[]): Promise<void> {

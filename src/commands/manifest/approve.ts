@@ -13,9 +13,11 @@ import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
+import { allowUnsandboxedFlag } from '../../lib/cli/state-machine-flag.js'
 import { manifestAtEnd, readApprovalSubject } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { checkWithOwnSigner } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { checkJoinerAddresses } from '../../lib/cluster/reconfiguration/validate-address-of-new-signer.js'
+import { refuseLeavingSandbox } from '../../lib/cluster/require-sandbox.js'
 import { evictionWarning } from '../../lib/cluster/sizing-advice.js'
 import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
@@ -62,6 +64,7 @@ export default class ManifestApprove extends MusigCommand {
     }),
     ...operatorTargetFlags,
     force: Flags.boolean({ description: 'Approve an upgrade or repair without asking your signer.' }),
+    ...allowUnsandboxedFlag,
     out: fileFlag({
       description:
         'The output file for the approval (default: named after FILE and the key, as in manifest.alice.json).',
@@ -82,7 +85,9 @@ export default class ManifestApprove extends MusigCommand {
     const client = keys.find(({ kind }) => kind !== 'signer')
     if (client) throw new MusigError('BAD_INPUT', `${client.name} is a client’s key; an approval needs a signer’s key`)
     if (proposal?.steps.some(isMachineStep)) {
-      for (const line of reconfigurationLines({ ...proposal, next: manifestAtEnd(proposal) })) this.log(line)
+      const next = manifestAtEnd(proposal)
+      for (const line of reconfigurationLines({ ...proposal, next })) this.log(line)
+      refuseLeavingSandbox(proposal.manifest.machine, next.machine, { allowUnsandboxed: flags['allow-unsandboxed'] })
       const target = { home: this.home(flags), cluster: flags.cluster, api: flags.api, tokenFile: flags['token-file'] }
       for (const { publicKey } of flags.force ? [] : keys) {
         const warning = await checkWithOwnSigner(target, proposal, publicKey)

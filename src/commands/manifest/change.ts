@@ -6,12 +6,14 @@ import { forceFlag } from '../../lib/cli/flag-to-skip-quorum-check.js'
 import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfiguration.js'
 import { fileArg, fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
+import { allowUnsandboxedFlag } from '../../lib/cli/state-machine-flag.js'
 import { executionTimeoutFlag, skipRehearsalFlag } from '../../lib/cli/upgrade-and-repair-flags.js'
 import { recordSuccessors } from '../../lib/cluster/deployment/register-remote-cluster.js'
 import { awaitMachineStep, haltedAgain } from '../../lib/cluster/reconfiguration/await-machine-step.js'
 import { findUpgradeFile } from '../../lib/cluster/reconfiguration/find-upgrade-file.js'
 import { approvalSubjectOf, readProposal } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { applyProposal, withOperatorAccess } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
+import { requireSandbox } from '../../lib/cluster/require-sandbox.js'
 import { manifestToJson } from '../../lib/core/model/manifest.js'
 import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
@@ -46,6 +48,7 @@ export default class ManifestChange extends MusigCommand {
         'The file of an upgrade, in case it must be rehearsed again (default: the one that you proposed and rehearsed, or a sandboxed one beside the proposal).',
     }),
     ...skipRehearsalFlag,
+    ...allowUnsandboxedFlag,
     out: fileFlag({ description: 'The output file for the new manifest (default: manifest-EPOCH.json).' }),
   }
 
@@ -58,6 +61,8 @@ export default class ManifestChange extends MusigCommand {
     const approvals = await readApprovals(paths, approvalSubjectOf(proposal), crypto.bls)
     const target = { home: this.home(flags), cluster, api, tokenFile }
     const step = proposal.steps.find(isMachineStep)
+    if (step && flags.machine !== undefined)
+      await requireSandbox(flags.machine, { allowUnsandboxed: flags['allow-unsandboxed'] })
     const file =
       step &&
       (await findUpgradeFile(step.machine, { given: flags.machine, home: target.home, proposalFile: args.file }))

@@ -53,10 +53,18 @@ async function upgradeTwice(cluster: CounterCluster, files: readonly [string, st
   cluster.startLoad()
   await cluster.awaitResults(18)
   await cluster.musig('cluster', 'kill', '3')
-  assert.match((await cluster.musig('machine', 'upgrade', files[0])).stderr, /signer-3 did not respond/)
+  assert.match(
+    (await cluster.musig('machine', 'upgrade', '--allow-unsandboxed', files[0])).stderr,
+    /signer-3 did not respond/,
+  )
   await cluster.awaitResults(18)
   await cluster.musig('cluster', 'restart', '3')
-  const { machine, rehearsal } = await cluster.musig<MachineChange>('machine', 'upgrade', files[1])
+  const { machine, rehearsal } = await cluster.musig<MachineChange>(
+    'machine',
+    'upgrade',
+    '--allow-unsandboxed',
+    files[1],
+  )
   assert.is(rehearsal?.after?.entries, COUNTERS.length)
   await cluster.awaitResults(18)
   await cluster.stopLoad()
@@ -143,20 +151,46 @@ test('a failed rehearsal orders nothing, and a migration that fails unrehearsed 
     await cluster.musig('cluster', 'up', '-n', '3', '--allow-unsandboxed', '--machine', first)
     for (const key of COUNTERS) await cluster.count(key)
     const broken = keyed(4, `export function migrate(key) { throw new Error('no such field') }`)
-    await cluster.refused(['machine', 'upgrade', broken], 1, 'CHECK_FAILED', /nothing was ordered: .*no such field/)
-    await cluster.refused(['machine', 'upgrade', first], 2, 'BAD_INPUT', /already; nothing would change/)
-    await cluster.refused(['machine', 'upgrade', bench.file('w.mjs', WHOLE_STATE_2)], 2, 'BAD_INPUT', /whole-state/)
-    await cluster.refused(['machine', 'repair', broken], 2, 'BAD_INPUT', /nothing to repair/)
+    await cluster.refused(
+      ['machine', 'upgrade', '--allow-unsandboxed', broken],
+      1,
+      'CHECK_FAILED',
+      /nothing was ordered: .*no such field/,
+    )
+    await cluster.refused(
+      ['machine', 'upgrade', '--allow-unsandboxed', first],
+      2,
+      'BAD_INPUT',
+      /already; nothing would change/,
+    )
+    await cluster.refused(
+      ['machine', 'upgrade', '--allow-unsandboxed', bench.file('w.mjs', WHOLE_STATE_2)],
+      2,
+      'BAD_INPUT',
+      /whole-state/,
+    )
+    await cluster.refused(['machine', 'repair', '--allow-unsandboxed', broken], 2, 'BAD_INPUT', /nothing to repair/)
     const second = keyed(2, migrating(2))
-    const { rehearsal } = await cluster.musig<MachineChange>('machine', 'upgrade', second, '--dry-run')
+    const { rehearsal } = await cluster.musig<MachineChange>(
+      'machine',
+      'upgrade',
+      '--allow-unsandboxed',
+      second,
+      '--dry-run',
+    )
     const before = await cluster.client.status({ from: 0 })
     assert.equal([before.epoch, before.machineFiles?.length], [0, 1])
     assert.equal(rehearsal?.before, { entries: 3, digest: before.machineDigest })
 
-    const unrehearsed = ['machine', 'upgrade', broken, '--skip-rehearsal']
+    const unrehearsed = ['machine', 'upgrade', '--allow-unsandboxed', broken, '--skip-rehearsal']
     await cluster.refused(unrehearsed, 4, 'MACHINE_FAILED', /no such field.*musig machine repair FILE/)
-    await cluster.refused(['machine', 'upgrade', second], 2, 'BAD_INPUT', /repair the state machine first/)
-    await cluster.musig('machine', 'repair', second)
+    await cluster.refused(
+      ['machine', 'upgrade', '--allow-unsandboxed', second],
+      2,
+      'BAD_INPUT',
+      /repair the state machine first/,
+    )
+    await cluster.musig('machine', 'repair', '--allow-unsandboxed', second)
     await cluster.awaitOneState([0, 1, 2])
     assert.is((await cluster.client.status({ from: 0 })).machineDigest, rehearsal?.after?.digest)
     assert.equal((await cluster.count('counter:0')).receipt, { ok: true, result: { version: 2, count: 2 } })
@@ -171,10 +205,27 @@ test('operators upgrade a built-in state machine under retention, and a signer w
     const install = (signer: number) =>
       bench.musig(['machine', 'install', file, '--store', cluster.path('signers', `${signer}`, 'store')])
     const approve = (signer: number) => [
-      ...['manifest', 'approve', proposal, '--keys', cluster.path('signers', `${signer}`), '--key', 'key'],
+      ...[
+        'manifest',
+        'approve',
+        proposal,
+        '--allow-unsandboxed',
+        '--keys',
+        cluster.path('signers', `${signer}`),
+        '--key',
+        'key',
+      ],
       ...['--out', join(approvals, `${signer}.json`), ...cluster.apiOf(signer)],
     ]
-    const proposed = await cluster.musig('manifest', 'propose', '--machine', file, '--out', proposal)
+    const proposed = await cluster.musig(
+      'manifest',
+      'propose',
+      '--allow-unsandboxed',
+      '--machine',
+      file,
+      '--out',
+      proposal,
+    )
     assert.match(proposed.stderr, /is missing at signer-0, signer-1,? (and )?signer-2/)
     await bench.refused(approve(0), 2, 'NOT_FOUND', /your signer lacks the file/)
     for (const signer of [0, 1]) {

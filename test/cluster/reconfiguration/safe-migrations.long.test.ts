@@ -18,7 +18,8 @@ test.after(() => bench.remove())
 
 test('a migration runs once, also across a restart, and different results are an error', () =>
   withCounters('safe', async (cluster) => {
-    const upgrade = async (file: string) => (await cluster.musig<MachineChange>('machine', 'upgrade', file)).rehearsal
+    const upgrade = async (file: string) =>
+      (await cluster.musig<MachineChange>('machine', 'upgrade', '--allow-unsandboxed', file)).rehearsal
     await cluster.musig('cluster', 'up', '-n', '2', '--allow-unsandboxed', '--machine', fileOf('euros', 1, 'value'))
     await cluster.count('counter:0')
     assert.is((await upgrade(fileOf('cents', 2, '100 * value')))?.migration?.changes?.changed, 1)
@@ -26,7 +27,7 @@ test('a migration runs once, also across a restart, and different results are an
     assert.is((await upgrade(fileOf('reworded', 2, '100 * value')))?.migration, null)
     assert.is((await cluster.musig('query', 'counter:0'))['value'], 2500)
 
-    const random = ['machine', 'upgrade', fileOf('random', 3, 'Math.random()')]
+    const random = ['machine', 'upgrade', '--allow-unsandboxed', fileOf('random', 3, 'Math.random()')]
     await cluster.refused(random, 1, 'CHECK_FAILED', /nothing was ordered: the migration is not deterministic/)
     await cluster.refused([...random, '--skip-rehearsal'], 1, 'CHECK_FAILED', /report different states/)
   }))

@@ -48,7 +48,7 @@ test('an upgrade releases the lock when it is interrupted, and when its signers 
       bench.file('1.mjs', apply),
     )
     await cluster.count('k')
-    const args = ['machine', 'upgrade', bench.file('2.mjs', waiting), '--cluster', cluster.name]
+    const args = ['machine', 'upgrade', '--allow-unsandboxed', bench.file('2.mjs', waiting), '--cluster', cluster.name]
     // The limit is shorter than that of the migration, which never ends by itself.
     const stopped = await bench.process(args, { stopAt: /Rehearsing/, stopAfterMs: 2000, limitMs: 50_000 })
     assert.match(stopped.stderr, /^Stopped\.$/m)
