@@ -20,11 +20,12 @@ import { initialValuesOf } from '../lib/cli/initial-values-flag.js'
 import { orderFlag } from '../lib/cli/order-flag.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
 import { retentionFlag } from '../lib/cli/retention-flag.js'
-import { machineOf } from '../lib/cli/state-machine-flag.js'
+import { allowUnsandboxedFlag, machineOf } from '../lib/cli/state-machine-flag.js'
 import { toleranceFlag } from '../lib/cli/tolerance-flag.js'
 import { verifyFlag } from '../lib/cli/transaction-flags.js'
 import { writeOutput } from '../lib/cli/write-output-file.js'
 import { ClusterFolder } from '../lib/cluster/cluster-folder.js'
+import { LOCAL_DELTA_MS } from '../lib/cluster/default-timeouts.js'
 import { DEFAULTS } from '../lib/cluster/local/start-cluster.js'
 import { refuseRunningCopy } from '../lib/cluster/running-copy.js'
 import { publicKeyFinder, withInitialValues } from '../lib/cluster/state-export/initial-values.js'
@@ -75,6 +76,7 @@ export default class Bench extends MusigCommand {
       helpValue: `${MACHINE_NAMES.join('|')}|FILE`,
       dependsOn: ['count'],
     }),
+    ...allowUnsandboxedFlag,
     workload: fileFlag({
       description:
         'A JavaScript module that produces the transactions. It exports “transaction(index)”, which returns { payload, deps, secretKey }, and optionally “setup(client)”. It runs outside the sandbox.',
@@ -97,11 +99,11 @@ export default class Bench extends MusigCommand {
       dependsOn: ['count'],
     }),
     tolerance: toleranceFlag({
-      description: `The tolerance of the temporary cluster, as in “cluster up” (default: ${DEFAULTS.tolerance}).`,
+      description: 'The tolerance of the temporary cluster, with the same default as in “cluster up”.',
       dependsOn: ['count'],
     }),
     delta: Flags.integer({
-      description: `The delay bound Δ of the temporary cluster in milliseconds; 0 turns the synchrony guard off, and the tolerance 1/3 allows no other value (default: ${DEFAULTS.deltaMs}).`,
+      description: `The delay bound Δ of the temporary cluster in milliseconds; 0 turns the synchrony guard off, and the tolerance 1/3 allows no other value (default: ${LOCAL_DELTA_MS} with any other tolerance).`,
       min: 0,
       max: 60_000,
       helpValue: 'MS',
@@ -227,6 +229,7 @@ export default class Bench extends MusigCommand {
       const temporaryCluster = {
         n: flags.count,
         ...machineOf(flags.machine),
+        allowUnsandboxed: flags['allow-unsandboxed'],
         retentionSeconds: flags.retention,
         pack: flags.pack,
         order: flags.order,

@@ -26,7 +26,7 @@ function plan(yaml: string, warn: (line: string) => void = assert.unreachable): 
   const file = join(folder, 'cluster.yaml')
   writeFileSync(file, yaml)
   const command = async () => ({ flags, args: {} }) as unknown as Command.Class
-  return readPlan(file, { command, usualCount: 5, measured: ['errors'], warn })
+  return readPlan(file, { command, measured: ['errors'], warn })
 }
 
 test('each item of a list of sinks is one sink, and relative paths start at the file', async () => {

@@ -17,14 +17,14 @@ function deployed(n: number, tolerance: string, fanout?: Fanout): Promise<Manife
   const { signers } = getSigners(FAKE, { n, tolerance, deltaMs: 0, fanout: 2, regions: [], timing: {} }).manifest
   const settings = { name: 'bank', machine: 'ledger', distanceMs: 40, deltaMs: undefined, retentionSeconds: 0 }
   return makeGenesisManifest(
-    { ...settings, tolerance, fanout, tree: 'random' },
+    { ...settings, tolerance, fanout, tree: 'random', seed: 'same' },
     signers.map((signer) => ({ signer: { ...signer, kind: 'signer' }, address: '' })),
   )
 }
 
-test('by default, only up to ten signers with the tolerance 1/3 get a flat tree, and none a new field', async () => {
+test('by default, the fanout is auto with the tolerance 1/3, and otherwise 2', async () => {
   const made = [deployed(4, '1/3'), deployed(10, '1/3'), deployed(11, '1/3'), deployed(5, '1/2'), deployed(7, '1/3', 2)]
-  assert.equal((await Promise.all(made)).map(chosenFanout), [9, 9, 2, 2, 2])
+  assert.equal((await Promise.all(made)).map(chosenFanout), ['auto', 'auto', 'auto', 2, 2])
 })
 
 test('the timeouts of a deployment do not grow with its size', async () => {

@@ -5,9 +5,16 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { parseAllDocuments } from 'yaml'
 import { toHex } from '../../src/lib/base/bytes.js'
+import { startCluster } from '../../src/lib/cluster/local/start-cluster.js'
 import { settingsOf } from '../../src/lib/cluster/state-export/cluster-settings.js'
 import type { ExportHeader } from '../../src/lib/contract/state-export.js'
-import { makeManifest, manifestToJson, nextEpochManifest, readManifest } from '../../src/lib/core/model/manifest.js'
+import {
+  type Manifest,
+  makeManifest,
+  manifestToJson,
+  nextEpochManifest,
+  readManifest,
+} from '../../src/lib/core/model/manifest.js'
 import { writeExportFile } from '../../src/lib/execution/state-export-file.js'
 import { Ledger } from '../../src/lib/machines/ledger.js'
 import { kubernetesFaults } from '../cluster/deployment-schemas.js'
@@ -36,7 +43,7 @@ async function good(args: string[]): Promise<Record<string, unknown>> {
 
 const create = (out: string, ...more: string[]) => [
   ...['manifest', 'create', 'bank', `${at('keys', 'a.pub.json')}=wss://a.example:7000`],
-  ...['--out', at(out), ...more],
+  ...['--out', at(out), '--seed', 'same', ...more],
 ]
 const deploy = (target: string, from: string, ...more: string[]) => [
   ...['deploy', target, '--keys', at('keys'), '--out', at(target), ...more],
@@ -56,7 +63,7 @@ test.after(() => bench.remove())
 test('the manifest names the export and its exact state machine, and its id covers them', async () => {
   const [made, plain] = ['made', 'plain'].map((out) => readManifest(JSON.parse(textOf(out, 'manifest.json'))))
   assert.ok(made && plain)
-  const { checksum } = await good(['verify', 'state', at('made', 'genesis.jsonl')])
+  const { checksum } = await good(['verify', 'state', at('made', 'genesis.jsonl'), '--allow-unconfirmed'])
   assert.equal([made.machine, made.genesisState], ['ledger', { digest, checksum }])
   assert.not.ok('genesisState' in manifestToJson(plain))
   assert.is.not(made.clusterId, plain.clusterId)
@@ -64,11 +71,34 @@ test('the manifest names the export and its exact state machine, and its id cove
   assert.equal(nextEpochManifest(made, made.signers).genesisState, made.genesisState)
 })
 
+test('a cluster from an export keeps its order, retention and time bound, even where they are off', async () => {
+  const made = readManifest(JSON.parse(textOf('made', 'manifest.json')))
+  const rulesOf = ({ order, retentionSeconds, timeBoundMs }: Manifest) => ({ order, retentionSeconds, timeBoundMs })
+  const fair = { order: 'fair', retentionSeconds: 604_800, timeBoundMs: 2000 } as const
+  const off = { order: undefined, retentionSeconds: undefined, timeBoundMs: undefined }
+  for (const [name, rules] of Object.entries({ fair, off })) {
+    await writeExport(`${name}-rules.jsonl`, { settings: settingsOf({ ...made, ...rules }) })
+    await good(create(name, '--genesis', at(`${name}-rules.jsonl`)))
+    assert.equal(rulesOf(readManifest(JSON.parse(textOf(name, 'manifest.json')))), rules)
+  }
+  const wanted = { genesisFile: at('fair-rules.jsonl') }
+  const options = { home: bench.home, name: 'restored', wanted, signal: new AbortController().signal }
+  // The first step writes the folder, and only later ones start processes.
+  const created = startCluster({ ...options, warn: () => {}, endGenesisEpoch: async () => {} }, async ([prepare]) =>
+    prepare?.run(() => {}),
+  )
+  const { folder, record } = await created
+  const manifest = folder.manifest(record)
+  assert.equal([rulesOf(manifest), manifest.n, manifest.hasLockRound, manifest.salt?.length], [fair, 4, true, 32])
+})
+
 test('an import names each setting that differs, and warns about an unconfirmed export', async () => {
   const made = readManifest(JSON.parse(textOf('made', 'manifest.json')))
   const settings = settingsOf({ ...made, order: 'fair', retentionSeconds: undefined })
   await writeExport('fair.jsonl', { settings, confirmation: { signers: [0], needed: 1 } })
-  const { stderr } = await bench.here(create('unfair', '--genesis', at('fair.jsonl')))
+  const { stderr } = await bench.here(
+    create('unfair', '--genesis', at('fair.jsonl'), '--order', 'default', '--retention', '1d'),
+  )
   assert.equal(stderr.match(/“\w+”|was \w+|UNCONFIRMED/g), ['“order”', 'was fair', '“retentionSeconds”', 'was none'])
   const old = await bench.here(create('unknown', '--genesis', at('state.jsonl')))
   assert.match(old.stderr, /UNCONFIRMED.*does not record the settings/s)
@@ -76,7 +106,7 @@ test('an import names each setting that differs, and warns about an unconfirmed 
 })
 
 test('another state machine and a false digest are refused before anything is created', async () => {
-  const other = bench.file('other.mjs', 'export function apply() {}')
+  const other = bench.file('other.mjs', "import 'musig:sandbox'")
   for (const command of [create('no'), ['cluster', 'up']]) {
     const from = (file: string, ...more: string[]) => [...command, '--genesis', at(file), ...more]
     await bench.refused(from('state.jsonl', '--machine', 'append'), 2, 'BAD_INPUT', /ledger\/1, not of append/)
@@ -86,7 +116,7 @@ test('another state machine and a false digest are refused before anything is cr
     await bench.refused(from('none.jsonl'), 2, 'NOT_FOUND', /does not exist/)
   }
   await bench.refused(['verify', 'state', at('custom.jsonl'), '--machine', other], 2, 'BAD_INPUT', /that was exported/)
-  assert.is((await good(['verify', 'state', at('custom.jsonl')]))['isDigestVerified'], false)
+  assert.is((await good(['verify', 'state', at('custom.jsonl'), '--allow-unconfirmed']))['isDigestVerified'], false)
   await bench.refused(['state', 'export', at('state.jsonl')], 2, 'ALREADY_EXISTS', /--force/)
   await bench.refused(['state', 'export', at('keys'), '--force'], 2, 'BAD_INPUT', /not a regular file/)
 })

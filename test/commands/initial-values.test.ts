@@ -25,7 +25,7 @@ async function good(args: string[]): Promise<Record<string, unknown>> {
 
 const command = (name: string, content: string, flags: string[]) => [
   ...['manifest', 'create', 'bank', `${at('keys', 'a.pub.json')}=wss://a.example:7000`],
-  ...['--out', at(`out${++count}`), '--initial-values', bench.file(name, content), ...flags],
+  ...['--out', at(`out${++count}`), '--seed', 'same', '--initial-values', bench.file(name, content), ...flags],
 ]
 
 async function create(name: string, content: string, ...flags: string[]) {
@@ -67,7 +67,12 @@ test('text about a genesis state names the real engine, and JSON keeps the name 
   const engine = /quickjs4-\d+-\d+-1024\/keyed/
   assert.match((await bench.here(verify)).stdout, engine)
   assert.is((await good(verify))['machine'], manifest.machine)
-  await bench.refused([...verify, '--machine', bench.file('other.mjs', 'export {}')], 2, 'BAD_INPUT', engine)
+  await bench.refused(
+    [...verify, '--machine', bench.file('other.mjs', "import 'musig:sandbox'")],
+    2,
+    'BAD_INPUT',
+    engine,
+  )
 })
 
 test('a cluster that an earlier engine created from initial values accepts the same values again', async () => {

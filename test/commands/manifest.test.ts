@@ -16,7 +16,8 @@ test.after(() => bench.remove())
 
 const keys = join(bench.home, 'operators')
 const half = (name: string) => join(keys, `${name}.pub.json`)
-const far = ['a', 'b', 'c', 'd'].map((name, i) => `${half(`bank-${i}`)}=wss://${name}.example:7000`)
+const distant = ['a', 'b', 'c', 'd'].map((name, i) => `${half(`bank-${i}`)}=wss://${name}.example:7000`)
+const far = [...distant, '--distance', '0']
 
 test.before(async () => {
   const made = await bench.musig(['keys', 'gen', '-n', '4', '--name', 'bank', '--insecure', '--out', keys])
@@ -29,7 +30,7 @@ const create = (...args: string[]) => bench.musig(['manifest', 'create', 'bank',
 
 test('a manifest for distant signers has longer timeouts, and an address for each signer', async () => {
   const out = join(bench.home, 'far')
-  const made = await create(...far, '--distance', '80', '--out', out, '--json')
+  const made = await create(...distant, '--distance', '80', '--out', out, '--json')
   assert.is(made.code, 0, made.stderr + made.stdout)
   const { files, clusterId, deltaMs, timing } = jsonOf(made) as {
     files: { manifest: string; addresses: string }
@@ -40,40 +41,51 @@ test('a manifest for distant signers has longer timeouts, and an address for eac
   const manifest = loadManifest(JSON.parse(readFileSync(files.manifest, 'utf8')), loadCrypto().bls)
   assert.is(manifest.clusterId, clusterId)
   assert.is(manifest.test, false)
-  assert.ok(deltaMs > 80)
+  assert.equal([deltaMs, manifest.crashBound, manifest.asyncByzantineBound], [0, 1, 1])
   assert.ok(timing.hopTimeoutMs > 2 * 80)
   const addresses = await readAddresses(files.addresses, manifest)
   for (const [i, { name }] of manifest.signers.entries())
     assert.is(addresses[i], `wss://${'abcd'[Number(name.at(-1))]}.example:7000`)
   const shown = await bench.musig(['manifest', 'show', files.manifest])
   assert.is(shown.code, 0)
-  assert.match(shown.stdout, new RegExp(`^“bank”, cluster id ${clusterId}\n4 signers, 4 are a quorum\n`))
+  assert.match(shown.stdout, new RegExp(`^“bank”, cluster id ${clusterId}\n4 signers, 3 are a quorum\n`))
   for (const { name } of manifest.signers) assert.match(shown.stdout, new RegExp(` ${name} `))
 })
 
-test('four signers get the advice to use the tolerance 1/3', async () => {
-  const { code, stderr } = await create(...far, '--out', join(bench.home, 'advice'))
-  assert.is(code, 0)
-  assert.match(stderr, /guard is on.* use --tolerance 1\/3/)
-  const followed = await create(...far, '--tolerance', '1/3', '--distance', '0', '--out', join(bench.home, 'followed'))
-  assert.equal([followed.code, followed.stderr], [0, ''])
+test('four signers get a warning only with the tolerance 1/2', async () => {
+  const plain = await create(...far, '--out', join(bench.home, 'plain'))
+  assert.equal([plain.code, plain.stderr], [0, ''])
+  const { stderr } = await create(...far, '--tolerance', '1/2', '--out', join(bench.home, 'advice'))
+  assert.match(stderr, /stops if one signer is lost/)
 })
 
-test('a forgotten --distance gets a warning, unless all signers are on one host', async () => {
-  const forgotten = await create(...far, '--tolerance', '1/3', '--out', join(bench.home, 'forgotten'))
-  assert.is(forgotten.code, 0)
-  assert.match(forgotten.stderr, /on 4 hosts.*--distance/s)
-  const near = far.map((signer, i) => signer.replace(/\w\.example:7000/, `a.example:700${i}`))
-  const together = await create(...near, '--tolerance', '1/3', '--out', join(bench.home, 'together'))
+test('a forgotten --distance is refused, unless all signers are on one host', async () => {
+  const out = join(bench.home, 'forgotten')
+  await bench.refused(
+    ['manifest', 'create', 'bank', ...distant, '--out', out],
+    2,
+    'BAD_INPUT',
+    /on 4 hosts.*--distance/,
+  )
+  const near = distant.map((signer, i) => signer.replace(/\w\.example:7000/, `a.example:700${i}`))
+  const together = await create(...near, '--out', out)
   assert.equal([together.code, together.stderr], [0, ''])
 })
 
-test('a manifest has a priority unless it has no time bound', async () => {
-  const out = (name: string) => ['--out', join(bench.home, name)]
-  const line = /^Coordinators and ties follow a priority list/m
-  assert.match((await create(...far, ...out('priority'))).stdout, line)
-  const { code, stdout } = await create(...far, '--time-bound', 'off', ...out('no-priority'))
-  assert.equal([code, line.test(stdout)], [0, false])
+test('the same arguments give another cluster id each time, unless they have a seed', async () => {
+  const made = []
+  for (const [i, seed] of [[], [], ['--seed=a'], ['--seed=b'], ['--seed=a']].entries())
+    made.push(jsonOf(await create(...far, ...seed, '--out', join(bench.home, `salted-${i}`), '--json')))
+  const ids = made.map(({ clusterId }) => clusterId)
+  assert.equal([new Set(ids).size, ids[2]], [4, ids[4]])
+  // The other operators compute both values from the archive.
+  const shown = await bench.musig(['manifest', 'show', join(bench.home, 'salted-0', 'bank.cluster.tar'), '--json'])
+  for (const field of ['clusterId', 'fingerprint']) assert.is(jsonOf(shown)[field], made[0]?.[field])
+})
+
+test('a manifest has a priority, even without a time bound', async () => {
+  const { stdout } = await create(...far, '--time-bound', 'off', '--out', join(bench.home, 'priority'))
+  assert.match(stdout, /^Coordinators and ties follow a priority list/m)
 })
 
 test('a manifest has a time bound of ten seconds by default, which deploy checks', async () => {
@@ -119,7 +131,7 @@ test('a manifest has a retention period of one day by default, which deploy chec
 test('the deploy command that show suggests has a file for a custom state machine', async () => {
   const out = join(bench.home, 'suggested')
   const machine = bench.file('suggested.mjs', 'export const apply = () => ({ ok: true, result: null })')
-  assert.is((await create(far[0] ?? '', '--machine', machine, '--out', out)).code, 0)
+  assert.is((await create(far[0] ?? '', '--machine', machine, '--allow-unsandboxed', '--out', out)).code, 0)
   const [manifest, approval] = [join(out, 'manifest.json'), join(out, 'approval.json')]
   await bench.musig(['manifest', 'approve', manifest, '--keys', keys, '--key', 'bank-0', '--out', approval])
   const { stdout } = await bench.musig(['manifest', 'show', manifest, approval])
@@ -131,7 +143,7 @@ longTest('deploy includes every version of a custom state machine', async () => 
   for (const file of files) writeFileSync(file, `// ${file}\nexport const apply = () => ({ ok: true, result: null })`)
   const [first = '', second = ''] = files
   const own = join(bench.home, 'own')
-  assert.is((await create(...far, '--machine', first, '--out', own)).code, 0)
+  assert.is((await create(...far, '--machine', first, '--allow-unsandboxed', '--out', own)).code, 0)
   const deploy = (target: string, ...given: string[]) => [
     ...['deploy', target, '--keys', keys, '--out', join(own, target)],
     ...['--manifest', join(own, 'manifest.json'), '--addresses', join(own, 'addresses.json')],
@@ -193,6 +205,7 @@ test('names that look the same give the same manifest, and a file with unnormali
       'manifest',
       'create',
       `Zo${accent}`,
+      '--seed=same',
       `${key}=http://127.0.0.1:7000`,
       '--out',
       out,

@@ -101,7 +101,7 @@ async function writeClusterFiles(folder: string, musig: Deployment['musig'], fla
   await musig('access add customers --role user --per-second 0')
   await musig('access add service --role submit')
   const links = SIGNER_NAMES.map((name, i) => `${name}/${name}.pub.json=wss://127.0.0.1:${ports[i]}`).join(' ')
-  await musig(`manifest create shop ${links} --tolerance 1/3 --retention 1d`, ...flags)
+  await musig(`manifest create shop ${links}`, ...flags)
   return addresses
 }
 

@@ -9,6 +9,7 @@ import { type Command, Parser } from '@oclif/core'
 import { MusigError } from '../base/errors.js'
 import { excerpt, listOf, normalized } from '../base/normalize-user-input.js'
 import { readDurationSeconds } from '../base/time.js'
+import { localConsensusSettings } from '../cluster/new-cluster-defaults.js'
 import { MACHINE_NAMES } from '../machines/built-in-machines.js'
 import { isBuiltInVersion } from '../machines/state-machine-versions.js'
 import { parseNodes } from './parse-node-names.js'
@@ -16,6 +17,7 @@ import { throwAt } from './parse-yaml.js'
 import { pathOf } from './path-flags.js'
 import { type Field, fieldsToArguments, isEmpty, parseFields, withErrorLocation } from './read-flags-from-yaml.js'
 import { nameOf, readTextInput } from './read-input.js'
+import { machineOf } from './state-machine-flag.js'
 import { sinkRelativeTo } from './transaction-sink-flag.js'
 
 /** A timed `musig cluster` command of the scenario. */
@@ -49,16 +51,33 @@ export interface Plan {
 export interface PlanRules {
   /** Loads a command by its name, such as `cluster up`. */
   command: (name: string) => Promise<Command.Class | undefined>
-  /** The number of signers if the file has none. */
-  usualCount: number
   /** The names of the measurements that can have limits. */
   measured: readonly string[]
   /** Called with a line about each part of the file that is valid but probably not intended. */
   warn: (line: string) => void
 }
 
+/** The flags of `cluster up` that the other parts of a scenario depend on. */
+interface ClusterFlags {
+  count?: number
+  regions?: string
+  tolerance?: string
+  delta?: number
+  machine?: string
+  genesis?: string
+  'initial-values'?: string
+}
+
 /** The flags of `cluster up` that a scenario file cannot set. */
-const COMMAND_LINE_ONLY_FLAGS = ['cluster', 'file', 'foreground', 'explorer', 'keys', 'passphrase-file']
+const COMMAND_LINE_ONLY_FLAGS = [
+  'cluster',
+  'file',
+  'foreground',
+  'explorer',
+  'keys',
+  'passphrase-file',
+  'allow-unsandboxed',
+]
 /** The flags of `bench` that describe the load. */
 const LOAD_FLAGS = [
   'seconds',
@@ -89,11 +108,9 @@ export async function readPlan(file: string, rules: PlanRules): Promise<Plan> {
   const up: string[] = []
   for (const field of fields.filter(({ name }) => !more.includes(name)))
     for (const word of await fieldsToArguments([field], flags, more)) up.push(relativeTo(folderOf(file), word, field))
-  const { count = rules.usualCount, regions = '' } = (await Parser.parse(up, { flags })).flags as {
-    count?: number
-    regions?: string
-  }
-  const events = await eventsIn(own('at'), rules, count)
+  const given = (await Parser.parse(up, { flags })).flags as ClusterFlags
+  const { regions = '' } = given
+  const events = await eventsIn(own('at'), rules, signerCount(given))
   // Unlike other empty sections, `load: {}` has a meaning: the default load.
   const load = fields.find(({ name, value }) => name === 'load' && value !== null)
   return {
@@ -111,6 +128,11 @@ export async function readPlan(file: string, rules: PlanRules): Promise<Plan> {
         }),
     ),
   }
+}
+
+function signerCount(given: ClusterFlags): number {
+  const { count, tolerance, delta, machine, genesis = given['initial-values'] } = given
+  return count ?? localConsensusSettings({ tolerance, deltaMs: delta, genesisFile: genesis, ...machineOf(machine) }).n
 }
 
 /** The folder that paths in the file are relative to. For a pipe it is the working directory. */

@@ -16,7 +16,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, readonly string[]>> = {
   ],
   bench: ['count', 'machine', 'seconds', 'clients', 'rate', 'conflicts'],
   'cluster:up': [
-    'count The number of signers (default: 5).',
+    'count The number of signers (default: 7, or 4 with your file).',
     'keys Use the keys in this folder, and add the missing ones.',
     'tolerance The share of signers that may be Byzantine.',
     'machine The state machine: ledger (default), or your file.',
@@ -44,6 +44,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'manifest:create': [
     'machine The state machine.',
     'initial-values The values with which the state starts.',
+    'distance The longest one-way latency between signers.',
     'origin The origin of your web page.',
     'out The folder for the archive.',
   ],

@@ -1,7 +1,4 @@
-/**
- * Chooses how a new cluster orders transactions (protocol/fair-order.md) and breaks ties
- * (protocol/batches.md, *Priority*).
- */
+/** Chooses how a new cluster orders transactions (protocol/fair-order.md). */
 import { MusigError } from '../base/errors.js'
 import type { Manifest } from '../core/model/manifest.js'
 
@@ -11,14 +8,6 @@ export type OrderMode = 'default' | 'fair'
 /** Returns the mode of a cluster. The manifest of a default cluster has no field for it. */
 export function orderModeOf({ order }: Pick<Manifest, 'order'>): OrderMode {
   return order ?? 'default'
-}
-
-/**
- * Returns the field `priority` of a new manifest. A cluster without a time bound gets none, because
- * that is how a cluster is made for earlier releases, which cannot read either field.
- */
-export function priorityField({ timeBoundMs }: Pick<Manifest, 'timeBoundMs'>): Pick<Manifest, 'priority'> {
-  return timeBoundMs === undefined ? {} : { priority: 'epoch' }
 }
 
 /**

@@ -43,7 +43,7 @@ async function musig(...args: string[]) {
 
 function makeCluster(out: string, addressOf: (pod: number) => string, ...flags: string[]) {
   const signers = PODS.map((name, i) => `${keyFile(`${name}.pub`)}=${addressOf(i)}`)
-  return musig('manifest', 'create', 'bank', ...signers, '--tolerance=1/3', `--out=${at(out)}`, ...flags)
+  return musig('manifest', 'create', 'bank', ...signers, '--distance=0', `--out=${at(out)}`, ...flags)
 }
 
 /** Returns a copy of the archive after `change` has edited its files. */
@@ -78,7 +78,7 @@ test('the fingerprint changes with an address or a right, and not with the packi
 
 test('a cluster for pages asks for a certificate, and warns of an address without a host name', async () => {
   const signers = PODS.map((name, i) => `${keyFile(`${name}.pub`)}=wss://${i ? `host-${i}.example` : '192.0.2.1'}:7000`)
-  const flags = ['--tolerance=1/3', '--origin=https://shop.example', `--out=${at('for-pages')}`]
+  const flags = ['--distance=0', '--origin=https://shop.example', `--out=${at('for-pages')}`]
   const { stdout, stderr } = await bench.here(['manifest', 'create', 'bank', ...signers, ...flags])
   assert.match(stdout, 'bank.cluster.tar --web-certificate web.pem')
   assert.equal(stderr.match(/IP address \S+/g), ['IP address 192.0.2.1;'])

@@ -3,40 +3,20 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LARGE_SIZES, MEDIUM_SIZES, ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
 import { evictionWarning, productionAdvice } from '../../../src/lib/cluster/sizing-advice.js'
-import { treeFields } from '../../../src/lib/core/model/fanout.js'
 import { boundsOf } from '../../../src/lib/core/model/manifest.js'
 import { pageText } from '../../docs/shell-examples.js'
 
-const RECOMMENDED = { deltaMs: 0, retentionSeconds: 86_400, machine: 'ledger/4', ...treeFields('random', 'auto') }
-const adviceFor = (n: number, a = 1, b = 2, more: object = {}): string =>
-  productionAdvice({ ...boundsOf(n, { a, b }), ...RECOMMENDED, ...more }).join('\n')
+const adviceFor = (n: number, a = 1, b = 2): string => productionAdvice(boundsOf(n, { a, b })).join('\n')
 
 test('says if one fault can break a cluster', () => {
-  assert.match(adviceFor(4), /stops if one signer is lost; four signers with --tolerance 1\/3/)
+  assert.match(adviceFor(4), /stops if one signer is lost; four signers with the tolerance 1\/3/)
   assert.match(adviceFor(5), /no Byzantine signer in a slow network/)
   assert.match(adviceFor(3, 1, 3), /stops if one signer is lost/)
-})
-
-test('names the recommended flag for each setting that differs', () => {
-  assert.match(adviceFor(6), /^for production, use --tolerance 1\/3/)
-  assert.match(adviceFor(6, 1, 2, { deltaMs: 50 }), /guard is on.* 50 ms.* --tolerance 1\/3/)
-  assert.match(adviceFor(4, 1, 3, { retentionSeconds: undefined }), /--retention 1d$/)
-  assert.match(adviceFor(4, 1, 3, { machine: `sha256:${'a'.repeat(64)}/keyed` }), /outside the sandbox/)
-})
-
-test('mentions the tolerance 3/5 only where it tolerates more faults', () => {
-  assert.match(adviceFor(31), /3\/5.* 6 Byzantine .* instead of 4, and 6 crashes instead of 7/)
-  assert.not.match([adviceFor(1), adviceFor(7), adviceFor(9), adviceFor(31, 4, 5)].join(), '3/5')
 })
 
 test('the tolerance 1/3 is experimental exactly at the sizes that no sweep covers', () => {
   const swept = [...ONE_THIRD_SIZES, ...MEDIUM_SIZES, ...LARGE_SIZES]
   for (let n = 4; n <= 40; n++) assert.match(adviceFor(n, 1, 3), swept.includes(n) ? /^$/ : /experimental/)
-})
-
-test('recommends --fanout auto above ten signers', () => {
-  assert.is(adviceFor(10, 1, 3, { treeBytes: undefined }), '')
-  assert.match(adviceFor(11, 1, 3, { treeBytes: undefined }), /use --fanout auto/)
 })
 
 test('only an eviction that leaves no tolerance gets a warning', () => {

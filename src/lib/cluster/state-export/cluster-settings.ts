@@ -1,8 +1,9 @@
-/** The settings of a cluster that an export records, and how those of a new cluster differ. */
+/** The settings of a cluster that an export records, and what a new cluster keeps of them. */
 
 import type { ExportHeader } from '../../contract/state-export.js'
 import { chosenFanout } from '../../core/model/fanout.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import type { OrderMode } from '../order-mode.js'
 
 /** Lists the settings under their names in a manifest. `none` stands for an absent field. */
 export function settingsOf(manifest: Manifest): NonNullable<ExportHeader['settings']> {
@@ -18,16 +19,31 @@ export function settingsOf(manifest: Manifest): NonNullable<ExportHeader['settin
   }).map(([name, value]) => ({ name, value: String(value ?? 'none') }))
 }
 
-/** The flags that choose a setting. */
-const FLAGS: ReadonlyMap<string, string> = new Map([
-  ['order', '--order'],
-  ['tolerance', '--tolerance'],
-  ['deltaMs', '--delta'],
-  ['retentionSeconds', '--retention'],
-  ['timeBoundMs', '--time-bound'],
-  ['tree', '--tree'],
-  ['fanout', '--fanout'],
-])
+/** The rules on which an application relies. For the two numbers, 0 means off. */
+interface Rules {
+  order?: OrderMode | undefined
+  retentionSeconds?: number | undefined
+  timeBoundMs?: number | undefined
+}
+
+/** Returns the chosen rules, and those of the exported cluster where the user has chosen none. */
+export function inheritRules(chosen: Rules, exported: Pick<ExportHeader, 'settings'> | undefined): Rules {
+  const recorded = (name: string) => exported?.settings?.find((setting) => setting.name === name)?.value ?? ''
+  const order = chosen.order ?? (recorded('order') === 'fair' ? 'fair' : undefined)
+  const timeBoundMs = readCount(recorded('timeBoundMs'))
+  // Fair order needs a time bound, so it gets the default one if the exported cluster had none.
+  const needsDefaultBound = order === 'fair' && timeBoundMs === 0
+  return {
+    order,
+    retentionSeconds: chosen.retentionSeconds ?? readCount(recorded('retentionSeconds')),
+    timeBoundMs: chosen.timeBoundMs ?? (needsDefaultBound ? undefined : timeBoundMs),
+  }
+}
+
+function readCount(value: string): number | undefined {
+  if (value === 'none') return 0
+  return /^\d+$/.test(value) ? Number(value) : undefined
+}
 
 /** Returns a sentence for each setting in which a new cluster differs from the exported one. */
 export function settingDifferences({ settings }: ExportHeader, manifest: Manifest): string[] {
@@ -38,9 +54,6 @@ export function settingDifferences({ settings }: ExportHeader, manifest: Manifes
   const own = new Map(settingsOf(manifest).map(({ name, value }) => [name, value]))
   return settings.flatMap(({ name, value }) => {
     const chosen = own.get(name) ?? 'none'
-    const advice = FLAGS.has(name) ? `; to keep it, create the cluster again with ${FLAGS.get(name)}` : ''
-    return chosen === value
-      ? []
-      : [`the setting “${name}” is ${chosen}, but was ${value} in the exported cluster${advice}`]
+    return chosen === value ? [] : [`the setting “${name}” is ${chosen}, but was ${value} in the exported cluster`]
   })
 }

@@ -17,12 +17,13 @@ import { DEFAULT_MACHINE, isKeyedMachine, newestName } from '../../machines/stat
 import { Keyring, readPublicKey } from '../../node/keys/keyring.js'
 import { readJsonFile } from '../../node/process/config-files.js'
 import { withAppEntries } from '../apps/initial-rows.js'
+import { requireSandbox, type SandboxChoice } from '../require-sandbox.js'
 import { timeBoundFields } from '../time-bound.js'
 import { NO_SOURCE_CLUSTER } from './import-state.js'
 import { entriesOf, type InitialValues } from './initial-entries.js'
 
 /** The settings of a new cluster that determine its state machine and its genesis state. */
-interface Choices {
+interface Choices extends SandboxChoice {
   machine?: string | undefined
   machineFile?: string | undefined
   timeBoundMs?: number | undefined
@@ -54,6 +55,7 @@ export async function withInitialValues<T>(
 ): Promise<T> {
   if (!values) return create(choices.genesisFile)
   const { machine: typed = DEFAULT_MACHINE, machineFile } = choices
+  if (machineFile !== undefined) await requireSandbox(machineFile, choices)
   const chosen = machineFile === undefined ? newestName(typed) : await checkMachineFile(machineFile)
   const { machine } = timeBoundFields({ ...choices, distanceMs: 0 }, chosen, false)
   if (!isKeyedMachine(machine))
