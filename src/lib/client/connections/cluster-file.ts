@@ -55,7 +55,7 @@ function readCluster(file: string): ClusterFile {
   try {
     return { ...known, token: readToken(known.tokenPath) }
   } catch {
-    // Without a token, the client can still read from nodes on this machine.
+    // The caller may give a token of its own.
     return known
   }
 }
