@@ -154,6 +154,21 @@ test('nothing is owed over a link that was down, or by a signer that was not rea
   assert.equal(omissions(), [])
 })
 
+test('a missing answer says whether its sender has answered a later proposal', () => {
+  const { cluster, reports, propose, delayIf } = clusterWithLedgers(7)
+  const resumptions = () => reports().flatMap(({ duties }) => duties.missing.map(({ hasResumed }) => hasResumed))
+  propose('before')
+  cluster.run(SETTLE_MS)
+  const { leaf } = propose()
+  delayIf(({ from, message }) => from === leaf && message.type === 'vote')
+  cluster.run(SETTLE_MS)
+  assert.equal(resumptions(), [false])
+  delayIf(() => false)
+  for (let i = 0; i < 20; i++) cluster.settle(propose(`after${i}`).id)
+  cluster.run(SETTLE_MS)
+  assert.equal(resumptions(), [true])
+})
+
 test('right after a pause of its process, a signer neither complains nor is liable', () => {
   const { cluster, ledgers, propose, delayIf } = clusterWithLedgers()
   const { lower, leaf } = propose()

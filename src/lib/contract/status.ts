@@ -46,6 +46,13 @@ export interface Suspicion {
   since: string
   /** The time of the latest one. @schema dateTime */
   last: string
+  /** The milliseconds since the latest one, by a clock that nobody sets. Nodes of release 0.10.0 omit it. */
+  ageMs?: number
+  /**
+   * How often the behaviour has begun after a quiet minute. The count starts again after a quiet
+   * hour. Nodes of release 0.10.0 omit it.
+   */
+  episodes?: number
   /** The latest batches that were affected. */
   batchIds: Id[]
 }
@@ -118,6 +125,8 @@ export interface NodeStatus {
   transactions: number
   /** The size of the node's store on disk, measured at most 5 s ago. */
   storeBytes: number
+  /** For how long the node has waited for its current durable write, or 0. Nodes of release 0.10.0 omit it. */
+  diskWaitMs?: number
   /** How much of each limit the node has used. Nodes of earlier releases do not report it. */
   limits?: LimitUsage[]
   /** A [digest](docs/api.md#comparing-nodes) of the order on every key. */

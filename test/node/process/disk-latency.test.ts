@@ -48,4 +48,16 @@ test('neither the time in which the process is busy nor a pause between writes c
   assert.is(disk.medianMs, 3)
 })
 
+test('a write that does not end is reported for as long as it lasts', () => {
+  const { time, disk, write } = measured()
+  disk.willStore()
+  time.idle += 4000
+  disk.willStore()
+  time.idle += 3000
+  assert.is(disk.currentWaitMs, 7000)
+  write(1, 1)
+  time.idle += 3000
+  assert.is(disk.currentWaitMs, 0)
+})
+
 test.run()

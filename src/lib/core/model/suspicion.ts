@@ -28,6 +28,9 @@ export type SuspicionCode =
   | 'invalid-proposal'
   | 'invalid-report'
   | 'invalid-share'
+  | 'invalid-vote-share'
+  | 'invalid-endorse-share'
+  | 'invalid-accept-share'
   | 'invalid-snapshot'
   | 'invalid-vote'
   | 'unknown-history'
@@ -58,6 +61,9 @@ export const KIND_OF_SUSPICION: Readonly<Record<SuspicionCode, SuspicionKind>> =
   'invalid-proposal': 'invalid',
   'invalid-report': 'invalid',
   'invalid-share': 'invalid',
+  'invalid-vote-share': 'invalid',
+  'invalid-endorse-share': 'invalid',
+  'invalid-accept-share': 'invalid',
   'invalid-snapshot': 'invalid',
   'invalid-vote': 'invalid',
   'unknown-history': 'invalid',

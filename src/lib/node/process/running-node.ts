@@ -90,6 +90,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
       head: () => this.replica.heads.latest,
       fullHead: () => this.replica.heads.latestFull,
       storeBytes: this.#storeBytes,
+      diskWaitMs: () => this.#disk.currentWaitMs,
       machineFiles: () => listMachineFiles(config.store).map(({ digest }) => digest),
       limits: () => limits.usage(),
       bls: crypto.bls.name,

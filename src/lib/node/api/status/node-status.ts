@@ -13,6 +13,7 @@ import type { NodeState } from '../reads/response-builders.js'
 export interface NodeStatusSource extends NodeState {
   readonly results: Pick<NodeResults, 'certify' | 'isPaged' | 'values' | 'divergence' | 'counts'>
   storeBytes: () => number
+  diskWaitMs?: () => number
   machineFiles: () => string[]
   head?: () => string | null
   fullHead?: () => string | null
@@ -48,6 +49,7 @@ export function nodeStatusOf(
     executed: executor.executedBatches,
     transactions: executor.executedTransactions,
     storeBytes: state.storeBytes(),
+    diskWaitMs: state.diskWaitMs?.() ?? 0,
     limits: state.limits(),
     head: state.head?.() ?? null,
     fullHead: state.fullHead?.() ?? null,
