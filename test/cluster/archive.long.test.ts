@@ -55,7 +55,7 @@ test('the details of the first batch are read back unchanged', async () => {
 test('a new peer and a new signer receive every batch', async () => {
   await cluster.document(['cluster', 'up', '--peers', '1'])
   await until('the peer has it', async () => isLevel(await status()), 120_000)
-  await cluster.document(['cluster', 'admit'])
+  await cluster.document(['cluster', 'admit', '--force'])
   await until(
     'the new signer has it',
     async () => (await status()).signers.length === 5 && isLevel(await status()),

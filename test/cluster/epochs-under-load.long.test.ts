@@ -29,7 +29,7 @@ test('signers are evicted and admitted under load, while one is killed during a 
   const evicted = await cluster<SignerSetChange>('evict', '3', '--cluster', 'change')
   assert.equal([evicted.epoch, evicted.n, evicted.quorum], [1, 4, 4])
   await load.grows(10)
-  const admitted = await cluster<SignerSetChange>('admit', '--name', 'eve', '--cluster', 'change')
+  const admitted = await cluster<SignerSetChange>('admit', '--force', '--name', 'eve', '--cluster', 'change')
   assert.equal([admitted.epoch, admitted.signer, admitted.n], [2, 5, 5])
   await load.grows(10)
 

@@ -37,7 +37,7 @@ test('messages of the old epoch that a Byzantine signer replays in the new epoch
   // Use only the first four signers, because the Byzantine signer may drop its transactions.
   const load = new Load(client, clusterId, 4)
   await load.grows(15)
-  const { epoch } = await cluster<SignerSetChange>('evict', '5', '--cluster', 'replay')
+  const { epoch } = await cluster<SignerSetChange>('evict', '5', '--force', '--cluster', 'replay')
   assert.is(epoch, 1)
   await load.grows(25)
   await load.end()

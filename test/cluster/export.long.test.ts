@@ -176,7 +176,7 @@ for (const machine of ['ledger/3', 'ledger/4'])
     await exportOf('old')
     await run('new', 'cluster', 'up', '-n', '4', '--tolerance', '1/2', '--pack', '1', '--genesis', fileOf('old.jsonl'))
     await run('new', 'tx', ...LEDGER.after)
-    await run('new', 'cluster', 'admit')
+    await run('new', 'cluster', 'admit', '--force')
     await awaitDigest('new', [4], (await exportOf('new', '--from', '0'))['digest'])
 
     const loseStore = async (signer: string) => {

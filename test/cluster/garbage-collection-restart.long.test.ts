@@ -106,7 +106,7 @@ test('garbage collection removes expired transactions and keeps the others, also
   const allSign = async () =>
     (await ready(NAME)).signers.every(({ state, epoch }) => state === 'ready' && (epoch ?? 0) > epochOfLoss)
   await until('signer 1 signs again, and the epoch of its loss has ended', allSign, 90_000)
-  assert.is((await cluster<SignerSetChange>('admit', '--cluster', NAME)).n, COUNT + 1)
+  assert.is((await cluster<SignerSetChange>('admit', '--force', '--cluster', NAME)).n, COUNT + 1)
   await cluster('up', '--peers', '1', '--cluster', NAME)
   await until('all sign again', allSign, 90_000)
   await same()

@@ -16,7 +16,10 @@ test('a range across two reconfigurations verifies, also after the cluster has s
   await cluster.up('ledger', ['--order', 'fair'])
   await cluster.refused(['tx', 'export', '-'], 2, 'NOT_FOUND', /no executed batch with transactions/)
   const sent: TxDocument[] = [await cluster.tx(['open', 'zoe', '100']), await cluster.tx(['open', 'bob', '5'])]
-  for (const step of [['admit'], ['evict', '0']]) {
+  for (const step of [
+    ['admit', '--force'],
+    ['evict', '0'],
+  ]) {
     await cluster.good(['cluster', ...step])
     sent.push(await cluster.tx(['transfer', 'zoe', 'bob', '1']))
   }

@@ -64,7 +64,7 @@ test('receipts, failures, values and absent keys of the first epoch are proved',
 
 test('after reconfigurations, signers and a peer supply proofs with the chain', async () => {
   const before = await cluster.tx(['transfer', 'zoe', 'bob', '1'])
-  await cluster.good(['cluster', 'admit'])
+  await cluster.good(['cluster', 'admit', '--force'])
   await cluster.good(['cluster', 'evict', '0'])
   const after = await cluster.tx(['transfer', 'zoe', 'bob', '2'])
   const [peer] = new ClusterFolder(cluster.home, 'default').read().peers

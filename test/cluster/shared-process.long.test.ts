@@ -94,7 +94,7 @@ test('a restarted signer gets its own process; admission and eviction work with 
   await bench.good(['cluster', 'admit'])
   // A quorum completes the reconfiguration, even with a signer cut off.
   await bench.good(['cluster', 'partition', '5'])
-  await bench.good(['cluster', 'evict', '1'])
+  await bench.good(['cluster', 'evict', '1', '--force'])
   await bench.good(['cluster', 'heal'])
   assert.is((await bench.tx(['open', 'bob', '100'])).status, 'executed')
   await bench.refused(

@@ -29,7 +29,7 @@ if (chromiumPath === undefined) {
   )
 } else {
   test('in every view untrusted text stays text, nothing is clipped, and the accessibility checker finds nothing', async () => {
-    await cluster.good(['cluster', 'admit', '--name', SIGNER])
+    await cluster.good(['cluster', 'admit', '--force', '--name', SIGNER])
     const { txId } = await cluster.tx(['transfer', 'left', 'right', '3'])
     const { signers } = await cluster.document(['cluster', 'status'])
     const named = (signers as { index: number; name: string }[]).find(({ name }) => name === SIGNER)

@@ -82,10 +82,10 @@ test('every action that a page offers works, and matches the command shown besid
     await change('Make it Byzantine', { strategy: 'none' }, 'ready')
     await change('Kill', {}, 'not responding')
     await change('Restart', {}, 'ready')
-    await overview()
-    await change('Admit a new signer', {}, 'can lose 1 more signer · ledger')
     await page.goto(`${explorer.url}signer/0`)
-    await change('Evict', {}, 'it was evicted in epoch 2')
+    await change('Evict', {}, 'it was evicted in epoch 1')
+    await overview()
+    await change('Admit a new signer', {}, 'epoch 2')
     assert.equal(commands, [
       'musig tx open carol 7',
       'musig tx transfer left carol 2',
@@ -98,8 +98,8 @@ test('every action that a page offers works, and matches the command shown besid
       'musig cluster restart 3 --byzantine none',
       'musig cluster kill 3',
       'musig cluster restart 3',
-      'musig cluster admit',
       'musig cluster evict 0',
+      'musig cluster admit',
     ])
   })
 })

@@ -39,7 +39,14 @@ test('approvals outlast automatic epochs, and a replacement starts from a snapsh
     for (const [i, out] of approvals.entries())
       await manifest('approve', proposal, '--keys', join(folder, 'signers', `${i + 1}`), '--key', 'key', '--out', out)
     await awaitEpochs(2)
-    const changed = await manifest('change', proposal, ...approvals, '--out', join(bench.folder, 'first.json'))
+    const changed = await manifest(
+      'change',
+      proposal,
+      ...approvals,
+      '--force',
+      '--out',
+      join(bench.folder, 'first.json'),
+    )
     assert.is(changed['n'], 5)
     assert.ok(Number(changed['epoch']) > Number(proposed['epoch']) + 2)
     await awaitEpochs(1)

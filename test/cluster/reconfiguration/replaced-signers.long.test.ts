@@ -33,7 +33,7 @@ for (const [name, flags] of Object.entries(CLUSTERS))
     for (const genesis of [0, 1]) {
       await run('admit')
       await untilReady(genesis + 2)
-      await run('evict', String(genesis))
+      await run('evict', String(genesis), '--force')
     }
 
     await run('admit')
