@@ -170,16 +170,15 @@ test('a partner’s address that answers with a web page, or with nothing, fails
   assert.equal((await south.issuer.sealed.sync()).failingPartners, ['west'])
 })
 
-test('an enrolment hides the time of its login, and a sign-out that overtakes it ends only earlier logins', async () => {
+test('an enrolment and a sign-out hide the time of their login, and a sign-out that overtakes it ends only earlier logins', async () => {
   const { issuer } = north
   const login = (ageMs: number) => ({ user: 'cy', signedInAtMs: service.signedInAtMs - ageMs })
   const { submitJson } = Client.prototype
-  const times: unknown[] = []
+  const fields: unknown[] = []
   let overtake: (() => Promise<void>) | undefined
   Client.prototype.submitJson = async function (this: Client, ...given: Parameters<Client['submitJson']>) {
-    const { op, signedInAtMs } = Object(given[0])
-    if (op === 'account.enrol') {
-      times.push(signedInAtMs)
+    fields.push(...Object.values(Object(given[0])))
+    if (Object(given[0]).op === 'account.enrol') {
       await overtake?.()
       overtake = undefined
     }
@@ -194,11 +193,17 @@ test('an enrolment hides the time of its login, and a sign-out that overtakes it
   } finally {
     Client.prototype.submitJson = submitJson
   }
-  assert.equal(times, [1, 1, login(8).signedInAtMs, login(5).signedInAtMs])
+  const isLoginTime = (value: unknown) =>
+    Number(value) >= login(10).signedInAtMs && Number(value) <= service.signedInAtMs
+  assert.equal(fields.filter(isLoginTime), [])
   assert.equal(
     (await issuer.devicesOf('cy')).map(({ publicKey }) => publicKey),
     [keyOf('last of cy')],
   )
+  assert.is(codeOf(await issuer.ticket(login(6), keyOf('another of cy'))), 'SIGNED_OUT')
+  assert.is(codeOf(await issuer.ticket(login(5), keyOf('another of cy'))), 'ok')
+  await issuer.forget('cy')
+  assert.is(codeOf(await issuer.ticket(login(5), keyOf('forgotten by cy'))), 'SIGNED_OUT')
 })
 
 test.run()
