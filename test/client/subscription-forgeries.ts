@@ -248,9 +248,9 @@ function defineContentTests(): void {
     assert.equal(culprits, [])
   })
 
-  test('with requirePayloads, a subscription leaves a signer that withholds them', async () => {
+  test('a subscription leaves a signer that withholds the payloads', async () => {
     cluster.liar.lies = { stream: changed({ payload: undefined }) }
-    const { received, expect } = await subscribe({ requirePayloads: true })
+    const { received, expect } = await subscribe()
     await expect([await cluster.put('withheld', 1)])
     assert.equal(received[0]?.keys, ['doc:withheld'])
   })

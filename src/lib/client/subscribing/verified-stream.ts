@@ -40,8 +40,6 @@ const START = readCursor('start').reached
 /** What a subscription verifies with. `isPinned` is set if the caller has named the only node. */
 export interface StreamVerification extends Verification {
   isPinned: boolean
-  /** Whether a node must say what each transaction was. */
-  requirePayloads?: boolean
 }
 
 /** The connection that is verified, and the callbacks through which its stream reports. */
@@ -124,8 +122,8 @@ export class VerifiedStream {
     try {
       const { result, end, claim } = this.#parse(text)
       const batch = this.#incomplete
-      if (result && result.payload === undefined && this.options.requirePayloads)
-        throw new Unproved('it sends no payloads, so it is too old or withholds them')
+      // A subscriber that acts on the payload or the sender would otherwise skip the transaction.
+      if (result && result.payload === undefined) throw new Unproved('it withholds the payloads')
       if (result) batch.results.push(result)
       batch.characters += text.length
       if (batch.results.length > LIMITS.transactionsPerBatch) throw this.#report('a batch has too many transactions')
