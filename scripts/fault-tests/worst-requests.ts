@@ -95,8 +95,8 @@ const PHASES: Record<string, () => Promise<void>> = {
     const keys = Array.from({ length: 15 }, (_, i) => `c${i}`)
     for (let round = 0; round < 3; round++)
       await Promise.all([
-        inParallel(scaled(100), () => large.query('read:c', { timeoutMs: 3000 })),
-        inParallel(scaled(100), () => large.query('read:b', { timeoutMs: 3000 })),
+        inParallel(scaled(100), () => large.query('read:c', { fresh: false, timeoutMs: 3000 })),
+        inParallel(scaled(100), () => large.query('read:b', { fresh: false, timeoutMs: 3000 })),
         inParallel(4, () => large.dryRun(transactionOf(keys, 'tiny'), { timeoutMs: 3000 })),
       ])
   },

@@ -16,17 +16,14 @@ import { proveQuery } from '../lib/cluster/prove-query.js'
 import { watchQuery } from '../lib/cluster/watch-query.js'
 import { proofFileText } from '../lib/protocols/results/proof-file.js'
 
-/** Without `--fresh`, how long a linearizable read is tried before falling back to a plain read. */
-const FRESH_ATTEMPT_MS = 1_000
-
 export default class Query extends MusigCommand {
   static override summary = 'Read from the state machine.'
   static override description =
-    'The value reflects every transaction that was executed before the query, through any signer. If too few signers respond to guarantee that, the command shows an earlier state and reports how old it may be; with --fresh it fails instead. More than half of the signers must confirm or prove the value. A value from the node named by --from is verified only if that node can prove it. Paths of the ledger machine: acct:NAME and accounts. Paths of the documents machine: doc:ID, doc:ID,ID,…, docs:PREFIX, version:ID and documents. Paths of the append machine: log:KEY and logs. The exit code is 2 if the path has no value.'
+    'The value reflects every transaction that was executed before the query, through any signer. If too few signers respond to guarantee that, the command fails. More than half of the signers must confirm the value. A value from the node named by --from is verified only if that node can prove it. Paths of the ledger machine: acct:NAME and accounts. Paths of the documents machine: doc:ID, doc:ID,ID,…, docs:PREFIX, version:ID and documents. Paths of the append machine: log:KEY and logs. The exit code is 2 if the path has no value.'
   static override examples = [
     '<%= config.bin %> query acct:alice',
     '<%= config.bin %> query accounts --json',
-    '<%= config.bin %> query acct:alice --fresh',
+    '<%= config.bin %> query acct:alice --no-fresh',
     '<%= config.bin %> query acct:alice --watch',
     '<%= config.bin %> query doc:1 --from 3',
     '<%= config.bin %> query docs:order.',
@@ -39,7 +36,8 @@ export default class Query extends MusigCommand {
   static override flags = {
     fresh: Flags.boolean({
       description:
-        'Require a linearizable read: more than half of the signers, or the node named by --from, must confirm that the value is current.',
+        'Require that the value is current, which is the default without --from. --no-fresh accepts an earlier state, and reports how old it may be.',
+      allowNo: true,
     }),
     proof: fileFlag({
       description:
@@ -72,7 +70,8 @@ export default class Query extends MusigCommand {
     const user = flags.user === undefined ? undefined : await readClientPublicKey(location.home, flags.user)
     const read = async (client: Client, path: string): Promise<ReadResponse> => {
       if (user) return { path, value: await client.queryAs(user, path, { from }), ageMs: 0, verified: false }
-      return fresh ? client.read(path, { from, fresh }) : readLatest(client, path, from)
+      // One signer must not be able to suppress the warning about an old value.
+      return client.read(path, { from, fresh, verifyAge: fresh === false && from === undefined })
     }
     const { path, value, ageMs, verified, verifiedBy, at } = await withCluster(location, ({ client }) =>
       readAsTyped(args.path, (path) => read(client, path)),
@@ -116,21 +115,6 @@ export default class Query extends MusigCommand {
   #print(value: unknown): void {
     if (typeof value === 'string') for (const line of value.split(/\r?\n/)) this.logVerbatim(line)
     else this.draw(() => jsonText(value, 2))
-  }
-}
-
-/**
- * Tries a linearizable read for a short time, then falls back to a state that may be older. If the
- * user named a node, reads that node's local state instead.
- */
-async function readLatest(client: Client, path: string, from: NodeRef | undefined): Promise<ReadResponse> {
-  if (from !== undefined) return client.read(path, { from })
-  try {
-    return await client.read(path, { fresh: true, timeoutMs: FRESH_ATTEMPT_MS })
-  } catch (error) {
-    if (error instanceof MusigError && (error.code === 'NOT_FOUND' || error.code === 'BAD_INPUT')) throw error
-    // One signer must not be able to suppress the warning about an old value.
-    return client.read(path, { verifyAge: true })
   }
 }
 

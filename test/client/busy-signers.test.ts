@@ -12,7 +12,7 @@ const busy = (afterMs?: number) => new MusigError('BUSY', 'wait', { afterMs })
 
 /** At each signer, a user of the token `limited` may send 20 requests at once. */
 const CALLS: Record<string, [count: number, call: (client: Client, key: string) => Promise<unknown>]> = {
-  listing: [60, (client, key) => client.query(`${key}*`, { timeoutMs })],
+  listing: [60, (client, key) => client.query(`${key}*`, { fresh: false, timeoutMs })],
   fresh: [60, (client, key) => client.query(`${key}*`, { fresh: true, timeoutMs })],
   pinned: [40, (client, key) => client.query(`${key}*`, { from: 1, timeoutMs })],
   manifest: [40, (client) => client.manifest({ from: 1, timeoutMs })],

@@ -19,4 +19,12 @@ test('the JSON of manifest.json or api.json is refused with the way out', () => 
   })
 })
 
+test('a client without a manifest must be told not to verify', () => {
+  assert.throws(() => new Client({ addresses: [url] }), {
+    code: 'BAD_INPUT',
+    message: /“manifest”, or “verify: false”/,
+  })
+  new Client({ addresses: [url], verify: false }).close()
+})
+
 test.run()

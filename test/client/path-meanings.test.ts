@@ -36,13 +36,16 @@ const claiming = (isDefaultPath: boolean | undefined): Lies => ({
 test('a plain key has its proof again after custom queries and one read from a majority', async () => {
   const { client } = cluster.connect()
   await until('one signer proves the key', async () => {
-    assert.equal([await client.query('count'), await client.query('doc:shaped')], [3, 1])
-    assert.is((await client.read('doc:plain')).verifiedBy, 'matching-replies')
-    const { value, verifiedBy } = await client.read('doc:plain')
+    assert.equal(
+      [await client.query('count', { fresh: false }), await client.query('doc:shaped', { fresh: false })],
+      [3, 1],
+    )
+    assert.is((await client.read('doc:plain', { fresh: false })).verifiedBy, 'matching-replies')
+    const { value, verifiedBy } = await client.read('doc:plain', { fresh: false })
     assert.is(value, 'stored')
     return verifiedBy === 'proof'
   })
-  assert.match(await client.query('doc:broken').then(String, String), /no keys/)
+  assert.match(await client.query('doc:broken', { fresh: false }).then(String, String), /no keys/)
 })
 
 test('one signer cannot pass a custom query off as a plain key', async () => {
@@ -57,7 +60,7 @@ test('one signer cannot pass a custom query off as a plain key', async () => {
 test('a signer that is too old to say what a path means still counts towards a majority', async () => {
   const { client } = cluster.connect({ addresses: cluster.proxies.slice(0, 2).map(({ url }) => url) })
   cluster.liar.lies = claiming(undefined)
-  assert.is(await client.query('doc:plain'), 'stored')
+  assert.is(await client.query('doc:plain', { fresh: false }), 'stored')
 })
 
 test.run()

@@ -26,7 +26,10 @@ test('a signer cannot choose what a path of a user’s state machine means', asy
       own.liar.lies.respond = async (_, forward) =>
         withDocument(await forward(), (found: object) => ({ ...found, queries: 'default', ageMs: 0 }))
       for (const from of [0, undefined, 0]) assert.equal(await client.query('doc:k', { from }), expected)
-      await until(`it is verified by ${verifiedBy}`, async () => (await client.read('doc:k')).verifiedBy === verifiedBy)
+      await until(
+        `it is verified by ${verifiedBy}`,
+        async () => (await client.read('doc:k', { fresh: false })).verifiedBy === verifiedBy,
+      )
     } finally {
       await own.stop()
     }

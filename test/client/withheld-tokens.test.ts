@@ -59,7 +59,7 @@ async function prove(client: Client, id: string): Promise<void> {
 }
 
 const assertNew = async (client: Client, id: string) =>
-  assert.match(JSON.stringify(await client.query(`docs:${id}`)), '"new"')
+  assert.match(JSON.stringify(await client.query(`docs:${id}`, { fresh: false })), '"new"')
 
 test('a range includes a value for which a proof took the place of a lagging signer’s reply', async () => {
   await lagBehind('a')
@@ -125,7 +125,7 @@ for (const path of ['docs:g', 'doc:g,h'])
       assert.match(JSON.stringify(await client.query(path, { fresh: true })), '"new"')
       return ask(client).then(JSON.stringify, String)
     }
-    assert.match(await afterRange((client) => client.read('doc:g')), '"new"')
+    assert.match(await afterRange((client) => client.read('doc:g', { fresh: false })), '"new"')
     assert.match(await afterRange((client) => client.read('doc:g', { from: 0 })), /has seen a later|"verified":false/)
     assert.match(await afterRange((client) => client.proveValues(manifest, ['doc:g'], { from: 0 })), 'has seen a later')
   })
@@ -166,7 +166,7 @@ test('a key and a named node need no read barrier after something was seen witho
   await client.subscribe(() => received++)
   await cluster.put('d', 'new')
   await until('the transaction has arrived', () => received > 0)
-  assert.match(JSON.stringify(await client.query('doc:d')), '"new"')
+  assert.match(JSON.stringify(await client.query('doc:d', { fresh: false })), '"new"')
   for (const path of ['doc:d', 'docs:d']) assert.match(JSON.stringify(await client.query(path, { from: 1 })), '"new"')
 })
 

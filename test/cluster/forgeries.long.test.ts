@@ -172,7 +172,7 @@ async function assertTrueValues(client: () => Client, id: string): Promise<void>
 forgery('forge-value', async () => {
   const { id } = await write('balance', 5)
   const truth = await open().query(`doc:${id}`, { from: HONEST })
-  assert.not.equal(await open(false).query(`doc:${id}`), truth)
+  assert.not.equal(await open(false).query(`doc:${id}`, { fresh: false }), truth)
   assert.not.equal(
     (await cluster.document(['query', `doc:${id}`, '--from', String(LIAR), '--no-verify']))['value'],
     truth,
@@ -190,7 +190,7 @@ forgery('stale-value', async () => {
   const { transaction } = put(id, 2)
   const [deceived, verifying] = [open(false), Array.from({ length: 4 * DISGUISES }, () => open())]
   for (const client of [deceived, ...verifying]) await client.submit(transaction, { to: HONEST, timeoutMs })
-  assert.equal(await deceived.query(path), old)
+  assert.equal(await deceived.query(path, { fresh: false }), old)
   await assertTrueValues(() => verifying.pop() as Client, id)
 })
 

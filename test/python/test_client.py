@@ -115,6 +115,7 @@ class Online(unittest.TestCase):
         for verify, balance in ((False, 999), (True, 100)):
             self.assertEqual(self.misled(inflate, verify=verify).wait(self.opened.id).receipt['result']['balance'], balance)
             self.assertEqual(self.misled(inflate, verify=verify).read('acct:ann').value['balance'], balance)
+            self.assertEqual(self.misled(inflate, verify=verify).query('acct:ann')['balance'], balance)
             with self.misled(inflate, verify=verify).subscribe(keys=['acct:ann'], after='start') as events:
                 self.assertEqual(next(events).receipt['result']['balance'], balance)
 

@@ -50,10 +50,12 @@ class Faults(unittest.TestCase):
         client = connect([Liar(self, addresses()[0], replay).url, *addresses()[1:]])
         before = client.read('acct:kim')
         self.client.submit(payment(client, 'ida', 'kim'))
-        self.assertEqual(client.read('acct:kim'), before, 'the client has not seen the payment')
+        self.assertEqual(client.read('acct:kim', fresh=False), before, 'the client has not seen the payment')
+        fresh = connect([Liar(self, addresses()[0], replay).url, *addresses()[1:]]).read('acct:kim')
+        self.assertEqual(fresh.value['balance'], before.value['balance'] + 1)
         client.submit(payment(client, 'ida', 'kim'))
         client._failover.signers.sort(key=lambda signer: signer.address in addresses())
-        self.assertEqual(client.read('acct:kim').value['balance'], before.value['balance'] + 2)
+        self.assertEqual(client.read('acct:kim', fresh=False).value['balance'], before.value['balance'] + 2)
 
         lines = []
         def repeat(line):

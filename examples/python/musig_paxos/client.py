@@ -1,6 +1,7 @@
 """The client: submits transactions, reads, subscribes and fetches proof files."""
 from __future__ import annotations
 
+import json
 import os
 import re
 import ssl
@@ -13,7 +14,7 @@ from .connections import Signer
 from .credentials import Token
 from .encoding import MALFORMED, canonical_json, read_json, reason_of, require
 from .errors import BadInput, Rejected, Unavailable
-from .failover import Failover
+from .failover import Failover, Unconfirmed
 from .manifest import Manifest
 from .proofs import Result, Value, read_value, value_fact, verify_proof
 from .subscription import Subscription
@@ -99,31 +100,50 @@ class Client:
             return self._result(signer, tx_id, signer.call(path, self._parameters(deadline), deadline))
         return self._failover.ask(attempt, self._timeout, is_write=True, may_be_admitted=True)
 
-    def read(self, key: str) -> Value:
-        """Reads the stored value of a key of a keyed state machine.
+    def read(self, key: str, *, fresh: bool = True) -> Value:
+        """Reads the current value of a key of a keyed state machine: the latest that a majority proves.
 
-        An honest signer returns the current value. A Byzantine one can prove an old value, but
+        With `fresh=False`, one signer suffices. A Byzantine one can then prove an old value, but
         none from before a result or value of that key that this client has verified."""
         [key], verifier = checked_keys([key]), self._verifier
         floor = verifier.heights.of(key)
+        proved: dict[object, Value] = {}
+        checked: list[Any] = []
         def attempt(signer: Signer, deadline: float) -> Value:
-            parameters = {'key': key, 'fresh': '', **self._parameters(deadline)}
-            response = signer.call('/api/values', parameters, deadline, needs='result-proofs')
+            parameters = {'key': key, **({'fresh': ''} if fresh else {}), **self._parameters(deadline)}
+            response = signer.call('/api/values', parameters, deadline)
             [entry] = response['values']
             value = read_value(entry, verifier.is_on)
             require(value.key == key, 'it is about another key')
             if not verifier.is_on: return value
-            verifier.check(signer, response, [value_fact(entry)])
+            fact = value_fact(entry)
+            if fact not in checked:
+                verifier.check(signer, response, [fact])
+                checked.append(fact)
             if (value.epoch, value.height) < floor: raise Unavailable('the value is older than one that the client has seen')
-            verifier.heights.record(value.epoch, {key: value.height})
-            return value
+            proved[signer.identity] = value
+            if fresh and len(proved) < self.manifest.threshold:
+                raise Unconfirmed(f'{self.manifest.threshold} signers must confirm that the value is current; '
+                                  'to accept one that may be out of date, give fresh=False')
+            latest = max(proved.values(), key=lambda one: (one.epoch, one.height))
+            verifier.heights.record(latest.epoch, {key: latest.height})
+            return latest
         return self._failover.ask(attempt, self._timeout)
 
     def query(self, path: str) -> Any:
-        """Returns one signer's current answer to a query of the state machine. It is not verified."""
+        """Returns the current answer to a query of the state machine, on which a majority agrees.
+
+        A client that does not verify returns the answer of one signer."""
+        senders: dict[str, set[object]] = {}
         def attempt(signer: Signer, deadline: float) -> Any:
             parameters = {'path': path, 'fresh': '', 'timeoutMs': wait_ms(deadline)}
-            return signer.call('/api/query', parameters, deadline, needs='query-fresh')['value']
+            value = signer.call('/api/query', parameters, deadline)['value']
+            agreeing = senders.setdefault(json.dumps(value, sort_keys=True), set())
+            agreeing.add(signer.identity)
+            if self._verifier.is_on and len(agreeing) < self.manifest.threshold:
+                raise Unconfirmed(f'{self.manifest.threshold} signers must give the same answer; '
+                                  'to trust one signer, give the client verify=False')
+            return value
         return self._failover.ask(attempt, self._timeout)
 
     def subscribe(self, *, keys: Iterable[str] = (), prefixes: Iterable[str] = (), after: str | None = None) -> Subscription:

@@ -21,6 +21,10 @@ UNKNOWN_OUTCOME = '; the transaction may still be executed, so submit the same o
 T = TypeVar('T')
 
 
+class Unconfirmed(Unavailable):
+    """Raised by an attempt whose signer has answered well, but needs the agreement of further signers."""
+
+
 class Failover:
     """`needed` returns how many signers must report an error before the client believes it.
     `is_trusting` says that the client believes a signer that claims to have dropped a transaction."""
@@ -54,7 +58,7 @@ class Failover:
                 except MALFORMED as caught:
                     error = false_response(caught)
                 if isinstance(error, VerificationFailed): log.warning('%s: %s', signer.address, error)
-                if isinstance(error, (Unavailable, VerificationFailed)): self.avoid(signer)
+                if isinstance(error, (Unavailable, VerificationFailed)) and not isinstance(error, Unconfirmed): self.avoid(signer)
                 was_sent |= not isinstance(error, (ConnectFailed, WrongServer))
                 may_be_admitted |= not error.definite
                 errors[signer] = error
