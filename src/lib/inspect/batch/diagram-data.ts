@@ -2,9 +2,11 @@
  * The JSON data of `inspect tree`, `order`, `sig` and `timeline`, and the limits on how much of it
  * one diagram shows. The data comes from a signer, a file or a simulation.
  */
+
 import type { EvidenceKind } from '../../core/model/evidence.js'
 import type { BatchStatus } from '../../diagnostics/batch-description.js'
 import type { TimelineEventKind } from '../../diagnostics/batch-timeline.js'
+import type { SignerKey } from '../drawing/signer-keys.js'
 
 /** Data that identifies signers by their indexes in the manifest of one epoch. */
 export interface Numbered {
@@ -38,10 +40,20 @@ export interface BatchOmission {
   readonly duty: 'answer' | 'proposal' | 'certificate'
 }
 
+/** The signers `by` accuse `signer`, but they are so few that they may be the faulty ones. */
+export interface Dispute {
+  readonly signer: number
+  readonly by: readonly number[]
+}
+
 /** What the tree, order and signature views of a batch know about its signers. */
 export interface SignerFindings extends Numbered {
   /** At most one finding for each signer. Absent if no node was asked for faults. */
   readonly findings?: readonly Finding[] | undefined
+  /** The accusations that make nobody suspected, by signer number. Absent if there are none. */
+  readonly disputes?: readonly Dispute[] | undefined
+  /** The keys of the signers in `findings` and of the accused in `disputes`. Absent if there are none. */
+  readonly keys?: readonly SignerKey[] | undefined
   /** The numbers of the signers that did not respond when the view was made. Absent if all did. */
   readonly unresponsive?: readonly number[] | undefined
   /** The numbers of the signers that have had no chance to show a fault. Absent if there are none. */
