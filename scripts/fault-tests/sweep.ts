@@ -14,7 +14,7 @@ import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { ALL_RESULT_RULES } from '../../src/lib/protocols/results/result-rules.js'
 import { formatTraceLine, type TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
-import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
+import { USER_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { FailedSeeds } from './failed-seeds.js'
 import { FIRST_SEED_WITH_LATENCIES } from './general/staying-course.js'
@@ -35,7 +35,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
       first: { type: 'string' },
       seeds: { type: 'string' },
       minutes: { type: 'string' },
-      priority: { type: 'string', default: SWEEP_SCENARIO.priority },
+      priority: { type: 'string', default: USER_SCENARIO.priority },
       tolerance: { type: 'string' },
       without: { type: 'string' },
       trace: { type: 'boolean', default: false },
@@ -64,7 +64,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   const priority = values.priority as Scenario['priority']
   const trace = (line: TraceLine): void => console.log(formatTraceLine(line))
   // Chosen seeds repeat a run, and other options would give a stored seed another meaning.
-  const isSearch = !values.first && !process.env[SEED_VARIABLE] && !without && priority === SWEEP_SCENARIO.priority
+  const isSearch = !values.first && !process.env[SEED_VARIABLE] && !without && priority === USER_SCENARIO.priority
   const failedSeeds = isSearch && {
     failedSeeds: new FailedSeeds(process.cwd(), tolerance ? `${name} ${tolerance}` : name),
   }

@@ -37,6 +37,13 @@ test('run: prints text output, and shows the random seed that it chose', async (
   assert.match(stdout, /^ms of work +/m)
 })
 
+test('run: breaks ties as a new cluster does, unless --priority says otherwise', async () => {
+  const commandOf = async (priority: string) =>
+    jsonOf(await bench.musig(['sim', 'run', '--seed', '1', '--txs', '1', '--priority', priority, '--json']))['command']
+  assert.is(await commandOf('epoch'), 'musig sim replay 1 --txs 1')
+  assert.is(await commandOf('id'), 'musig sim replay 1 --txs 1 --priority id')
+})
+
 longTest('run: real signatures', async () => {
   const { code, stdout } = await bench.musig(['sim', 'run', '--seed', '1', '-n', '4', '--txs', '1', '--bls', 'blst'])
   assert.is(code, 0, stdout)
@@ -60,7 +67,10 @@ test('a flag and its older alias give the same run, and the printed command repl
   const run = async (words: string) => jsonOf(await bench.musig([...words.split(' '), '--json']))
   const base = 'sim run --seed 3 --load 1'
   const current = await run(`${base} --byzantine 1 --attack silent --batches-per-signer 2 --batch-size 3`)
-  assert.is(current['command'], 'musig sim replay 3 --liars 1 --lie silent --load 1 --turns 2 --bundle 3')
+  assert.is(
+    current['command'],
+    'musig sim replay 3 --byzantine 1 --attack silent --load 1 --batches-per-signer 2 --batch-size 3',
+  )
   assert.equal(await run(`${base} --liars 1 --lie silent --turns 2 --bundle 3`), current)
   const { steps: _, ...replayed } = await run(String(current['command']).replace('musig ', ''))
   assert.equal(replayed, current)

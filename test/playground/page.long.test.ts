@@ -118,7 +118,9 @@ if (chromiumPath === undefined) {
 
   test('a recorded run has the order, certificates and digests of musig sim run --json', async () => {
     const flags = ['-n', '7', '--seed', '21', '--txs', '6', '--contention', '1', '--hot-keys', '2', '--restarts', '1']
-    const told = jsonOf(await bench.musig(['sim', 'run', ...flags, '--json'])) as unknown as RunResult & {
+    const told = jsonOf(
+      await bench.musig(['sim', 'run', ...flags, '--priority', 'id', '--json']),
+    ) as unknown as RunResult & {
       order: FinalOrder
     }
     assert.ok(told.order.batches.length > 3)

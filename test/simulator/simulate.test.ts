@@ -10,8 +10,8 @@ import type { Event } from '../../src/lib/core/events-and-effects.js'
 import type { DurableRecord } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import { headerLine, scenarioOf, traceText } from '../../src/lib/simulator/format-event-trace.js'
-import { DEFAULT_SCENARIO, replayCommand, type Scenario } from '../../src/lib/simulator/scenario.js'
-import { flagOf, SETTINGS, scenarioFrom } from '../../src/lib/simulator/scenario-flags.js'
+import { DEFAULT_SCENARIO, type Scenario, USER_SCENARIO } from '../../src/lib/simulator/scenario.js'
+import { flagDefinition, replayCommand, SETTINGS, scenarioFrom } from '../../src/lib/simulator/scenario-flags.js'
 import { SweepAggregator } from '../../src/lib/simulator/seed-sweep.js'
 import { historyOf, startRun } from '../../src/lib/simulator/set-up-simulation.js'
 import { type RunOptions, type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
@@ -236,12 +236,12 @@ test('the printed command repeats its run, because every setting round-trips thr
   const given: Record<string, unknown> = {}
   for (let i = 0; i < words.length; i++) {
     const flag = (words[i] ?? '').replace(/^-+/, '')
-    const setting = SETTINGS.find(({ name }) => flagOf(name) === flag)
+    const setting = SETTINGS.find((one) => flagDefinition(one).flag === flag)
     assert.ok(setting, flag)
     if (setting.kind === 'switch') given[flag] = true
     else given[flag] = ['whole', 'number', 'share'].includes(setting.kind) ? Number(words[++i]) : words[++i]
   }
-  assert.equal({ ...scenarioFrom(DEFAULT_SCENARIO, given), seed: Number(seed) }, scenario)
+  assert.equal({ ...scenarioFrom(USER_SCENARIO, given), seed: Number(seed) }, scenario)
   assert.equal(scenarioOf(headerLine(scenario)), { scenario, bls: 'fake' })
   assert.equal(['seed', ...SETTINGS.map(({ name }) => name)].sort(), Object.keys(DEFAULT_SCENARIO).sort())
 })

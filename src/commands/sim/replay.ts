@@ -21,7 +21,7 @@ import {
 } from '../../lib/simulator/format-event-trace.js'
 import type { History } from '../../lib/simulator/history-of-simulated-run.js'
 import { type FinalOrder, finalOrder } from '../../lib/simulator/read-final-order.js'
-import { DEFAULT_SCENARIO } from '../../lib/simulator/scenario.js'
+import { USER_SCENARIO } from '../../lib/simulator/scenario.js'
 import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
 import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
 
@@ -54,7 +54,7 @@ export default class SimReplay extends MusigCommand {
         `the trace ${args.run} contains its own settings; use --${given} only with a seed`,
       )
     const { scenario, bls } = recorded ?? {
-      scenario: { ...scenarioFrom(DEFAULT_SCENARIO, flags), seed: Number(args.run) },
+      scenario: { ...scenarioFrom(USER_SCENARIO, flags), seed: Number(args.run) },
       bls: flags.bls,
     }
     if (flags.explorer) {

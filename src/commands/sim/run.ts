@@ -10,7 +10,7 @@ import { headerLine, type TraceLine, traceText } from '../../lib/simulator/forma
 import type { History } from '../../lib/simulator/history-of-simulated-run.js'
 import type { LoadResult } from '../../lib/simulator/measure-throughput-and-latency.js'
 import { type FinalOrder, finalOrder } from '../../lib/simulator/read-final-order.js'
-import { DEFAULT_SCENARIO, type Scenario } from '../../lib/simulator/scenario.js'
+import { type Scenario, USER_SCENARIO } from '../../lib/simulator/scenario.js'
 import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
 import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
 
@@ -40,7 +40,7 @@ export default class SimRun extends MusigCommand {
   async run(): Promise<RunResult & { order: FinalOrder | null }> {
     const { flags } = await this.parse(SimRun)
     const seed = flags.seed ?? Date.now() % 1_000_000_000
-    const scenario = { ...scenarioFrom(DEFAULT_SCENARIO, flags), seed }
+    const scenario = { ...scenarioFrom(USER_SCENARIO, flags), seed }
     const crypto = flags.bls === 'fake' ? {} : { crypto: loadCrypto(flags.bls === 'noble' ? 'noble' : 'blst') }
     const file = flags.trace === undefined ? undefined : openTrace(flags.trace)
     try {

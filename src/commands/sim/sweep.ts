@@ -11,9 +11,9 @@ import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { settingFlags } from '../../lib/cli/flags-from-settings.js'
 import { boundsOf, parseTolerance } from '../../lib/core/model/manifest.js'
-import { type Scenario, validateScenario } from '../../lib/simulator/scenario.js'
+import { type Scenario, USER_SCENARIO, validateScenario } from '../../lib/simulator/scenario.js'
 import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
-import { SWEEP_SCENARIO, SweepAggregator, type SweepResult, scenarioForSeed } from '../../lib/simulator/seed-sweep.js'
+import { SweepAggregator, type SweepResult, scenarioForSeed } from '../../lib/simulator/seed-sweep.js'
 import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
 
 /**
@@ -66,16 +66,14 @@ export default class SimSweep extends MusigCommand {
         'Maximum number of signers that crash permanently in one run (default: the number of signers minus the quorum size).',
       min: 0,
     }),
-    ...settingFlags(
-      FIXED_SETTINGS.map((setting) => ({ ...flagDefinition(setting), usual: SWEEP_SCENARIO[setting.name] })),
-    ),
+    ...settingFlags(FIXED_SETTINGS.map(flagDefinition)),
     workers: Flags.integer({ description: 'Number of processes (default: one per core).', min: 1, max: 64 }),
     share: Flags.string({ hidden: true, description: 'Run FIRST:END:STEP and print each result as a line of JSON.' }),
   }
 
   async run(): Promise<SweepResult | undefined> {
     const { flags } = await this.parse(SimSweep)
-    const base = scenarioFrom(SWEEP_SCENARIO, flags)
+    const base = scenarioFrom(USER_SCENARIO, flags)
     const bounds = boundsOf(Math.max(1, base.n), parseTolerance(base.tolerance))
     validateScenario(base, bounds)
     const { crashBound } = bounds

@@ -2,7 +2,7 @@
 import { shorten } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import type { Violation } from '../simulator/history-of-simulated-run.js'
-import { DEFAULT_SCENARIO } from '../simulator/scenario.js'
+import { USER_SCENARIO } from '../simulator/scenario.js'
 import type { Scenario } from '../simulator/settings.js'
 import { simulateWithPlainMemory } from '../simulator/simulate.js'
 
@@ -53,8 +53,8 @@ export interface SimulationResult {
  * const { verdict, latency } = simulate({ n: 7, seed: 3, txs: 20, restarts: 1, loss: 0.05 })
  */
 export function simulate(settings: Partial<Scenario> = {}): SimulationResult {
-  const unknown = Object.keys(settings).find((name) => !Object.hasOwn(DEFAULT_SCENARIO, name))
+  const unknown = Object.keys(settings).find((name) => !Object.hasOwn(USER_SCENARIO, name))
   if (unknown !== undefined) throw new MusigError('BAD_INPUT', `“${shorten(unknown)}” is not a setting of a scenario`)
   const given = Object.entries(settings).filter(([, value]) => value !== undefined)
-  return simulateWithPlainMemory({ ...DEFAULT_SCENARIO, ...Object.fromEntries(given) })
+  return simulateWithPlainMemory({ ...USER_SCENARIO, ...Object.fromEntries(given) })
 }

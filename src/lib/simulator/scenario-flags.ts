@@ -1,14 +1,15 @@
 /**
  * Describes the scenario settings as command-line flags, in the order in which the help lists them.
  */
+import type { Bls } from '../bls/backend.js'
 import {
-  DEFAULT_SCENARIO,
   ORDERS,
   PRIORITIES,
   RECONFIGURATION_VERSIONS,
   type Scenario,
   TOPOLOGIES,
   TREES,
+  USER_SCENARIO,
 } from './scenario.js'
 
 /**
@@ -24,7 +25,7 @@ export interface Setting {
   shortFlag?: 'n'
   /**
    * The flag's name in the help, if it differs from `flagOf(name)`. The latter then remains as an
-   * alias, and is the spelling in replay commands and in URLs of the play page.
+   * alias, and is the spelling in URLs of the play page.
    */
   flag?: string
 }
@@ -243,7 +244,7 @@ export function flagOf(name: keyof Scenario): string {
 /** Returns a setting's flag definition, with its alias and its default value. */
 export function flagDefinition(setting: Setting): Setting & { flag: string; alias?: string; usual: unknown } {
   const { name, flag } = setting
-  return { ...setting, flag: flag ?? flagOf(name), ...(flag && { alias: flagOf(name) }), usual: DEFAULT_SCENARIO[name] }
+  return { ...setting, flag: flag ?? flagOf(name), ...(flag && { alias: flagOf(name) }), usual: USER_SCENARIO[name] }
 }
 
 /** Returns the scenario `usual`, with the settings replaced that the parsed flags provide. */
@@ -253,4 +254,18 @@ export function scenarioFrom(usual: Scenario, given: Readonly<Record<string, unk
     return value === undefined ? [] : [[name, value] as const]
   })
   return { ...usual, ...Object.fromEntries(changed) }
+}
+
+/**
+ * Returns the command that replays a run. The command lists every setting that differs from the
+ * default, and the signature backend, because ids and trees depend on the keys.
+ */
+export function replayCommand(scenario: Scenario, bls: Bls['name'] = 'fake'): string {
+  const flags = SETTINGS.flatMap(({ name, shortFlag, flag = flagOf(name) }) => {
+    const value = scenario[name]
+    if (value === USER_SCENARIO[name]) return []
+    const word = shortFlag ? `-${shortFlag}` : `--${flag}`
+    return [value === true ? word : `${word} ${value}`]
+  })
+  return ['musig sim replay', scenario.seed, ...flags, ...(bls === 'fake' ? [] : [`--bls ${bls}`])].join(' ')
 }

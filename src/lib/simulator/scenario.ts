@@ -1,10 +1,9 @@
 /**
- * Defines and validates the settings of a simulated run, and builds the command that replays it.
+ * Defines and validates the settings of a simulated run.
  * The seed determines everything else: when each transaction is submitted, when each signer
  * crashes, and which messages are lost.
  */
 import { MusigError } from '../base/errors.js'
-import type { Bls } from '../bls/backend.js'
 import { ATTACK_NAMES } from '../byzantine/attack-catalog.js'
 import { DEFAULT_FANOUT, readFanout } from '../core/model/fanout.js'
 import { type Manifest, parseTolerance } from '../core/model/manifest.js'
@@ -100,6 +99,12 @@ export const DEFAULT_SCENARIO: Scenario = {
   messageMs: 0,
   bytes: false,
 }
+
+/**
+ * What the commands and the library run if the user sets nothing. It breaks ties as a new cluster does.
+ * `DEFAULT_SCENARIO` breaks them by id, because traces and shared pages that name no priority rely on that.
+ */
+export const USER_SCENARIO: Scenario = { ...DEFAULT_SCENARIO, priority: 'epoch' }
 
 /** Validates a scenario. Throws `BAD_INPUT` with the name of the invalid setting. */
 export function validateScenario(
@@ -268,19 +273,4 @@ function validateScale(
   if (load > 0 && turns < 2) reject(`turns is ${turns}; it must be at least 2, because the first batch is not measured`)
   if (load * turns > MAX_TXS) reject(`load × turns is ${load * turns} batches; the maximum is ${MAX_TXS}`)
   if (bundle < 1 || bundle > MAX_BUNDLE) reject(`bundle is ${bundle}; it must be from 1 to ${MAX_BUNDLE} transactions`)
-}
-
-/**
- * Returns the command that replays a run. The command lists every setting that differs from the
- * default, and the signature backend, because ids and trees depend on the keys.
- */
-export function replayCommand(scenario: Scenario, bls: Bls['name'] = 'fake'): string {
-  const flags = Object.entries(DEFAULT_SCENARIO).flatMap(([name, defaultValue]) => {
-    const value: unknown = scenario[name as keyof Scenario]
-    if (name === 'seed' || value === defaultValue) return []
-    if (name === 'n') return [`-n ${value}`]
-    const flag = `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
-    return [value === true ? flag : `${flag} ${value}`]
-  })
-  return ['musig sim replay', scenario.seed, ...flags, ...(bls === 'fake' ? [] : [`--bls ${bls}`])].join(' ')
 }

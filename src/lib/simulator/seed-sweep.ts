@@ -5,14 +5,8 @@
 import { SeededRandom } from '../base/prng.js'
 import type { Violation } from './history-of-simulated-run.js'
 import { quantile } from './quantile.js'
-import { DEFAULT_SCENARIO, type Scenario } from './scenario.js'
+import type { Scenario } from './scenario.js'
 import type { RunResult, Verdict } from './simulate.js'
-
-/**
- * The default settings of a sweep. A sweep tests the priority of a new cluster, whereas a single
- * run keeps the one with which earlier releases printed their replay commands.
- */
-export const SWEEP_SCENARIO: Scenario = { ...DEFAULT_SCENARIO, priority: 'epoch' }
 
 /** The settings from which the scenarios of a sweep are derived. */
 export interface SweepOptions {

@@ -11,7 +11,8 @@ import { type LoadResult, measureLoad } from './measure-throughput-and-latency.j
 import { faultFreeLatencyBound, isFaultFree } from './performance-bounds-checker.js'
 import { quantile } from './quantile.js'
 import { rollbackViolations } from './rollback-checker.js'
-import { replayCommand, type Scenario } from './scenario.js'
+import type { Scenario } from './scenario.js'
+import { replayCommand } from './scenario-flags.js'
 import {
   areEnoughForProgress,
   collectAccusations,
