@@ -6,6 +6,8 @@
 // An order trades with the best opposite offers up to its limit, and the rest stays in the book.
 // The trader is the client that signed the order. A new book has three offers, so that there is
 // something to buy. The example keeps no balances.
+import 'musig:sandbox'
+
 const OPENING_BOOK = { buy: [], sell: [100, 110, 120].map((limit) => ({ trader: 'market', shares: 10, limit })) }
 const MAX_OFFERS = 1000
 
@@ -41,7 +43,7 @@ export function apply(transaction, state) {
   }
   if (left > 0) {
     if (own.length === MAX_OFFERS) return { ok: false, reason: `the book has ${MAX_OFFERS} offers to ${side} already` }
-    own.push({ trader: Buffer.from(transaction.client).toString('hex'), shares: left, limit })
+    own.push({ trader: transaction.client.toHex(), shares: left, limit })
     own.sort((a, b) => sign * (b.limit - a.limit))
   }
   state.set(key, book)
