@@ -35,9 +35,9 @@ export function boundsPage(): string {
 
 This page lists the quorum size and the fault bounds for each cluster size. [The protocol](../protocol.md#parameters-and-quorums) defines each column and gives its formula, and [Guarantees](../guarantees.md) states what holds within the bounds. \`scripts/generators/bounds-page.ts\` generates this page.
 
-With the default tolerance t = 1/2, a cluster needs at least 4k + 1 signers to make progress while k of them are down: 5 signers for one crash, 9 for two, and 13 for three. These sizes have a drawback: in an arbitrarily slow network, they tolerate one Byzantine signer fewer (f_a) than a cluster of 4k signers does.
+With the tolerance t = 1/2, a cluster needs at least 4k + 1 signers to make progress while k of them are down: 5 signers for one crash, 9 for two, and 13 for three. These sizes have a drawback: in an arbitrarily slow network, they tolerate one Byzantine signer fewer (f_a) than a cluster of 4k signers does.
 
-## Bounds with the default tolerance of 1/2
+## Bounds with the tolerance 1/2
 
 | Signers (n) | Quorum (q) | May be down (n − q) | Byzantine, in any network (f_a) | Byzantine, with timely messages (f_s) | Inclusion threshold (c) |
 |--:|--:|--:|--:|--:|--:|

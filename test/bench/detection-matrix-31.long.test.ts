@@ -1,4 +1,4 @@
-/** What is found about each attack strategy among 31 signers with the default tolerance. */
+/** What is found about each attack strategy among 31 signers with the tolerance 1/2. */
 // time limit: 3600 s
 // alone
 // judges: src/lib/byzantine src/lib/core src/lib/diagnostics src/lib/inspect/faults src/lib/node/signer

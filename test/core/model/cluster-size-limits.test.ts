@@ -39,12 +39,12 @@ test('a vote can list every unexecuted batch, whatever n − q Byzantine signers
   }
 })
 
-test('with the guard, that holds after a fence for one Byzantine signer at the default tolerance', () => {
+test('with the guard, that holds after a fence for one Byzantine signer at the tolerance 1/2', () => {
   for (let n = 2; n <= COVERED; n++)
     assert.ok(votesFit(boundsOf(n, { a: 1, b: 2 }), 1, 2 * LIMITS.undecidedPerInitiator), `${n} signers`)
 })
 
-test('larger clusters with the default tolerance have the bounds that the manual states', () => {
+test('larger clusters with the tolerance 1/2 have the bounds that the manual states', () => {
   const tolerated = (n: number) => {
     let byzantine = -1
     while (votesFit(boundsOf(n, { a: 1, b: 2 }), byzantine + 1)) byzantine++
