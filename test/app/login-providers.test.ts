@@ -154,7 +154,9 @@ else {
     assert.equal(await names(), { shop: 'north', customer: 'Ann Erasable' })
     const { account: member } = (await (await browser.request('/musig/settings')).json()) as { account: string }
     const asStaff = { secretKey: secretKeyOf('north-staff'), timeoutMs: 60_000 }
-    assert.ok((await new AppClient(service.client()).submit('deleteMember', { member }, asStaff)).ok)
+    assert.ok(
+      (await new AppClient(service.client(), { dataVersion: 1 }).submit('deleteMember', { member }, asStaff)).ok,
+    )
     assert.equal([await names(), [...browser.cookies]], [{ shop: 'north' }, []])
   })
 

@@ -70,7 +70,7 @@ async function untilKept(byShop: Record<string, string[]>): Promise<void> {
 
 async function submitAsStaff(shop: string, operation: string, input: object): Promise<void> {
   const options = { timeoutMs: PATIENCE_MS, secretKey: secretKeyOf(`${shop}-staff`) }
-  assert.is(codeOf(await new AppClient(service.client()).submit(operation, input, options)), 'ok')
+  assert.is(codeOf(await new AppClient(service.client(), { dataVersion: 1 }).submit(operation, input, options)), 'ok')
 }
 
 async function signIn(browser: Browser, { origin }: Shop, name: string): Promise<Page> {

@@ -52,7 +52,9 @@ async function loadMore(page: Page): Promise<number[]> {
   const secretKey = secretKeyOf('phone')
   const login = { user: await userOn(page), signedInAtMs: Date.now() }
   const ticket = await service.north.issuer.ticket(login, toHex(nodeEd25519.publicKey(secretKey)))
-  const phone = new AppClient(service.client({ secretKey, fetchTicket: () => (ticket.ok ? ticket.result : '') }))
+  const phone = new AppClient(service.client({ secretKey, fetchTicket: () => (ticket.ok ? ticket.result : '') }), {
+    dataVersion: 1,
+  })
   async function book(day: number): Promise<void> {
     const input = { ref: `b${day}`, item: 'drill', fromMs: Date.UTC(2100, 0, day), toMs: Date.UTC(2100, 0, day + 1) }
     assert.is(codeOf(await phone.submit('book', input, { timeoutMs: PATIENCE_MS })), 'ok')

@@ -20,7 +20,7 @@ const customers = Array.from({ length: CUSTOMERS }, (_, i) => {
 
 /** Enrols a device for each customer, as a login server does, and adds an item for each. */
 export async function setup(client) {
-  const app = new AppClient(client)
+  const app = new AppClient(client, { dataVersion: 1 })
   const login = await openClientKey('north-login')
   const staff = await openClientKey('north-staff')
 
