@@ -120,6 +120,6 @@ export class StoredData {
   }
 
   #query(path: string): Promise<unknown> {
-    return withFallback(this.client.query(path, { timeoutMs: LOOKUP_MS }), undefined)
+    return withFallback(this.client.query(path, { fresh: false, timeoutMs: LOOKUP_MS }), undefined)
   }
 }
