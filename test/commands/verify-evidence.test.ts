@@ -4,8 +4,11 @@
  * `musig verify evidence`, offline with the manifest alone: each kind of evidence verifies,
  * tampered evidence does not, and malformed evidence is rejected.
  */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { toHex } from '../../src/lib/base/bytes.js'
 import { toJson } from '../../src/lib/base/codec.js'
 import { evidenceCodec } from '../../src/lib/core/model/evidence.js'
 import { manifestToJson } from '../../src/lib/core/model/manifest.js'
@@ -106,6 +109,45 @@ test('malformed evidence gives exit code 2 and a one-line error', async () => {
     const outcome = await verify(document)
     assert.is(outcome.code, 2, outcome.stdout + outcome.stderr)
     assert.match((jsonOf(outcome)['error'] as { message: string }).message, reason)
+  }
+})
+
+test('without a cluster, the command asks for the manifest, and not for a new cluster', async () => {
+  const { code, stderr } = await bench.musig(['verify', 'evidence', '-'], { input: JSON.stringify(samples[0]?.plain) })
+  assert.is(code, 2)
+  assert.match(stderr, '--manifest')
+  assert.not.match(stderr, 'cluster up')
+})
+
+test('a folder is valid if all its proofs are, and each proof names the key of its signer', async () => {
+  const folder = join(dirname(manifest), 'proofs')
+  const run = (...more: string[]) => bench.musig(['verify', 'evidence', folder, '--manifest', manifest, ...more])
+  mkdirSync(folder)
+  assert.match((await run()).stderr, /has\s+no\s+proof/)
+  writeFileSync(join(folder, 'manifest.json'), '{}')
+  writeFileSync(join(folder, 'b.json'), JSON.stringify(samples[0]?.plain))
+  const { name = '', publicKey = new Uint8Array() } = liars.manifest.signers[1] ?? {}
+  const one = await run()
+  assert.is(one.code, 0, one.stderr)
+  assert.match(one.stdout, `key ${toHex(publicKey).slice(0, 8)}`)
+  writeFileSync(join(folder, 'a.json'), JSON.stringify({ clusterId: '0'.repeat(64), evidence: samples[0]?.plain }))
+  const both = await run('--json')
+  const { valid, proofs } = jsonOf(both) as { valid: boolean; proofs: { keys: unknown }[] }
+  assert.equal([both.code, valid], [1, false])
+  assert.equal(
+    proofs.map(({ keys }) => keys),
+    [[], [{ signer: 1, name, publicKey: toHex(publicKey) }]],
+  )
+})
+
+test('the summary of contradictory votes says what the quoted votes say', async () => {
+  for (const { plain } of samples.filter((sample) => sample.plain['type'] === 'incoherent-votes')) {
+    const text = (await verify(plain, [])).stdout.replace(/\s+/g, ' ')
+    const [, voted, first] = /vote on (\w+): (\w+) arrived before/.exec(text) ?? []
+    assert.match(
+      text,
+      `both orders of two batches (each vote puts ${voted === first ? 'its own' : 'the other'} batch first)`,
+    )
   }
 })
 

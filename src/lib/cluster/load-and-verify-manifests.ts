@@ -12,6 +12,10 @@ import { type CertificateFile, verifyCertificate } from '../inspect/verification
 import { ClusterFolder, clusterFlagSuffix } from './cluster-folder.js'
 import type { ClusterLocation } from './open-cluster-client.js'
 
+/** What to do if an offline check has no manifest, or that of another cluster. */
+export const MANIFEST_ADVICE =
+  'get manifest.json from the cluster’s folder of an operator that you trust, and give it with --manifest FILE'
+
 /**
  * Returns the manifest in `json` or, if `json` is undefined, the cluster's manifest of `epoch`
  * (default: the latest). Throws `NOT_FOUND`, `BAD_INPUT` or `BAD_ENCODING`.
@@ -27,6 +31,12 @@ export function verifiedManifest(
     return manifestOfEpoch([given], epoch ?? given.epoch) ?? given
   }
   const folder = new ClusterFolder(home, cluster)
+  // The manifest of a new cluster could never verify the file, so the usual advice to start one is wrong here.
+  if (!folder.hasRecord())
+    throw new MusigError(
+      'NOT_FOUND',
+      `there is no cluster “${cluster}” whose manifest could be used; ${MANIFEST_ADVICE}`,
+    )
   return checkProofs(folder.manifest(folder.read(), epoch), bls)
 }
 

@@ -3,9 +3,9 @@
  * genesis manifest or the manifest of their epoch.
  */
 
-import type { Id } from '../../base/bytes.js'
+import { type Id, toHex } from '../../base/bytes.js'
 import { fromJson, quoted } from '../../base/codec.js'
-import { invariant, MusigError } from '../../base/errors.js'
+import { invariant, MusigError, present } from '../../base/errors.js'
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
 import type { Crypto } from '../../bls/backend.js'
@@ -13,6 +13,7 @@ import { type Evidence, type EvidenceKind, evidenceCodec, verifyEvidence } from 
 import type { Manifest } from '../../core/model/manifest.js'
 import { isInvalidInAnySignerSet } from '../../core/model/prove-order-is-invalid.js'
 import { followChain } from '../../core/model/reconfiguration-chain.js'
+import { keyText, type SignerKey } from '../drawing/signer-keys.js'
 import { listSigners, numbersAfter } from '../drawing/signer-numbers.js'
 import { type Line, printLines, shortId } from '../drawing/terminal-formatting.js'
 import { deriveManifest } from './derive-manifest.js'
@@ -20,7 +21,8 @@ import { signedStatements } from './signed-statements.js'
 
 /** The schema version of evidence documents. */
 const SCHEMA = 1
-const OTHER_CLUSTER = 'the evidence belongs to a different cluster than the manifest'
+/** The reason why evidence is invalid under the manifest of another cluster. */
+export const OTHER_CLUSTER = 'the evidence belongs to a different cluster than the manifest'
 
 /** The result of verifying evidence. */
 export interface EvidenceVerdict {
@@ -163,15 +165,24 @@ function readEvidence(clusterId: Id, json: unknown, what: string): { evidence: E
   return { evidence: fromJson(evidenceCodec(clusterId), plain, `${what}: evidence`), clusterId: rest['clusterId'] }
 }
 
+/** Returns the keys of the faulty signers. Without `numbers`, a signer's index stands for its number. */
+export function faultyKeysOf({ verdict, manifest, numbers }: JudgedEvidence): SignerKey[] {
+  return verdict.signers.map((index) => {
+    const { name, publicKey } = present(manifest.signers[index], 'a faulty signer')
+    return { signer: numbers?.[index] ?? index, name, publicKey: toHex(publicKey) }
+  })
+}
+
 /** Describes what the evidence proves, or why it is invalid. */
-export function evidenceText({ verdict, evidence, manifest, numbers }: JudgedEvidence, options: TextOptions): Painted {
+export function evidenceText(judged: JudgedEvidence, options: TextOptions): Painted {
+  const { verdict, evidence, manifest, numbers } = judged
   const { valid, kind, signers, batchIds, reason } = verdict
   if (!valid) {
     const [first = '', ...rest] = wrap(`this ${kind} proves nothing: ${reason}`, Math.max(20, options.width - 9))
     return printLines([[['bad', 'INVALID'], `: ${first}`], ...rest.map((line) => [line])], options)
   }
   const rows = [
-    ['who', signers.map((signer) => manifest.signers[signer]?.name ?? '').join(', ')],
+    ['who', faultyKeysOf(judged).map(keyText).join('; ')],
     ['what', reason],
     ...signers
       .slice(0, 1)
@@ -185,7 +196,13 @@ export function evidenceText({ verdict, evidence, manifest, numbers }: JudgedEvi
         ['good', 'Valid'],
         `: ${kind}, by signer${signers.length === 1 ? '' : 's'} ${listSigners(signers, manifest, numbers)}`,
       ],
-      ...rows.filter(([, text]) => text !== '').map(([label, text]): Line => [['faint', label.padEnd(9)], text]),
+      ...rows
+        .filter(([, text]) => text !== '')
+        .flatMap(([label, text]) =>
+          wrap(text, Math.max(20, options.width - 9)).map(
+            (line, i): Line => [['faint', (i === 0 ? label : '').padEnd(9)], line],
+          ),
+        ),
     ],
     options,
   )
