@@ -18,23 +18,22 @@ const LIAR = '3'
 const COLOR = process.stdout.isTTY === true && !process.env['NO_COLOR'] && !process.argv.includes('--no-color')
 
 /** Six accounts, opened separately, so that no two transactions share a key. */
-const OPENINGS = ['alice', 'bob', 'carol', 'dave', 'erin', 'frank'].map((account) => ({
+const OPENINGS = ['alice', 'bob', 'carol', 'charlie', 'dave', 'erin'].map((account) => ({
   op: 'open',
   account,
   amount: 100,
 }))
 
-/**
- * Alice tries to double-spend her 100. Two more transfers use the same accounts, and the last two
- * transactions use other accounts.
- */
-const TRANSFERS = [
-  { op: 'transfer', from: 'alice', to: 'bob', amount: 80 },
-  { op: 'transfer', from: 'alice', to: 'carol', amount: 80 },
-  { op: 'transfer', from: 'bob', to: 'carol', amount: 5 },
-  { op: 'transfer', from: 'carol', to: 'alice', amount: 7 },
-  { op: 'transfer', from: 'dave', to: 'erin', amount: 1 },
-  { op: 'open', account: 'grace', amount: 3 },
+/** Two payments that share no account. */
+const PAYMENTS = [
+  { op: 'transfer', from: 'alice', to: 'bob', amount: 10 },
+  { op: 'transfer', from: 'carol', to: 'charlie', amount: 5 },
+]
+
+/** Dave tries to spend 160 of his 100. */
+const DOUBLE_SPEND = [
+  { op: 'transfer', from: 'dave', to: 'erin', amount: 80 },
+  { op: 'transfer', from: 'dave', to: 'alice', amount: 80 },
 ]
 
 /** Spreads the transactions over the signers. Through a single signer they would not race. */
@@ -151,6 +150,14 @@ function writeLines(stage, name, lines) {
   return name
 }
 
+/** Returns the latest transactions, newest first. @param {Stage} stage @param {number} count @returns {Promise<any[]>} */
+async function latest(stage, count) {
+  return (await stage.document(['tx', 'list', '--limit', String(count)])).transactions
+}
+
+/** @param {{ txId: string }} transaction */
+const shortId = ({ txId }) => txId.slice(0, 8)
+
 /** @param {Stage} stage @param {number} n */
 async function play(stage, n) {
   const begun = Date.now()
@@ -165,40 +172,47 @@ async function play(stage, n) {
   await stage.musig(['tx', 'submit', '--batch', writeLines(stage, 'accounts.jsonl', OPENINGS), ...THROUGH_ALL])
 
   say(
-    '3. Now a conflict. Alice has 100 and sends 80 to Bob through one signer and 80 to Carol through another one, at the same moment, while Bob and Carol pay as well. The signers receive these transfers in different orders, so a third phase decides the order (the slow path). The last two transactions touch other accounts and do not conflict.',
+    '3. Alice pays Bob, and at the same time Carol pays Charlie. These payments share no account, so the signers can order them concurrently. Then Bob pays Carol 105, which he only has thanks to Alice. That payment shares an account with each of the others, and must follow both.',
   )
-  await stage.musig(['tx', 'submit', '--batch', writeLines(stage, 'transfers.jsonl', TRANSFERS), ...THROUGH_ALL], {
-    codes: [0, 1],
-  })
+  await stage.musig(['tx', 'submit', '--batch', writeLines(stage, 'payments.jsonl', PAYMENTS), ...THROUGH_ALL])
+  await stage.musig(['tx', 'transfer', 'bob', 'carol', '105', '--timeout', '30000'])
+  await stage.musig(['inspect', 'timeline', ...(await latest(stage, 3)).map(shortId)])
+
   say(
-    'One of Alice’s two transfers failed, the same one at every signer. No money was created or lost, as the balances at signer 2 show:',
+    '4. Now a race. Dave has 100, and sends 80 to Erin through one signer and 80 to Alice through another one, at the same moment. If the signers receive the two in different orders, a third phase decides (the slow path). Only the unsuccessful transfer is listed.',
+  )
+  await stage.musig(['tx', 'submit', '--batch', writeLines(stage, 'race.jsonl', DOUBLE_SPEND), ...THROUGH_ALL], {
+    codes: [1],
+  })
+  const race = await latest(stage, 2)
+  await stage.musig(['inspect', 'timeline', ...race.map(shortId)])
+  say(
+    'The later of Dave’s two transfers failed, the same one at every signer. No money was created or lost, as the balances at signer 2 show:',
   )
   await stage.musig(['query', 'accounts', '--from', '2'])
 
-  const { transactions } = await stage.document(['tx', 'list'])
-  const contested = transactions.find((/** @type {any} */ tx) => tx.path === 'slow') ?? transactions[0]
-  const id = contested.txId.slice(0, 8)
+  const id = shortId(race.find((tx) => tx.path === 'slow') ?? race[0])
   say(
-    `4. How did ${id}, one of the conflicting transfers, travel? Every batch has its own tree of signers, derived from its id, so no signer is a permanent root.`,
+    `5. How did ${id}, one of Dave’s transfers, travel? Every batch has its own tree of signers, derived from its id, so no signer is a permanent root.`,
   )
   await stage.musig(['inspect', 'tree', id])
   say(
-    '5. Why this order? Each signer votes for the order in which it received the transactions. A transaction that most signers received earlier (the lower line) goes first. The score is the share of all signers that agree on a batch’s order; above 75 %, phase 3 is skipped.',
+    '6. Why this order? Each signer votes for the order in which it received the transactions. A transaction that most signers received earlier (the lower line) goes first. The score is the share of all signers that agree on a batch’s order; above 75 %, phase 3 is skipped.',
   )
   await stage.musig(['inspect', 'order', id])
   say(
-    `6. Who signed? ${n} signers, one signature of 96 bytes, and as many pairings as there are different messages, plus one.`,
+    `7. Who signed? ${n} signers, one signature of 96 bytes, and as many pairings as there are different messages, plus one.`,
   )
   await stage.musig(['inspect', 'sig', id])
 
   say(
-    `7. Signer ${LIAR} cannot stop the cluster, and its lies convict it. The others compare what it has signed. It lies only when transactions race, so some more make sure that they hold two statements which contradict each other.`,
+    `8. Signer ${LIAR} cannot stop the cluster, and its lies convict it. The others compare what it has signed. It lies only when transactions race, so some more make sure that they hold two statements which contradict each other.`,
   )
   await stage.musig(['cluster', 'provoke', '--until-proof'])
   await stage.musig(['inspect', 'faults', '--export', 'proofs'], { codes: [1] })
 
   say(
-    '8. The cluster is stopped. The evidence still convicts the signer, and nobody has to be trusted: it is verified offline, with only the manifest.',
+    '9. The cluster is stopped. The evidence still convicts the signer, and nobody has to be trusted: it is verified offline, with only the manifest.',
   )
   copyFileSync(join(stage.env.MUSIG_HOME, 'clusters', 'demo', 'manifest.json'), join(stage.folder, 'manifest.json'))
   await stage.musig(['cluster', 'down'])

@@ -76,6 +76,24 @@ test('timeline: prints bars in the terminal, writes an SVG file, and gives one-l
   await cluster.refused(['inspect', 'timeline', '0'.repeat(12)], 2, 'NOT_FOUND', /no batch or transaction 000000000000/)
 })
 
+test('the last of three payments names both others in the order, in tx why and on a common timeline', async () => {
+  const tx = async (...args: string[]) => (await cluster.document(['tx', ...args])) as unknown as TxDocument
+  for (const name of ['ann', 'ben', 'cat', 'dan']) await tx('open', name, '100')
+  const earlier = [await tx('transfer', 'ann', 'ben', '10'), await tx('transfer', 'cat', 'dan', '5')]
+  const last = await tx('transfer', 'ben', 'cat', '105')
+  await untilExecuted(last.txId, [0, 1, 2, 3])
+  const textOf = async (...args: string[]) => (await cluster.good(args)).stdout.replace(/\s+/g, ' ')
+  for (const text of [await textOf('inspect', 'order', last.txId), await textOf('tx', 'why', last.txId)]) {
+    assert.match(text, /directly follows .* on acct:ben and .* on acct:cat\./)
+    for (const { txId } of earlier) assert.match(text, txId.slice(0, 8))
+  }
+  const ids = [last, ...earlier].map(({ txId }) => txId.slice(0, 10))
+  const timeline = await textOf('inspect', 'timeline', ...ids)
+  assert.match(timeline, /A transfer ann ben 10 .* C transfer ben cat 105 /)
+  assert.match(timeline, /C depends on A, because both use acct:ben\..* C depends on B, because both use acct:cat\./)
+  await cluster.refused(['inspect', 'timeline', ...Array(13).fill(last.txId)], 2, 'BAD_INPUT', /at most 12/)
+})
+
 interface SigDocument {
   valid: boolean
   signatures: {

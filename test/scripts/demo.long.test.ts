@@ -40,6 +40,7 @@ test('every part is shown with its command, and the evidence verifies with the c
   for (const command of [
     'cluster up -n 4',
     'tx submit --batch',
+    'inspect timeline',
     'query accounts',
     'inspect tree',
     'inspect order',
@@ -51,10 +52,11 @@ test('every part is shown with its command, and the evidence verifies with the c
   ])
     assert.ok(text.includes(`$ musig ${command}`), command)
   assert.match(text, /6 on the fast path, 0 on the slow path/)
-  assert.match(text, /5 succeeded, 1 failed \(ordered, but declined by the state machine\)/)
+  assert.match(text, /1 succeeded, 1 failed \(ordered, but declined by the state machine\)/)
   const via = [...text.matchAll(/^ +\d+ +(\d+) {2}[0-9a-f]{8} {2}/gm)].map(([, signer]) => signer)
   assert.is(new Set(via).size, 4, 'transactions go through all signers, so that some meet')
-  assert.match(text, /"sum": 603/)
+  assert.match(text, /"sum": 600/)
+  assert.match(text, /^C depends on [AB], because both use acct:bob\./m)
   assert.match(text, /^Tree of batch [0-9a-f]{8} \(tx [0-9a-f]{8}\S*\) .* 4 signers$/m)
   assert.match(text, /^arrival position, first at the bottom$/m)
   assert.match(text, /^✗ Signer 3 is provably faulty\.$[\s\S]*^Valid: \S+, by signer 3$/m)

@@ -23,6 +23,7 @@ import { DIAGRAM_LIMITS, type OrderData } from '../../lib/inspect/batch/diagram-
 import { fetchOrder } from '../../lib/inspect/batch/fetch-diagrams.js'
 import { sentenceLines, verdictOf } from '../../lib/inspect/batch/verdict.js'
 import { printLines, shortId } from '../../lib/inspect/drawing/terminal-formatting.js'
+import { predecessorSentences } from '../../lib/inspect/order/order-explanations.js'
 import { nearestBatches } from '../../lib/inspect/order/order-layout.js'
 import { drawDetailedOrderSvg, drawOrderSvg } from '../../lib/inspect/order/order-svg.js'
 import { drawOrderText } from '../../lib/inspect/order/order-text.js'
@@ -79,7 +80,7 @@ export default class InspectOrder extends MusigCommand {
       if (svg !== '-') this.note(`The line diagram is in ${svg}`)
     } else if (marked) {
       const batch = `musig inspect order ${shortId(marked.transaction.batchId)} shows the votes on its batch.`
-      const verdict = verdictOf(marked, ...marked.sentences)
+      const verdict = verdictOf(marked, ...marked.sentences, ...predecessorSentences(data, 'Its batch'))
       this.draw((options) =>
         joined([
           printLines(sentenceLines(verdict, options.width), options),

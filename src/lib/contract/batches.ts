@@ -1,6 +1,6 @@
 /** The responses about batches. */
 import type { Id } from '../base/bytes.js'
-import type { BatchDescription, BatchStatus } from '../diagnostics/batch-description.js'
+import type { BatchDescription, BatchStatus, DirectPredecessor } from '../diagnostics/batch-description.js'
 import type { TimelineEvent } from '../diagnostics/batch-timeline.js'
 import type { Phases } from '../diagnostics/phase-durations.js'
 
@@ -160,6 +160,11 @@ export interface GroupBatch extends DescriptionResponse {
 export interface GroupResponse {
   /** The batches, oldest first. All belong to one epoch. */
   batches: GroupBatch[]
+  /**
+   * What precedes the requested batch on each of its keys, including batches that `batches` lacks.
+   * Empty until the batch is executed. Nodes of 0.10.0 omit it.
+   */
+  directPredecessors?: DirectPredecessor[]
 }
 
 /** The timeline of a batch, as one node saw it. */

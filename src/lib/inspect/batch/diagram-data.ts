@@ -4,7 +4,7 @@
  */
 
 import type { EvidenceKind } from '../../core/model/evidence.js'
-import type { BatchStatus } from '../../diagnostics/batch-description.js'
+import type { BatchStatus, DirectPredecessor } from '../../diagnostics/batch-description.js'
 import type { TimelineEventKind } from '../../diagnostics/batch-timeline.js'
 import type { SignerKey } from '../drawing/signer-keys.js'
 
@@ -244,6 +244,8 @@ export interface OrderData extends SignerFindings {
    */
   readonly arrivalGroups?: readonly (readonly (readonly string[])[])[] | undefined
   readonly asked?: AskedBatch | undefined
+  /** What precedes the requested batch on each of its keys, if a node reports it. */
+  readonly directPredecessors?: readonly DirectPredecessor[] | undefined
 }
 
 /**
@@ -394,6 +396,13 @@ export const DIAGRAM_LIMITS = {
   batches: 40,
   /** The maximum number of batches that fit on a screen together with their tables. */
   batchesOnScreen: 6,
+  /** The maximum number of direct predecessors that are named, and of keys that are named for each. */
+  predecessors: 5,
+  sharedKeys: 3,
+  /** The maximum width of a dependency key, in columns. */
+  keyColumns: 32,
+  /** The maximum number of transactions on one time axis. With more, their events would share columns. */
+  timelineTransactions: 12,
   /** The maximum number of tree timeouts that are listed individually. */
   retries: 8,
   /** The maximum number of rows in a table of batch pairs. */

@@ -7,12 +7,12 @@ import { fromJson } from '../../base/codec.js'
 import { certificateCodec } from '../../core/model/certificate.js'
 import { isFence, isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import type { BatchDescription } from '../../diagnostics/batch-description.js'
+import type { BatchDescription, DirectPredecessor } from '../../diagnostics/batch-description.js'
 import { phase3MsOf } from '../../diagnostics/batch-timeline.js'
 import { type ArrivalTimes, NO_REPORTS } from '../arrivals/arrival-times.js'
 import { type Numbering, numbersIn } from '../drawing/signer-numbers.js'
 import type { FaultsData } from '../faults/merge-fault-reports.js'
-import { sentencesAbout } from '../order/order-explanations.js'
+import { predecessorSentences, sentencesAbout } from '../order/order-explanations.js'
 import type { TransactionData } from '../report/format-transaction.js'
 import {
   type Explanation,
@@ -55,6 +55,12 @@ interface BatchResponse {
   readonly transactions: readonly { readonly txId: string; readonly transaction: unknown }[]
 }
 
+/** The fields that this file uses from a node's response about a batch and its neighbours. */
+interface BatchGroup {
+  readonly batches: readonly (DescribedBatch & { readonly epoch: number })[]
+  readonly directPredecessors?: readonly DirectPredecessor[]
+}
+
 /** A batch as a node describes it. Signer indexes refer to the manifest of the batch's epoch. */
 export type BatchInEpoch = BatchDescription & { readonly epoch: number }
 
@@ -67,7 +73,7 @@ export interface BatchSource extends Numbering {
   /** The cluster's faults, if they were collected. */
   readonly faults?: FaultsData | undefined
   readonly client: {
-    group(id: string, from: From): Promise<{ batches: readonly (DescribedBatch & { readonly epoch: number })[] }>
+    group(id: string, from: From): Promise<BatchGroup>
     certificate(id: string, from: From): Promise<{ certificate: unknown }>
     batch(id: string, from: From & { timeoutMs?: number }): Promise<BatchResponse>
     briefStatus(from: From & { timeoutMs?: number }): Promise<{ machine?: Partial<ReportedHalt> }>
@@ -147,9 +153,9 @@ export async function fetchOrder(
   from: From['from'],
   requested?: OrderData['asked'],
 ): Promise<OrderData> {
-  const { batches } = await client.group(id, { from })
+  const { batches, directPredecessors } = await client.group(id, { from })
   const manifest = manifestOf(batches[0]?.epoch)
-  if (from !== undefined) return { ...orderDataOf(batches, manifest), asked: requested }
+  if (from !== undefined) return { ...orderDataOf(batches, manifest), asked: requested, directPredecessors }
   const timed = await Promise.all(
     batches.map(async (batch) => {
       if (batch.path !== 'slow') return batch
@@ -161,7 +167,7 @@ export async function fetchOrder(
       return phase3Ms === null ? batch : { ...batch, phase3Ms }
     }),
   )
-  return { ...orderDataOf(timed, manifest), asked: requested }
+  return { ...orderDataOf(timed, manifest), asked: requested, directPredecessors }
 }
 
 /**
@@ -264,10 +270,11 @@ export async function fetchBatchFacts(
   })
   // The arrival times explain the neighbours of a transaction that has reports.
   const hasReports = manifest.order === 'fair' && !isReconfiguration(batch?.keys ?? [])
-  const neighbours =
-    batchId === null || status !== 'executed' || hasReports
-      ? []
-      : sentencesAbout(order ?? (await fetchOrder(source, batchId, from)), batchId)
+  const neighbours: string[] = []
+  if (batchId !== null && status === 'executed') {
+    const group = order ?? (await fetchOrder(source, batchId, from))
+    neighbours.push(...predecessorSentences(group, 'Its batch'), ...(hasReports ? [] : sentencesAbout(group, batchId)))
+  }
   const { initiator = null, waitingFor = null } = batch ?? {}
   // The node may not have received the awaited batch yet.
   const awaited =

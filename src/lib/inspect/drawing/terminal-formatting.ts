@@ -126,6 +126,18 @@ export function milliseconds(value: number): string {
   return `${value >= 100 || Number.isInteger(value) ? Math.round(value) : Number(value.toPrecision(2))} ms`
 }
 
+/** Lists items as a sentence does: "A", "A and B", "A, B and C". */
+export function listText(items: readonly string[]): string {
+  return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`
+}
+
+/** Lists the first few dependency keys, and counts the others. */
+export function keysText(keys: readonly string[]): string {
+  const listed = keys.slice(0, DIAGRAM_LIMITS.sharedKeys).map((key) => cut(key, DIAGRAM_LIMITS.keyColumns))
+  const more = keys.length - listed.length
+  return listText(more > 0 ? [...listed, count(more, 'more key')] : listed)
+}
+
 /** Formats a count with a singular or plural noun: "1 signer", "2 signers". */
 export function count(value: number, noun: string): string {
   return `${value} ${noun}${value === 1 ? '' : 's'}`

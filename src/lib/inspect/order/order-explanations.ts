@@ -4,16 +4,23 @@
  * that conflict with it.
  */
 
-import type { BatchScore, OrderBatch, OrderData, OrderPair } from '../batch/diagram-data.js'
+import {
+  type BatchScore,
+  DIAGRAM_LIMITS,
+  type OrderBatch,
+  type OrderData,
+  type OrderPair,
+} from '../batch/diagram-data.js'
 import { decisionText, fastQuorumText, slowRoundsText } from '../batch/score.js'
 import { quotesOf, type Sentence, verdictOf } from '../batch/verdict.js'
-import { batchText, count, milliseconds, shortId } from '../drawing/terminal-formatting.js'
+import { batchText, count, keysText, listText, milliseconds, shortId } from '../drawing/terminal-formatting.js'
 import {
   batchScore,
   decidedText,
   decisionOf,
   fastQuorumOf,
   isDisputed,
+  latestOnEachKey,
   layOutOrder,
   type OrderLayout,
   type OrderLine,
@@ -84,7 +91,40 @@ export function orderSentences(data: OrderData): string[] {
 }
 
 /**
- * Explains the order of one batch relative to the nearest conflicting batches before and after it,
+ * Names the direct predecessors of the requested batch with their keys, and counts those that it
+ * leaves out. `subject` names the requested batch, and `label` a batch that is drawn.
+ */
+export function predecessorSentences(
+  data: OrderData,
+  subject: string,
+  label = ({ name }: OrderLine) => name,
+): string[] {
+  const { directPredecessors = [] } = data
+  if (directPredecessors.length === 0) return []
+  const ordered = orderedLines(data)
+  const named = directPredecessors.slice(0, DIAGRAM_LIMITS.predecessors).map(({ batchId, keys }) => {
+    const line = ordered.find(({ batch }) => batch.id === batchId)
+    const name = line ? label(line) : batchId === null ? 'pruned history' : `batch ${shortId(batchId)}`
+    return `${name} on ${keysText(keys)}`
+  })
+  const more = directPredecessors.length - named.length
+  const hidden =
+    more > 0
+      ? ` ${count(more, 'more direct predecessor')} ${more === 1 ? 'is' : 'are'} not named; musig inspect order --json lists all.`
+      : ''
+  return [`${subject} directly follows ${listText(named)}.${hidden}`]
+}
+
+/** Explains the position of the requested batch, if there is one, and names batches by their letters. */
+export function requestedBatchSentences(data: OrderData): string[] {
+  const requested = orderedLines(data).find(({ isRequested }) => isRequested)
+  if (!requested) return []
+  const label = ({ letter }: OrderLine) => letter
+  return [...predecessorSentences(data, requested.letter, label), ...sentencesAbout(data, requested.batch.id, label)]
+}
+
+/**
+ * Explains the order of one batch relative to its predecessor on each key, to the next conflicting batch,
  * and to the nearest batch on which the votes disagree, because that disagreement caused phase 3.
  * Returns nothing if the batch is not ordered yet. `label` names a batch.
  */
@@ -98,9 +138,10 @@ export function sentencesAbout(data: OrderData, id: string, label = ({ name }: O
   const before = ordered.slice(0, at).findLast(pairWith)
   const after = ordered.slice(at + 1).find(pairWith)
   const disagreed = ordered.filter((line) => isDisputed(pairWith(line))).sort((a, b) => distance(a) - distance(b))[0]
+  const onKeys = latestOnEachKey(data, id).slice(0, DIAGRAM_LIMITS.predecessors)
   const relevant = new Set([before, after, disagreed])
   return ordered
-    .filter((line) => relevant.has(line))
+    .filter((line) => relevant.has(line) || onKeys.includes(line.batch.id))
     .map((line) => (ordered.indexOf(line) < at ? explainPair(data, line, self) : explainPair(data, self, line)))
 }
 

@@ -127,9 +127,10 @@ function columnOf(
 
 /**
  * Keeps the batches that matter most for the requested one: those in a proof about it, the nearest
- * one whose order with it was disputed, and then its neighbours in the order. No vote compares two
- * batches without a common key, so they would form an unordered group in every column. A neighbour
- * is therefore kept only if it conflicts with all kept batches, or was disputed too.
+ * one whose order with it was disputed, its predecessor on each key, and then its neighbours in the
+ * order. No vote compares two batches without a common key, so they would form an unordered group in
+ * every column. A neighbour is therefore kept only if it conflicts with all kept batches, or was
+ * disputed too.
  */
 export function nearestBatches(data: OrderData, limit: number): OrderData {
   const requested = data.asked?.batchId
@@ -139,9 +140,8 @@ export function nearestBatches(data: OrderData, limit: number): OrderData {
   const nearest = ids.toSorted((a, b) => distance(a) - distance(b))
   const proved = proofsIn(data).flatMap((proof) => (proof.isAboutBatch ? batchesIn(proof) : []))
   const disputed = nearest.filter((id) => isDisputed(pairOf(data, id, requested)))
-  const kept = new Set(
-    [...new Set([requested, ...proved, ...disputed.slice(0, 1)])].filter((id) => ids.includes(id)).slice(0, limit),
-  )
+  const needed = new Set([requested, ...proved, ...disputed.slice(0, 1), ...latestOnEachKey(data, requested)])
+  const kept = new Set([...needed].filter((id) => ids.includes(id)).slice(0, limit))
   for (const id of nearest)
     if (kept.size < limit && (disputed.includes(id) || [...kept].every((other) => pairOf(data, id, other))))
       kept.add(id)
@@ -151,6 +151,19 @@ export function nearestBatches(data: OrderData, limit: number): OrderData {
     order: data.order.filter((id) => kept.has(id)),
     pairs: data.pairs.filter(({ a, b }) => kept.has(a) && kept.has(b)),
   }
+}
+
+/** Returns, for each key of a batch, the last batch of the group that precedes it on that key, nearest first. */
+export function latestOnEachKey({ batches, order }: OrderData, id: string): string[] {
+  const keysOf = (batchId: string) => batches.find((batch) => batch.id === batchId)?.keys ?? []
+  const open = new Set(keysOf(id))
+  const found: string[] = []
+  for (const earlier of order.slice(0, Math.max(0, order.indexOf(id))).reverse()) {
+    const shared = keysOf(earlier).filter((key) => open.has(key))
+    for (const key of shared) open.delete(key)
+    if (shared.length > 0) found.push(earlier)
+  }
+  return found
 }
 
 /** Returns a batch's position, counted from 1, which the batches of one group share. */

@@ -9,7 +9,7 @@ import type { OrderData } from '../batch/diagram-data.js'
 import type { Part } from '../drawing/line-styles.js'
 import { type DrawingParts, svgDocument, text, textWidth } from '../drawing/svg-primitives.js'
 import { lineDiagram } from './arrival-order-svg.js'
-import { orderOpening, orderSentences, scoreNotes, sentencesAbout } from './order-explanations.js'
+import { orderOpening, orderSentences, requestedBatchSentences, scoreNotes } from './order-explanations.js'
 import { decidedText, layOutOrder, type OrderLayout, orderNotes, orderTitle } from './order-layout.js'
 import { pairRows, rankRows, scoreRows, viewRows } from './tables-svg.js'
 
@@ -63,7 +63,7 @@ function drawParts(data: OrderData, makers: readonly MakePart[]): Required<Drawi
   return {
     ...orderOpening(data, shape),
     notes: [
-      ...(data.asked ? sentencesAbout(data, data.asked.batchId, ({ letter }) => letter) : []),
+      ...requestedBatchSentences(data),
       ...scoreNotes(data, 'Bars: agree (blue or green), disagree (brown), not counted (grey); tick:'),
       ...orderNotes(data, shape, { group: 'boxed:', proof: 'ringed:', gap: 'gap:' }),
     ],

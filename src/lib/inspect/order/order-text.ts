@@ -14,7 +14,7 @@ import { grid, gridWidth, lineColor } from '../drawing/line-diagram-text.js'
 import { BAR_CELLS, BAR_LEGEND, openingLines, scoreBar } from '../drawing/score-text.js'
 import { signersText } from '../drawing/signer-numbers.js'
 import { count, type Line, paragraph, printLines, type Tone } from '../drawing/terminal-formatting.js'
-import { orderOpening, scoreNotes, sentencesAbout } from './order-explanations.js'
+import { orderOpening, requestedBatchSentences, scoreNotes } from './order-explanations.js'
 import {
   type ArrivalColumn,
   arrivalOrders,
@@ -44,7 +44,7 @@ export function drawOrderText(data: OrderData, options: TextOptions): Painted {
   const shape = layOutOrder(data)
   const { verdict, score, quotes } = orderOpening(data, shape)
   const table = scores(data, shape, width)
-  const reasons = data.asked ? sentencesAbout(data, data.asked.batchId, label) : []
+  const reasons = requestedBatchSentences(data)
   const drawn = shape.columns
     ? diagram(shape, shape.columns, width)
     : [['The arrival orders are not known; only the votes on pairs are available.']]

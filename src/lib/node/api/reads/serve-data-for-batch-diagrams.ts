@@ -6,7 +6,7 @@
 import type { Id } from '../../../base/bytes.js'
 import type { DescriptionResponse, GroupResponse, TimelineResponse } from '../../../contract/batches.js'
 import type { KnownBatch } from '../../../core/journal/batch-state.js'
-import { describeBatch, neighboursOf, statusOf } from '../../../diagnostics/batch-description.js'
+import { describeBatch, directPredecessorsOf, neighboursOf, statusOf } from '../../../diagnostics/batch-description.js'
 import { phase3MsOf } from '../../../diagnostics/batch-timeline.js'
 import { knownBatch, manifestOf, type NodeState } from './response-builders.js'
 
@@ -32,6 +32,7 @@ export function groupResponse(state: NodeState, batchId: Id): GroupResponse {
       const transactions = { first: txIds[0] ?? null, count: txIds.length }
       return { ...describe(state, one, ids), phase3Ms: phase3MsOf(timeline.of(id)), transactions }
     }),
+    directPredecessors: directPredecessorsOf(journal, batchId),
   }
 }
 

@@ -1,0 +1,193 @@
+/** The views of three payments: which ran concurrently, which waited, and what precedes the last one. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../src/lib/base/errors.js'
+import { SeededRandom } from '../../src/lib/base/prng.js'
+import { columns } from '../../src/lib/base/terminal-width.js'
+import { describeBatch, directPredecessorsOf, neighboursOf } from '../../src/lib/diagnostics/batch-description.js'
+import { BatchTimeline, type TimelineEvent } from '../../src/lib/diagnostics/batch-timeline.js'
+import { orderDataOf } from '../../src/lib/inspect/batch/build-diagram-data.js'
+import { DIAGRAM_LIMITS, type OrderData } from '../../src/lib/inspect/batch/diagram-data.js'
+import {
+  buildConcurrency,
+  type SignerEvents,
+  type Subject,
+} from '../../src/lib/inspect/concurrency/build-concurrency.js'
+import type { ConcurrencyData } from '../../src/lib/inspect/concurrency/concurrency-data.js'
+import { drawConcurrencySvg } from '../../src/lib/inspect/concurrency/concurrency-svg.js'
+import { drawConcurrencyText } from '../../src/lib/inspect/concurrency/concurrency-text.js'
+import { nearestBatches } from '../../src/lib/inspect/order/order-layout.js'
+import { drawOrderText } from '../../src/lib/inspect/order/order-text.js'
+import { HOP_MS, SmallCluster } from '../core/small-cluster.js'
+import { freshSeed } from '../fresh-seed.js'
+import { overlaps, readSvg } from './read-svg.js'
+
+const SCREEN = { width: 80, color: false }
+const prose = (text: string) => text.replace(/\s+/g, ' ')
+const textOf = (data: ConcurrencyData) => prose(drawConcurrencyText(data, SCREEN))
+
+function settled(cluster: SmallCluster, keys: string[]): string {
+  const { id } = cluster.propose(0, keys)
+  assert.ok(cluster.settle(id))
+  return id
+}
+
+function orderText(cluster: SmallCluster, batchId: string): string {
+  const { journal } = present(cluster.signers[0], 'a signer')
+  const known = (id: string) => present(journal.get(id), 'a batch')
+  const group = neighboursOf(journal, known(batchId))
+  const batches = group.map((id) => describeBatch(cluster.manifest, journal, known(id), undefined, group))
+  const directPredecessors = directPredecessorsOf(journal, batchId)
+  const data: OrderData = { ...orderDataOf(batches, cluster.manifest), asked: { batchId }, directPredecessors }
+  return prose(drawOrderText(nearestBatches(data, DIAGRAM_LIMITS.batchesOnScreen), SCREEN))
+}
+
+test('the order of a batch has its predecessor on each key, however much history the keys have', () => {
+  const cluster = new SmallCluster({ n: 4 })
+  const keys = ['a', 'b', 'c', 'd', 'e', 'f', 'g']
+  let latest: string[] = []
+  for (let round = 0; round < 6; round++) latest = keys.map((key) => settled(cluster, [key]))
+  const all = settled(cluster, keys)
+  const { journal } = present(cluster.signers[0], 'a signer')
+  const group = neighboursOf(journal, present(journal.get(all), 'the batch'))
+  assert.equal(
+    latest.filter((id) => !group.includes(id)),
+    [],
+  )
+  assert.match(orderText(cluster, all), /directly follows .* on a, .* on e\. 2 more direct predecessors are not named/)
+
+  const payments = [settled(cluster, ['a', 'b']), settled(cluster, ['c', 'd'])]
+  const text = orderText(cluster, settled(cluster, ['b', 'c']))
+  const [first, second] = payments.map((id) => new RegExp(`(\\w) ${id.slice(0, 8)}`).exec(text)?.[1])
+  assert.match(text, `directly follows ${first} on b and ${second} on c.`)
+  for (const letter of [first, second]) assert.match(text, new RegExp(`${letter} before \\w: 4 of 4 saw it first`))
+})
+
+function subject(batchId: string, position: Record<string, number>, more: Partial<Subject> = {}): Subject {
+  const keys = Object.keys(position)
+  const place = { index: 0, position: new Map(Object.entries(position)) }
+  return { txId: `tx-${batchId}`, batchId, summary: `pay ${keys.join(' ')}`, keys, batchKeys: keys, ...place, ...more }
+}
+
+const payments = ([a, b, c]: readonly [string, string, string]) => [
+  subject(c, { bob: 2, carol: 2 }),
+  subject(a, { alice: 1, bob: 1 }),
+  subject(b, { carol: 1, charlie: 1 }),
+]
+const PAYMENTS = payments(['a', 'b', 'c'])
+
+/** The events of a signer at which each batch arrived, was decided and was executed at these times. */
+function report(signer: number, times: Record<string, readonly number[]>, skewMs = 0): SignerEvents {
+  const kinds = ['proposed', 'certified', 'executed'] as const
+  const eventsOf = (list: readonly number[]) =>
+    list.map((at, i): TimelineEvent => ({ what: present(kinds[i], 'a step'), at: at + skewMs }))
+  return { signer, events: new Map(Object.entries(times).map(([id, list]) => [id, eventsOf(list)])) }
+}
+
+test('real signers: two payments overlap, and the third waits for the one whose certificate is late', () => {
+  const cluster = new SmallCluster({ n: 4, fanout: 3 })
+  const timelines = cluster.signers.map((one) => {
+    const [signer, timeline] = [present(one, 'a signer'), new BatchTimeline()]
+    const step = signer.step.bind(signer)
+    signer.step = (event) => {
+      const effects = step(event)
+      timeline.recordStep(event, effects)
+      return effects
+    }
+    return timeline
+  })
+  const [a, b] = [cluster.propose(0, ['alice', 'bob']).id, cluster.propose(1, ['carol', 'charlie']).id]
+  const until = cluster.now + 8 * HOP_MS
+  cluster.delay = ({ message }) =>
+    message.type === 'certificate' && message.certificate.batchId === a && cluster.now < until ? undefined : HOP_MS
+  cluster.run(HOP_MS + 1)
+  const c = cluster.propose(2, ['bob', 'carol']).id
+  assert.ok(cluster.settle(a, b, c))
+  const reports = timelines.map((one, signer) => ({ signer, events: new Map([a, b, c].map((id) => [id, one.of(id)])) }))
+  const data = buildConcurrency(payments([a, b, c]), reports)
+  assert.match(textOf(data), /A ran concurrently with B for 20 ms, as 4 of 4 signers saw\. They share no key/)
+  assert.match(textOf(data), /both use bob\. After its decision, C waited \d+ ms for A to be executed; 3 of 4 signers/)
+  assert.match(textOf(data), 'both use carol. B was executed by the time that C was decided')
+})
+
+test('skewed clocks and a lying signer invent neither an overlap nor a wait', () => {
+  const apart = { a: [0, 10, 10], b: [11, 20, 20], c: [500, 510, 510] }
+  const lie = report(0, { a: [0, 90, 90], b: [1, 80, 80], c: [2, 5, 90] })
+  const malformed = { signer: 4, events: new Map([['a', [null, { what: 'proposed', at: 'now' }] as never]]) }
+  const data = buildConcurrency(PAYMENTS, [
+    lie,
+    report(1, apart, 7),
+    report(2, apart, -400),
+    report(3, apart),
+    malformed,
+  ])
+  assert.equal([data.observer, data.overlaps, data.dependencies.map(({ waitedMs }) => waitedMs)], [1, [], [0, 0]])
+  assert.match(
+    textOf(data),
+    'A was executed before C arrived, so C did not have to wait for it, except at 1 other signer.',
+  )
+  assert.not.match(textOf(data), /concurrently|waited/)
+})
+
+test('a wait is not blamed on a predecessor that was executed already', () => {
+  const text = textOf(buildConcurrency(PAYMENTS, [report(0, { a: [0, 9, 9], b: [1, 30, 30], c: [5, 20, 50] })]))
+  assert.match(text, 'both use bob. A was executed by the time that C was decided, so it did not delay')
+  assert.match(text, 'both use carol. After its decision, C waited 10 ms for B')
+  assert.match(text, 'C waited 20 ms for something that is not drawn')
+})
+
+test('one batch, keys of other transactions, missing times and unfinished batches are named as such', () => {
+  const rows = [
+    subject('a', { x: 1, y: 1 }, { txId: 'first', keys: ['x'] }),
+    subject('a', { x: 1, y: 1 }, { txId: 'second', keys: ['x'], index: 1 }),
+    subject('b', { y: 2 }),
+    subject('c', { z: 1 }, { position: null }),
+  ]
+  const data = buildConcurrency(rows, [report(0, { a: [0, 9, 9], c: [20] })])
+  assert.equal(data.overlaps, [])
+  for (const sentence of [
+    'A and B are in one batch',
+    'B depends on A, because both use x. A comes first in their batch.',
+    'D depends on B, because their batches both use y. Whether D had to wait is not known.',
+    'C is not executed yet',
+    'Signer 0 lacks the times of D.',
+  ])
+    assert.match(textOf(data), sentence)
+  const untimed = buildConcurrency(PAYMENTS, [report(0, {})])
+  assert.match(textOf(untimed), /no signer has their times.*depends on/)
+  assert.equal(overlaps(readSvg(drawConcurrencySvg(untimed))), [])
+})
+
+test('two bars share a column only if the batches overlapped, and the diagrams fit', () => {
+  const seed = freshSeed()
+  const random = new SeededRandom(seed)
+  for (let round = 0; round < 100; round++) {
+    let at = 0
+    const times = Array.from({ length: 2 + (round % (DIAGRAM_LIMITS.timelineTransactions - 1)) }, (_, i) => {
+      const [arrived, decided] = [at, at + random.pick([0.25, 4, 300])]
+      const executed = decided + random.pick([0, 0.25, 50])
+      at = random.pick([arrived + 0.125, executed + 0.01, executed + 60_000])
+      return [`b${i}`, [arrived, decided, executed]] as const
+    })
+    const rows = times.map(([id]) => subject(id, { [`the-account-of-${id}`]: 1 }))
+    const data = buildConcurrency(rows, [report(0, Object.fromEntries(times))])
+    const lines = drawConcurrencyText(data, SCREEN).split('\n')
+    const bars = lines.slice(3, 3 + rows.length)
+    const context = `seed ${seed}:\n${lines.join('\n')}`
+    assert.ok(lines.every((line) => columns(line) <= SCREEN.width) && bars.every((bar) => bar.includes('●')), context)
+    const shared = bars.flatMap((one, i) =>
+      bars.slice(i + 1).flatMap((other) => {
+        const isShared = [...one].some((cell, column) => '▒░'.includes(cell) && '▒░'.includes(other[column] ?? ' '))
+        return isShared ? `${one[0]}${other[0]}` : []
+      }),
+    )
+    assert.equal(
+      shared,
+      data.overlaps.map(({ first, second }) => first + second),
+      context,
+    )
+    assert.equal(overlaps(readSvg(drawConcurrencySvg(data))), [], context)
+  }
+})
+
+test.run()
