@@ -9,6 +9,7 @@ import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.
 import type { BatchResponse } from '../../src/lib/contract/batches.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { until } from '../until.js'
+import { fetchWithToken } from './fetch-with-token.js'
 
 const cluster = new LiveCluster()
 
@@ -30,7 +31,7 @@ let first: BatchResponse | undefined
 
 async function answered(batchId: string, signer: number): Promise<BatchResponse> {
   const { url } = (await status()).signers[signer] ?? {}
-  return (await (await fetch(`${url}/api/batches/${batchId}`)).json()) as BatchResponse
+  return (await (await fetchWithToken(cluster.home, `${url}/api/batches/${batchId}`)).json()) as BatchResponse
 }
 
 test('signers execute more than they keep in memory', async () => {

@@ -12,6 +12,7 @@ import type { NodeStatus } from '../../src/lib/contract/status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { get, type ProvedResult, subscribe } from '../replica/results/proof-fixture.js'
 import { until } from '../until.js'
+import { fetchWithToken, tokenHeader } from './fetch-with-token.js'
 
 const bench = new LiveCluster()
 test.after(() => bench.end())
@@ -36,7 +37,7 @@ async function clusterStatus(): Promise<ClusterStatus> {
 }
 
 async function statusAt(url: string): Promise<NodeStatus & { health: string }> {
-  return (await (await fetch(`${url}/api/status?brief`)).json()) as NodeStatus & { health: string }
+  return (await (await fetchWithToken(bench.home, `${url}/api/status?brief`)).json()) as NodeStatus & { health: string }
 }
 
 test('a node names the first differing transaction, serves no results, and can be recovered', async () => {
@@ -81,9 +82,13 @@ test('a node names the first differing transaction, serves no results, and can b
     await bench.good(['cluster', 'restart', '0'])
     await until('the signer is still diverged', async () => (await statusAt(signer)).health === 'diverged')
     for (const path of ['healthz', `api/transactions/${txId}`, 'api/query?path=counter', 'api/values?key=counter'])
-      for (const url of [signer, peer]) assert.is((await fetch(`${url}/${path}`)).status, 503, path)
+      for (const url of [signer, peer])
+        assert.is((await fetchWithToken(bench.home, `${url}/${path}`)).status, 503, path)
     await assertRefusesSubscribers(signer)
-    assert.is((await fetch(`${signer}/api/transactions`, { method: 'POST' })).status, 503)
+    assert.is(
+      (await fetch(`${signer}/api/transactions`, { method: 'POST', headers: tokenHeader(bench.home) })).status,
+      503,
+    )
     // The command moves on to another signer, whose batch needs the vote of the diverged one.
     const later = await submit('fine', '--to', '0')
     assert.equal(later.receipt, { ok: true, result: 3 * round + 3 })
@@ -96,7 +101,7 @@ test('a node names the first differing transaction, serves no results, and can b
       for (const name of ['values', 'diverged.json']) rmSync(join(store, name), { recursive: true })
     await bench.good(['cluster', 'restart', '0', 'peer:0'])
     await until('all nodes agree', async () => (await bench.musig(['cluster', 'status'])).code === 0)
-    const shown = await get<ProvedResult>(signer, `/api/transactions/${txId}?prove`)
+    const shown = await get<ProvedResult>(signer, `/api/transactions/${txId}?prove`, tokenHeader(bench.home))
     assert.equal(shown.receipt, { ok: true, result: 3 * round + 2 })
     assert.ok(shown.proof)
     await until('the sink goes on', () => readFileSync(sink, 'utf8').includes(later.txId))
@@ -104,7 +109,7 @@ test('a node names the first differing transaction, serves no results, and can b
 })
 
 async function assertRefusesSubscribers(url: string): Promise<void> {
-  const outcome = await subscribe(url).then(({ socket }) => socket.terminate(), String)
+  const outcome = await subscribe(url, '', tokenHeader(bench.home)).then(({ socket }) => socket.terminate(), String)
   assert.match(outcome ?? 'it subscribed', '503')
 }
 

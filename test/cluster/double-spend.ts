@@ -14,6 +14,7 @@ import { type Head, textIn, valuePrefix } from '../../src/lib/storage/value-stor
 import { LiveCluster } from '../commands/live-cluster.js'
 import { jsonOf } from '../commands/musig.js'
 import { until } from '../until.js'
+import { fetchWithToken } from './fetch-with-token.js'
 
 /**
  * Timeout for executing a transaction on a busy machine, including the Byzantine signers' delay and
@@ -103,7 +104,7 @@ export class DoubleSpend extends LiveCluster {
   /** Whether every honest signer has executed both transfers of every double spend. */
   async hasExecutedAll(): Promise<boolean> {
     const hasExecuted = async ({ url }: { url: string }) => {
-      const { transactions } = (await (await fetch(`${url}/api/status?brief`)).json()) as NodeStatus
+      const { transactions } = (await (await fetchWithToken(this.home, `${url}/api/status?brief`)).json()) as NodeStatus
       return transactions >= TRANSACTIONS_PER_SPEND * this.#spent
     }
     const honest = this.#honest((await this.status()).status.signers)

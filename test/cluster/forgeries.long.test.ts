@@ -21,6 +21,7 @@ import { putDocument } from '../node/cluster-fixture.js'
 import { until } from '../until.js'
 import { waitAtNode } from '../wait-at-node.js'
 import { LyingCluster } from './byzantine-cluster.js'
+import { fetchWithToken } from './fetch-with-token.js'
 
 /** A new client reads from signer 0 first. */
 const LIAR = 0
@@ -231,11 +232,12 @@ forgery('invent-transaction', async () => {
 async function statusWithForgedTokens(): Promise<number> {
   const [liar, honest] = [LIAR, HONEST].map((index) => cluster.files.read().signers[index]?.url)
   const tokens: string[] = []
-  for (let i = 0; i < 8; i++) tokens.push((await fetch(`${liar}/api/status?brief`)).headers.get('musig-reached') ?? '')
+  for (let i = 0; i < 8; i++)
+    tokens.push((await fetchWithToken(cluster.home, `${liar}/api/status?brief`)).headers.get('musig-reached') ?? '')
   const { epoch, bounds } = tokens.map(parseWatermark).reduce((a, b) => a.union(b))
   // `formatWatermark` would shorten the union until it fits (READ-20).
   const union = `${epoch}-${bounds.map((numbers) => numbers.join('.')).join('_')}`
-  return (await fetch(`${honest}/api/query?path=documents&timeoutMs=300&after=${union}`)).status
+  return (await fetchWithToken(cluster.home, `${honest}/api/query?path=documents&timeoutMs=300&after=${union}`)).status
 }
 
 /** Checks that a client which has used the Byzantine signer still works at the honest ones. */

@@ -14,6 +14,7 @@ import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.
 import type { PeerStatusResponse } from '../../src/lib/contract/status.js'
 import type { Transaction } from '../../src/lib/core/model/transaction.js'
 import { until } from '../until.js'
+import { fetchWithToken } from './fetch-with-token.js'
 import { bench, clientOf, cluster, ready } from './reconfiguration-fixture.js'
 
 const NAME = 'renew'
@@ -121,7 +122,7 @@ test('garbage collection removes expired transactions and keeps the others, also
     readFileSync(join(bench.home, 'clusters', NAME, 'cluster.json'), 'utf8'),
   ) as ClusterRecord
   const links = async () => {
-    const answer = await fetch(new URL('/api/status', peers[0]?.url)).then(
+    const answer = await fetchWithToken(bench.home, new URL('/api/status', peers[0]?.url), NAME).then(
       (response) => response.json() as Promise<PeerStatusResponse>,
       () => undefined,
     )

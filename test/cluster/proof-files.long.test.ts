@@ -19,6 +19,7 @@ import { freshSeed } from '../fresh-seed.js'
 import { receiptFile, tampered, valuesFile } from '../protocols/results/proof-file-fixture.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
+import { fetchWithToken } from './fetch-with-token.js'
 
 const cluster = new LiveCluster()
 const genesis = join(cluster.folder, 'genesis.json')
@@ -68,7 +69,11 @@ test('after reconfigurations, signers and a peer supply proofs with the chain', 
   await cluster.good(['cluster', 'evict', '0'])
   const after = await cluster.tx(['transfer', 'zoe', 'bob', '2'])
   const [peer] = new ClusterFolder(cluster.home, 'default').read().peers
-  await until('the peer has it', async () => (await fetch(`${peer?.url}/api/transactions/${after.txId}`)).ok, 60_000)
+  await until(
+    'the peer has it',
+    async () => (await fetchWithToken(cluster.home, `${peer?.url}/api/transactions/${after.txId}`)).ok,
+    60_000,
+  )
   for (const [args, batchEpoch] of [
     [['tx', 'show', before.txId], 0],
     [['tx', 'show', after.txId, '--from', 'peer:0'], 2],

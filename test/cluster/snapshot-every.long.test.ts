@@ -12,6 +12,7 @@ import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.
 import type { SignerStatusResponse } from '../../src/lib/contract/status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { until } from '../until.js'
+import { fetchWithToken } from './fetch-with-token.js'
 
 const EVERY = 5
 const ACCOUNTS = ['alice', 'bob', 'carol']
@@ -38,7 +39,8 @@ function told(): number[] {
 async function pruned(): Promise<number[]> {
   return Promise.all(
     record().signers.map(
-      async ({ url }) => ((await (await fetch(`${url}/api/status`)).json()) as SignerStatusResponse).pruned,
+      async ({ url }) =>
+        ((await (await fetchWithToken(cluster.home, `${url}/api/status`)).json()) as SignerStatusResponse).pruned,
     ),
   )
 }

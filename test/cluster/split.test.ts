@@ -10,6 +10,7 @@ import * as assert from 'uvu/assert'
 import { findDivergentOrders } from '../../src/lib/cluster/status/order-divergence.js'
 import { until } from '../until.js'
 import { DoubleSpend } from './double-spend.js'
+import { fetchWithToken } from './fetch-with-token.js'
 
 const cluster = new DoubleSpend()
 test.after(() => cluster.end())
@@ -43,7 +44,7 @@ test('without the guard, honest signers disagree on who has the money, status re
   // honest signer finds that it has diverged. A request for a proof makes it compare them at once.
   const outcomes: string[] = []
   for (const { url } of status.signers.slice(0, 2)) {
-    const response = await fetch(`${url}/api/values?key=acct:${purse}-a&prove`)
+    const response = await fetchWithToken(cluster.home, `${url}/api/values?key=acct:${purse}-a&prove`)
     const text = await response.text()
     if (text.includes('this node has diverged')) outcomes.push('diverged')
     else outcomes.push((JSON.parse(text) as { proof: unknown }).proof ? 'proved' : 'unproved')

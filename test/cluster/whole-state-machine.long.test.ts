@@ -3,12 +3,14 @@
  * A whole-state module in a cluster that prunes: no query or check of a client ends a signer, state
  * sync works, and a transaction that never returns halts the nodes.
  */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import type { SignerStatusResponse } from '../../src/lib/contract/status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { until } from '../until.js'
+import { fetchWithToken } from './fetch-with-token.js'
 
 const MODULE = `
 import { createHash } from 'node:crypto'
@@ -44,7 +46,8 @@ test('a query or a check that exits fails alone, also after a restart from a sna
   for (const { url } of (await status()).signers)
     await until(
       'pruning',
-      async () => ((await (await fetch(`${url}/api/status`)).json()) as SignerStatusResponse).pruned > 0,
+      async () =>
+        ((await (await fetchWithToken(bench.home, `${url}/api/status`)).json()) as SignerStatusResponse).pruned > 0,
     )
   await bench.good(['cluster', 'restart', '0'])
   assert.is(await resultOf('text'), 7)

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { WebSocket, WebSocketServer } from 'ws'
+import { tokenHeader } from '../cluster/fetch-with-token.js'
 import type { LiveCluster } from './live-cluster.js'
 
 /** Modifies or replaces the response for a path, including error responses. */
@@ -27,7 +28,7 @@ export async function withLies(
   for (const [signer, spoil] of lies) {
     const { url } = record.signers[signer] ?? { url: '' }
     const ask = async (path: string, options?: RequestInit) => {
-      const asked = await fetch(new URL(path, url), options)
+      const asked = await fetch(new URL(path, url), { headers: tokenHeader(cluster.home), ...options })
       const type = asked.headers.get('content-type') ?? ''
       const text = await asked.text()
       // Transaction results are streamed, one JSON document per line.
@@ -54,7 +55,7 @@ export async function withLies(
     }).listen(0, '127.0.0.1')
     new WebSocketServer({ server }).on('connection', async (socket, { url: path = '' }) => {
       const { transactions } = (await ask('/api/transactions?limit=1')).answer as { transactions: object[] }
-      const cursor = path.includes('&prove') ? await presentCursor(url) : {}
+      const cursor = path.includes('&prove') ? await presentCursor(url, tokenHeader(cluster.home)) : {}
       socket.send(JSON.stringify({ ...transactions[0], ...cursor }))
     })
     servers.push(server)
@@ -71,8 +72,8 @@ export async function withLies(
 }
 
 /** The first message of a subscription at the signer with this address. */
-async function presentCursor(url: string): Promise<object> {
-  const socket = new WebSocket(new URL('/api/subscribe?after=', url.replace(/^http/, 'ws')))
+async function presentCursor(url: string, headers: Record<string, string>): Promise<object> {
+  const socket = new WebSocket(new URL('/api/subscribe?after=', url.replace(/^http/, 'ws')), { headers })
   const [message] = await once(socket, 'message')
   socket.close()
   return JSON.parse(String(message)) as object

@@ -7,6 +7,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { Explorer } from '../../src/lib/explorer/explorer-server.js'
+import { secretHeader } from '../explorer/opened.js'
 import { LiveCluster } from './live-cluster.js'
 
 const cluster = new LiveCluster()
@@ -39,7 +40,7 @@ test('the explorer links from the proof to the same views', async () => {
   const explorer = new Explorer({ home: cluster.home, cluster: 'default' }, loadCrypto())
   try {
     const url = await explorer.listen(0)
-    const page = async (path: string) => (await fetch(new URL(path, url))).text()
+    const page = async (path: string) => (await fetch(new URL(path, url), { headers: secretHeader(url) })).text()
     assert.match(await page('/'), `href="/batch/${batchId}`)
     for (const html of [await page(`/batch/${batchId}`), await page(`/tx/${batchId}`)]) {
       assert.is(html.split(VERDICT).length - 1, 1)

@@ -84,9 +84,7 @@ if (chromiumPath === undefined) {
       await page.getByText(/^✗ The certificate/).waitFor()
       // Neither must a modified receipt, nor the valid proof of another transaction.
       const other = await cluster.tx(['transfer', 'left', 'right', '2'])
-      const [own, others] = await Promise.all(
-        [txId, other.txId].map(async (id) => (await fetch(`${explorer.url}proof/${id}`)).text()),
-      )
+      const [own, others] = await Promise.all([txId, other.txId].map((id) => explorer.read(`proof/${id}`)))
       for (const [body, reason] of [
         [own?.replace('\\"ok\\":true', '\\"ok\\":false'), 'its signature does not verify'],
         [others, 'it proves another result than this page shows'],

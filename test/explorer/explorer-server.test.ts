@@ -14,7 +14,7 @@ import { chromiumPath, withChromium } from '../library/chromium.js'
 import { isLongRun, longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
-import { act, formOf } from './opened.js'
+import { act, formOf, secretHeader, signIn } from './opened.js'
 
 const cluster = new LiveCluster()
 let explorer: Explorer
@@ -57,7 +57,7 @@ async function page(
   path: string,
   options: RequestInit = {},
 ): Promise<{ status: number; text: string; headers: Headers }> {
-  const response = await fetch(new URL(path, url), { redirect: 'manual', ...options })
+  const response = await fetch(new URL(path, url), { redirect: 'manual', headers: secretHeader(opened), ...options })
   return { status: response.status, text: await response.text(), headers: response.headers }
 }
 
@@ -139,6 +139,22 @@ test('other sites cannot read the explorer, and only the page opened with the se
   )
 })
 
+test('another user of the machine sees nothing, and the cookie of a visitor allows no action', async () => {
+  const paths = ['/', `/tx/${txId}`, '/transactions', '/data', `/proof/${txId}`, `/search?q=${txId}`]
+  const cookie = (await page('/sign-in', { method: 'POST' })).headers.get('set-cookie')?.split(';')[0] ?? ''
+  const wrong = [{}, { cookie: cookie.replace(/=.*/, `=${'0'.repeat(48)}`) }, secretHeader('0'.repeat(48))]
+  for (const headers of wrong) {
+    for (const path of paths) {
+      const { status, text } = await page(path, { headers })
+      assert.equal([status, text.includes(txId)], [401, false], path)
+    }
+    assert.is((await page('/sign-in', { method: 'POST', headers })).status, 401)
+  }
+  assert.match((await page(`/tx/${txId}`, { headers: { cookie } })).text, 'Succeeded')
+  const headers = { cookie, authorization: `Bearer ${cookie.replace(/.*=/, '')}`, 'content-type': 'application/json' }
+  assert.is((await page('/do/submit', { method: 'POST', headers, body: '{"payload":"p","deps":"a"}' })).status, 401)
+})
+
 test('cluster up --explorer shows the cluster until Ctrl-C, which leaves it running', async () => {
   // With this PATH the command finds no browser.
   const env = { PATH: cluster.folder }
@@ -160,6 +176,10 @@ if (chromiumPath === undefined) {
     'in a browser, pages stay up to date, ids are links, and the authorized page can submit and kill',
     async () => {
       const work = async (browser: BrowserContext) => {
+        const able = await browser.newPage()
+        await able.goto(url)
+        await able.getByRole('heading', { name: 'Sign in' }).waitFor()
+        await signIn(able, opened)
         const tab = await browser.newPage()
         const said: string[] = []
         tab.on('console', (message) => said.push(message.text()))
@@ -178,8 +198,7 @@ if (chromiumPath === undefined) {
         assert.is(await tab.evaluate('globalThis.hurt'), undefined)
         await tab.goBack()
         assert.equal([tab.url(), said], [url, []])
-        const able = await browser.newPage()
-        await able.goto(opened)
+        await able.bringToFront()
         assert.is(able.url(), url, 'the secret does not stay in the address')
         await able.getByLabel('payload').fill('from the page')
         await able.getByLabel('deps').fill('a')

@@ -26,6 +26,18 @@ export function formOf(page: Page, label: string): Locator {
   return page.locator('form', { has: page.getByRole('button', { name: label, exact: true }) })
 }
 
+/** Opens the address that the explorer has printed, and waits for the page after the sign-in. */
+export async function signIn(page: Page, opened: string): Promise<void> {
+  await page.goto(opened, { waitUntil: 'commit' })
+  await page.getByRole('searchbox').waitFor()
+  await page.waitForURL(({ hash }) => hash === '')
+}
+
+/** The header with which a program reads the explorer that has printed this address. */
+export function secretHeader(opened: string): { authorization: string } {
+  return { authorization: `Bearer ${opened.replace(/.*#secret=/, '')}` }
+}
+
 export class OpenedExplorer {
   readonly cluster = new LiveCluster()
   #explorer: Explorer | undefined
@@ -54,6 +66,11 @@ export class OpenedExplorer {
     return this.#opened.replace(/#.*/, '')
   }
 
+  /** Returns the text of a page. */
+  async read(path: string): Promise<string> {
+    return (await fetch(new URL(path, this.url), { headers: secretHeader(this.#opened) })).text()
+  }
+
   /**
    * Does `work` with the page that may change the cluster, or with that of another explorer. Its
    * scripts must not fail.
@@ -64,7 +81,7 @@ export class OpenedExplorer {
         const page = await browser.newPage()
         const errors: string[] = []
         page.on('pageerror', (error) => errors.push(String(error)))
-        await page.goto(opened)
+        await signIn(page, opened)
         await work(page, browser)
         assert.is(await page.evaluate('globalThis.hurt'), undefined, 'text from others is no script')
         assert.equal(errors, [])

@@ -33,7 +33,7 @@ const printed = async (...args: string[]) => (await cluster.good(args)).stdout
 const register = (fields: object) => cluster.tx(['submit', JSON.stringify(fields), '--deps', 'auto'])
 
 async function page(path: string): Promise<string> {
-  const response = await fetch(`${url}${path}`)
+  const response = await fetch(`${url}${path}`, { headers: { authorization: `Bearer ${secret}` } })
   assert.is(response.status, 200, path)
   return response.text()
 }

@@ -11,7 +11,7 @@ import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig } from '../../src/lib/node/signer/signer-config.js'
 import { freePorts } from '../free-ports.js'
-import type { ClusterFiles } from './cluster-fixture.js'
+import { type ClusterFiles, TOKEN } from './cluster-fixture.js'
 
 const crypto = loadCrypto()
 
@@ -109,6 +109,13 @@ export async function startPeer(
 }
 
 /** Returns the status that a peer reports. */
-export async function peerStatus({ url }: Pick<StartedPeer, 'url'>): Promise<PeerStatusResponse> {
-  return (await (await fetch(new URL('/api/status', url))).json()) as PeerStatusResponse
+export async function peerStatus({
+  url,
+  token = TOKEN,
+}: {
+  url: string
+  token?: string | undefined
+}): Promise<PeerStatusResponse> {
+  const headers = { authorization: `Bearer ${token}` }
+  return (await (await fetch(new URL('/api/status', url), { headers })).json()) as PeerStatusResponse
 }

@@ -32,7 +32,7 @@ class Client:
     addresses: the APIs of the signers, as `https://host:port` or `http://127.0.0.1:port`.
                With `tls` or `http://`, they must be in the order of the manifest.
     manifest:  a manifest of the cluster that you trust.
-    token:     needed for writes, and for every request to a remote signer.
+    token:     needed for every request.
     verify:    whether results and values need a proof. Each proof takes a fraction of a second.
     timeout:   how many seconds a call keeps trying the signers.
     tls:       checks web certificates. By default, a server must prove a link key of the manifest.

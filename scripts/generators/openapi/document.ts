@@ -110,7 +110,7 @@ function responsesOf({ role, body, responses, errors }: DescribedRoute): object 
   return all
 }
 
-/** The empty requirement stands for a read over `http://`, which needs no token. */
+/** The empty requirement stands for a read over `http://`, which may need no token. */
 function securityOf({ role, method, acceptsTokenInUrl, forUsers }: DescribedRoute): object[] {
   if (role === null) return []
   return [
@@ -160,7 +160,7 @@ export function openApiDocument(): object {
           type: 'http',
           scheme: 'bearer',
           description:
-            'Over `http://`, only writes need a token, which is the cluster’s. Over `https://`, and from a web page of another origin, every request except `GET /healthz` needs a token from `musig access add`. Send each signer only its own credential, from `musig access credentials`, because it could use the token itself at the others. The role `submit` includes `read`, and `operate` includes both. The role `user` allows only the routes that name it, for the user’s own data.',
+            'Every request except `GET /healthz` needs a token: the cluster’s, or one from `musig access add`. Over `http://`, the metrics and the manifest need none either, and neither do other reads in a cluster from 0.10.0 or earlier without `--require-token`. Send each signer only its own credential, from `musig access credentials`, because it could use the token itself at the others. The role `submit` includes `read`, and `operate` includes both. The role `user` allows only the routes that name it, for the user’s own data.',
         },
         tokenInUrl: {
           type: 'apiKey',

@@ -43,11 +43,14 @@ export default class PeerStart extends MusigCommand {
     }),
     api: Flags.string({
       description:
-        'The address of the peer’s API: http://127.0.0.1:PORT for programs on this host, or https://HOST:PORT for other hosts, where every request but /healthz needs a token.',
+        'The address of the peer’s API: http://127.0.0.1:PORT for programs on this host, or https://HOST:PORT for other hosts.',
       required: true,
       helpValue: 'URL',
     }),
-    'token-file': fileFlag({ description: 'With an https:// API: the file (mode 0600) with the peer’s own token.' }),
+    'token-file': fileFlag({
+      description:
+        'The file (mode 0600) with the token that readers of this peer need. A signer on this host without TLS admits a peer that has its token. Required with an https:// API (default: a new token, in the file “token” in the store; none in a cluster that 0.10.0 or an earlier release created).',
+    }),
     access: fileFlag({
       description: 'With an https:// API: the file with further tokens; see “musig access add --help”.',
     }),

@@ -92,6 +92,8 @@ export interface SinkStatus {
 
 /** The status fields that signers and peers have in common. */
 export interface NodeStatus {
+  /** Whether every program on the node’s machine may read through its API without a token. */
+  hasOpenReads?: boolean
   /** The id of the cluster, which every transaction id covers. */
   clusterId: Id
   /** The name of the cluster. */

@@ -1,10 +1,8 @@
 /**
- * The explorer: a local web server whose pages show a running cluster. The pages show only what the
- * nodes' APIs give to any local program. Actions that change the cluster require this server's
- * secret.
+ * The explorer: a local web server whose pages show a running cluster. Pages and actions need this
+ * server's secret (`sign-in.tsx`), except the Play page, which shows no cluster.
  */
 
-import { randomBytes } from 'node:crypto'
 import { rmSync, statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
@@ -15,7 +13,6 @@ import type { Crypto } from '../bls/backend.js'
 import { ClusterFolder } from '../cluster/cluster-folder.js'
 import { type ClusterConnection, type ClusterLocation, openCluster } from '../cluster/open-cluster-client.js'
 import { refuseRunningCopy } from '../cluster/running-copy.js'
-import { TokenCheck } from '../node/api/access/authentication.js'
 import {
   API_LIMITS,
   checkOrigin,
@@ -35,6 +32,7 @@ import { overviewPage } from './overview-page.js'
 import { errorPage, POLICY } from './page-layout.js'
 import { playPage } from './playground-page.js'
 import { runAction } from './run-actions-from-web-page.js'
+import { SIGN_IN_PATH, SIGN_IN_POLICY, signInPage, Visitors } from './sign-in.js'
 import { signerPage } from './signer-page.js'
 import { LoadHistory } from './throughput-history.js'
 import { keyPage, listPage } from './transaction-list-pages.js'
@@ -71,8 +69,7 @@ export class Explorer {
   readonly #location: ClusterLocation
   readonly #crypto: Crypto
   readonly #load = new LoadHistory()
-  readonly #secret = randomBytes(24).toString('hex')
-  readonly #token = new TokenCheck(this.#secret)
+  readonly #visitors = new Visitors()
   /** Aborts running actions when the server closes. */
   readonly #closing = new AbortController()
   readonly #server: Server
@@ -94,7 +91,7 @@ export class Explorer {
 
   /**
    * Listens on `port`, or else on the default port if it is free. Returns the URL, with the secret
-   * for actions in its fragment. Throws `NOT_FOUND` if the cluster does not exist, and `BAD_INPUT`
+   * in its fragment. Throws `NOT_FOUND` if the cluster does not exist, and `BAD_INPUT`
    * if `port` is unavailable.
    */
   async listen(port?: number): Promise<string> {
@@ -102,7 +99,7 @@ export class Explorer {
     const url = await this.listenToPlay(port)
     // Prefetch the overview while the browser opens. The page reports any error later.
     this.#overview().catch(() => undefined)
-    return `${url}#secret=${this.#secret}`
+    return `${url}#secret=${this.#visitors.secret}`
   }
 
   /** Listens without opening a cluster, to serve the Play page. Returns the server's URL. */
@@ -127,7 +124,7 @@ export class Explorer {
 
   /** Opens a URL in the user's browser, if a browser is available. */
   async show(url: string): Promise<void> {
-    const target = url.includes(this.#secret) ? await this.#writeRedirectFile(url) : url
+    const target = url.includes(this.#visitors.secret) ? await this.#writeRedirectFile(url) : url
     // Errors are ignored, because the user can still open the printed URL.
     // The bundle of the commands cannot import this ES module statically.
     const { default: open } = await import('open')
@@ -193,6 +190,8 @@ export class Explorer {
 
   async #pageFor(request: IncomingMessage): Promise<Page> {
     checkOrigin(request)
+    if (request.method === 'POST' && request.url === SIGN_IN_PATH)
+      return { status: 204, body: '', headers: this.#visitors.signIn(request) }
     if (request.method === 'POST') return this.#handleAction(request)
     if (request.method !== 'GET' && request.method !== 'HEAD')
       throw new HttpError(405, `the explorer does not support the method ${request.method}`, { allow: READ_METHODS })
@@ -200,6 +199,8 @@ export class Explorer {
     const [, kind = '', given = ''] = pathname.split('/')
     // The Play page carries its own content security policy in a meta element.
     if (kind === 'play') return { body: playPage(), headers: { 'content-security-policy': "frame-ancestors 'none'" } }
+    if (!this.#visitors.mayRead(request)) return signInRequired()
+    if (pathname === SIGN_IN_PATH) return { status: 204, body: '' }
     const wanted = decoded(given)
     const view = this.#view()
     // The overview needs no check, and must show a copy that is down with the button that starts it.
@@ -276,7 +277,7 @@ export class Explorer {
   async #handleAction(request: IncomingMessage): Promise<Page> {
     const headers = { 'content-type': 'application/json' }
     try {
-      this.#token.check(request)
+      this.#visitors.checkSecret(request)
       const [, kind, name = ''] = (request.url ?? '').split('/')
       const body = await readBody(request)
       if (kind !== 'do' || typeof body !== 'object' || body === null)
@@ -318,6 +319,14 @@ export class Explorer {
       `Nothing matches “${typed}”. Senders and key prefixes are searched among the latest ${API_LIMITS.searched.toLocaleString('en-US')} transactions. Pruned transactions cannot be found.`,
     )
   }
+}
+
+function signInRequired(): Page {
+  const headers = {
+    'content-security-policy': `${SIGN_IN_POLICY}; frame-ancestors 'none'`,
+    'www-authenticate': 'Bearer',
+  }
+  return { status: 401, body: signInPage(), headers }
 }
 
 /** Returns an error as JSON, for a script that shows its message. */

@@ -8,6 +8,7 @@ import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
+import { readToken } from '../../../src/lib/client/connections/cluster-file.js'
 import { readManifest } from '../../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
@@ -94,7 +95,7 @@ test('a peer receives transactions only while it is listed', async () => {
   const args = ['peer', 'start', '--from-snapshot', ...files, `--store=${at('peer')}`, `--api=${url}`]
   const peer = { name: 'peer', args, env: {}, isReady: async () => true }
   const has = async (executed: number, links: number) => {
-    const status = await peerStatus({ url })
+    const status = await peerStatus({ url, token: readToken(at('peer/token')) })
     return status.executed === executed && status.connected.length === links
   }
   await run('tx open alice')
@@ -102,7 +103,7 @@ test('a peer receives transactions only while it is listed', async () => {
   await eventually('both signers refuse', () => services.logOf(peer).split('refused: not listed').length > 2)
   assert.ok(await has(0, 0))
 
-  const { key } = await peerStatus({ url })
+  const { key } = await peerStatus({ url, token: readToken(at('peer/token')) })
   await run(`access add audit --peer ${key}`, `--file=${access}`)
   assert.equal((await run('access list', `--file=${access}`))['peers'], [{ name: 'audit', key }])
   await eventually('the peer has the transaction', () => has(1, 2))

@@ -26,6 +26,7 @@ async function answersUntilReady(
   const folder = new ClusterFolder(home, 'default')
   mkdirSync(folder.path, { recursive: true })
   writeFileSync(folder.resolve('0.log'), '')
+  writeFileSync(folder.resolve('token'), 'f'.repeat(64))
   const publicKey = new Uint8Array(48)
   let answers = 0
   const server = createServer((_, response) => {
@@ -42,6 +43,7 @@ async function answersUntilReady(
   const record = {
     signers: Array.from({ length: n }, (_, index) => ({ ...signer, index })),
     peers: [],
+    tokenFile: 'token',
     epochs: [],
     n,
     pack: n,

@@ -88,7 +88,11 @@ test('after a halt, the status names the row, and its command cancels the upgrad
 test('an upgrade reminds of a peer that another operator runs, and the status names it until it has the file', async () => {
   const files = ['--manifest', cluster.path('manifest.json'), '--addresses', cluster.path('addresses.json')]
   const own = ['--store', at('peer'), '--api', `http://127.0.0.1:${await freePorts(1)}`, '--machine-file', at('1.mjs')]
-  const peer = spawn(process.execPath, [BIN, 'peer', 'start', ...files, ...own], { stdio: 'ignore' })
+  const peer = spawn(
+    process.execPath,
+    [BIN, 'peer', 'start', ...files, ...own, '--token-file', cluster.path('token')],
+    { stdio: 'ignore' },
+  )
   const exited = once(peer, 'exit')
   try {
     await until('the peer is connected', async () => (await cluster.client.status()).peers > 0)

@@ -1,8 +1,7 @@
 // runs in CI
-/** The list of admitted peers in the access file, and a running signer that follows it. */
+/** The list of admitted peers in the access file. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import {
@@ -14,8 +13,6 @@ import {
 } from '../../../src/lib/node/api/access/token-file.js'
 import { Bench } from '../../commands/musig.js'
 import { until } from '../../until.js'
-import { clusterFiles } from '../cluster-fixture.js'
-import { startSigner } from '../signers-fixture.js'
 
 const bench = new Bench()
 const KEY = 'ab'.repeat(32)
@@ -59,25 +56,6 @@ test('a file that is deleted, damaged or replaced by one without peers admits no
       await until('the peer is not admitted', () => !list.has(KEY))
     }),
   )
-})
-
-test('a signer warns only if it listens beyond loopback without a list', async () => {
-  const files = await clusterFiles(1, 'warning', '127.0.0.1')
-  const warns = async (listen: string, listedPeersOnly: boolean) => {
-    const lines: string[] = []
-    const access = join(files.folder, 'access.json')
-    const configs = files.configs.map((config) => ({ ...config, listen, access, listedPeersOnly }))
-    const signer = await startSigner({ configs }, 0, pino({ level: 'warn' }, { write: (line) => lines.push(line) }))
-    await signer.stop()
-    return lines.some((line) => line.includes('--listed-peers-only'))
-  }
-  try {
-    assert.ok(await warns('0.0.0.0', false))
-    assert.not.ok(await warns('0.0.0.0', true))
-    assert.not.ok(await warns('127.0.0.1', false))
-  } finally {
-    files.remove()
-  }
 })
 
 test.run()

@@ -58,8 +58,8 @@ export function assertProvedValues(manifest: Manifest, response: ValuesResponse)
   assertProves(manifest, response, facts)
 }
 
-export async function get<T>(url: string, path: string): Promise<T> {
-  return (await (await fetch(url + path)).json()) as T
+export async function get<T>(url: string, path: string, headers: Record<string, string> = {}): Promise<T> {
+  return (await (await fetch(url + path, { headers })).json()) as T
 }
 
 /** Submits one transaction or a list, with `prove` and these further parameters. */
@@ -78,8 +78,8 @@ export async function submit(url: string, transaction: Transaction): Promise<Pro
 }
 
 /** Subscribes with proofs, and collects the batches that have ended. */
-export async function subscribe(url: string, parameters = '') {
-  const socket = new WebSocket(`${url.replace('http', 'ws')}/api/subscribe?prove&after=${parameters}`)
+export async function subscribe(url: string, parameters = '', headers: Record<string, string> = {}) {
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/api/subscribe?prove&after=${parameters}`, { headers })
   const batches: { results: TransactionResult[]; end: EndOfBatch }[] = []
   let results: TransactionResult[] = []
   socket.on('message', (data) => {

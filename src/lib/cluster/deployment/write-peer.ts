@@ -138,8 +138,8 @@ function confirmFlags({ deltaMs, syncByzantineBound, quorum }: Manifest): string
 async function writeIdentity(work: PeerWork, tokenPath: string): Promise<void> {
   const { draft, api, crypto } = work
   const key = await createPeerKey(join(draft, keyPathOf(work)), crypto.ed25519)
-  if (api.protocol !== 'https:') return
   await writePrivateFile(join(draft, tokenPath), `${newToken().token}\n`)
+  if (api.protocol !== 'https:') return
   await writePrivateFile(join(draft, 'api.pem'), linkCertificate(key.linkSecretKey, [hostOf(api)]).cert)
 }
 
@@ -158,7 +158,8 @@ async function writePeerUnit(work: PeerWork): Promise<void> {
   if (webCertificate !== undefined) await copyPrivateFile(webCertificate, join(folder, WEB_CERTIFICATE))
   const flags = [
     `--key=${installed}/key.json`,
-    ...(api.protocol === 'https:' ? [`--token-file=${installed}/token`, `--access=${installed}/access.json`] : []),
+    `--token-file=${installed}/token`,
+    ...(api.protocol === 'https:' ? [`--access=${installed}/access.json`] : []),
     ...(webCertificate === undefined ? [] : [`--web-certificate=${installed}/${WEB_CERTIFICATE}`]),
     ...confirmFlags(work.manifest),
     ...sinks.map((sink) => `--sink=${sink}`),

@@ -18,6 +18,7 @@ import { clockWarnings } from './clock-skew.js'
 import type { ClusterStatus, SignerStatus } from './collect-status.js'
 import type { NodeFaultReport } from './fault-reports.js'
 import { haltedPeerCauses, haltedPeerWarnings } from './halted-peers.js'
+import { openReadWarnings } from './open-reads.js'
 import { orderWarnings } from './order-divergence.js'
 import { overdueBatchLines, overdueLines } from './stall.js'
 import { divergedWarnings, engineWarnings, machineWarnings } from './state-machine-warnings.js'
@@ -132,6 +133,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
       ...preparationWarnings(status),
       ...engineWarnings(status),
       ...accessWarnings(status.signers),
+      ...openReadWarnings(status.cluster, status.signers),
     ],
     signers,
     groups,

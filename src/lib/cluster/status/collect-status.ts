@@ -100,6 +100,8 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
   fullHead?: string | null
   /** The digest of the signer's access file; null if it reports none. */
   accessDigest?: string | null
+  /** Whether every program on the signer's machine may read without a token. */
+  hasOpenReads?: boolean
   /** The state of the signer's sinks; empty if it does not respond. */
   sinks: SinkStatus[]
   /** The failures, slow transactions and fatal transactions of the signer's state machine. */
@@ -275,6 +277,8 @@ async function collectStatus(
         head: parseHead(status?.head) ? String(status?.head) : null,
         fullHead: parseHead(status?.fullHead)?.pastDigest ? String(status?.fullHead) : null,
         accessDigest: readAccessDigest(status?.accessDigest),
+        // The API of a remote signer always needs a token, whatever it claims.
+        hasOpenReads: !isRemote && status?.hasOpenReads === true,
         sinks: status?.sinks ?? [],
         ...NO_DIGESTS,
         machine: status?.machine ?? null,

@@ -19,6 +19,7 @@ import { MAX_FRAGMENTS } from './framing.js'
 import { AcceptorHandshake, checkRelease, HANDSHAKE_BYTES, type HandshakeContext, type Identity } from './handshake.js'
 import { HandshakeGuard, selectDisplaced } from './handshake-limits.js'
 import { signerOfSocket } from './link-tls.js'
+import { hasTokenProof } from './token-proof.js'
 import type { TransportLog } from './transport-options.js'
 import type { Connection, TransportMetrics } from './websocket-link.js'
 
@@ -37,12 +38,15 @@ export interface Dialler extends Identity {
   owner: Id
   /** The IP address from which the node has connected. */
   address: string
+  /** Whether the node has proved the token in the acceptor's options. */
+  knowsToken: boolean
 }
 
 export interface LinkAcceptorOptions {
   context: HandshakeContext
   /** The role that a dialler must have to be accepted. */
   role: Identity['role']
+  token?: string | undefined
   /** The maximum size of a WebSocket message on these links, in bytes. */
   maxBytes: number
   handshakeMs: number
@@ -145,7 +149,7 @@ export class LinkAcceptor {
 
   #runHandshake(webSocket: WebSocket, { socket, headers }: IncomingMessage, early: number): void {
     const connection = { webSocket, socket, capabilities: capabilitiesOf(headers) }
-    const { context, role, handshakeMs, maxPendingHandshakes: cap, metrics, log } = this.#options
+    const { context, role, token, handshakeMs, maxPendingHandshakes: cap, metrics, log } = this.#options
     const acceptor = new AcceptorHandshake(context, role)
     let signer = socket instanceof TLSSocket ? signerOfSocket(context.manifest, socket) : undefined
     let step: 'hello' | 'proof' | 'done' = 'hello'
@@ -169,7 +173,9 @@ export class LinkAcceptor {
           checkRelease(nameOf(dialler), connection.capabilities)
           step = 'done'
           const owner = role === 'peer' ? ownerOf(context, dialler.key, headers) : toHex(dialler.key)
-          void this.#admit({ ...dialler, owner, address: socket.remoteAddress ?? '' }, connection, guard, acceptor)
+          const knowsToken = token !== undefined && hasTokenProof(token, dialler.key, headers)
+          const address = socket.remoteAddress ?? ''
+          void this.#admit({ ...dialler, owner, address, knowsToken }, connection, guard, acceptor)
         } else throw new Error('received a message before the handshake completed')
       },
     })

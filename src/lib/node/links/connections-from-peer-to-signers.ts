@@ -17,6 +17,7 @@ import { LinkDialler, type LinkDiallerOptions } from './link-dialler.js'
 import { LinkProblems } from './link-failure-reasons.js'
 import { REPLACED_REASON, SharedKeyWarning } from './shared-key-warning.js'
 import { LinkTable } from './table-of-open-connections.js'
+import { proveToken } from './token-proof.js'
 import { LINK_LIMITS, LINK_TIMING, type LinkTiming, type TransportLog } from './transport-options.js'
 import { newMetrics, PEER_PINGS, type TransportMetrics, WebSocketLink } from './websocket-link.js'
 
@@ -27,6 +28,8 @@ export interface PeerTransportOptions {
   linkSecretKey: Uint8Array
   /** If that key is temporary: the secret of the node's own link key, which endorses it. */
   ownerSecretKey?: Uint8Array
+  /** The node's own token, which it proves to signers on this machine. */
+  token?: string | undefined
   /**
    * The address of each signer by index, as for a signer's transport: `http://127.0.0.1:port` or
    * `wss://host:port`.
@@ -55,13 +58,13 @@ export class PeerTransport implements Transport {
    * signer.
    */
   constructor(options: PeerTransportOptions) {
-    const { manifest, crypto, linkSecretKey, ownerSecretKey, addresses, follow, log, timing: given } = options
+    const { manifest, crypto, linkSecretKey, ownerSecretKey, token, addresses, follow, log, timing: given } = options
     const { metrics } = this
     const self = peerIdentity(crypto.ed25519.publicKey(linkSecretKey))
     if (manifest.signers.some(({ linkKey }) => equalBytes(linkKey, self.key)))
       throw new MusigError('BAD_INPUT', 'the peer’s link key belongs to a signer; a peer needs its own link key')
     const context: HandshakeContext = { self, manifest, ed25519: crypto.ed25519, linkSecretKey }
-    const headers = ownerSecretKey && endorse(context, ownerSecretKey)
+    const endorsement = ownerSecretKey && endorse(context, ownerSecretKey)
     const timing = { ...LINK_TIMING, ...given }
     const problems = new LinkProblems(log)
     this.problems = problems
@@ -89,6 +92,8 @@ export class PeerTransport implements Transport {
     })
     for (const signer of follow) {
       const url = linkUrl(addresses[signer] ?? '', `the address of signer ${signer}`)
+      const isLocal = url.protocol !== 'wss:'
+      const headers = { ...endorsement, ...(isLocal && token !== undefined && proveToken(token, self.key)) }
       const opened: LinkDiallerOptions['opened'] = (connection) =>
         this.#links.open(signer, (link) => {
           this.#webSockets.set(signer, connection.webSocket)

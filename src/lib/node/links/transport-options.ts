@@ -70,6 +70,10 @@ export interface TransportLog {
 export interface PeerList {
   has(key: Id): boolean
   nameOf?(key: Id): string | undefined
+  /** A peer that proves this token needs no entry. */
+  token?: string | undefined
+  /** Whether the signer was started without an access file, so that an entry alone would not help. */
+  lacksFile?: boolean | undefined
   /** Returns the epoch in which the signer with this link key was evicted, if it was. */
   evictedIn?(key: Id): number | undefined
 }

@@ -4,7 +4,7 @@
  */
 
 import { toHex } from '../../base/bytes.js'
-import { bool, type Decoded, fromJson, list, nullable, object, text, uint } from '../../base/codec.js'
+import { bool, type Decoded, fromJson, list, nullable, objectWith, text, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
@@ -18,12 +18,12 @@ import { makePrivateFolder } from '../../system/private-files.js'
 import { loadOrCreatePeerKey, type PeerKey, readPeerKey } from '../keys/peer-key.js'
 import { type AddressBook, followAddressBook, readAddresses, readJsonFile } from '../process/config-files.js'
 import { ManifestCache } from '../process/manifest-cache.js'
-import { loadRemoteApi, type RemoteApi, type RemoteApiConfig } from './remote-api.js'
+import { loadPeerToken, loadRemoteApi, type RemoteApi, type RemoteApiConfig } from './remote-api.js'
 
 const PATH_CHARACTERS = 4096
 const path = text(PATH_CHARACTERS, 1)
 
-const configCodec = object({
+const fields = {
   manifest: path,
   /** The file with the signers' advertised addresses, in the same format as for signers. */
   addresses: path,
@@ -56,12 +56,13 @@ const configCodec = object({
   name: nullable(text(64, 1)),
   /** The sinks for executed transactions, each in the syntax of `--sink`. */
   sinks: sinksCodec,
-})
+}
+const configCodec = (source: unknown) => objectWith(fields, { tokenFile: path }, source)
 
 /** The configuration of a peer, with the paths of its files and of its store folder. */
 export type PeerConfig = Omit<
-  Decoded<typeof configCodec>,
-  'archive' | 'genesis' | 'machineFiles' | 'machineWorkers'
+  Decoded<ReturnType<typeof configCodec>>,
+  'tokenFile' | 'archive' | 'genesis' | 'machineFiles' | 'machineWorkers'
 > & {
   machineWorkers?: number | null
   machineFiles?: string[]
@@ -82,6 +83,8 @@ export interface LoadedPeer {
   /** Rereads the addresses file, to which signers may have been added. */
   addresses: () => Promise<AddressBook>
   url: URL
+  /** Undefined if every program on this host may read without a token. */
+  token: string | undefined
   /** Undefined if the API serves only this host. */
   remoteApi: RemoteApi | undefined
   store: string
@@ -106,7 +109,7 @@ export interface LoadedPeer {
 export async function readPeerConfig(file: string): Promise<PeerConfig> {
   const json = await readJsonFile(file)
   return fromJson(
-    configCodec,
+    configCodec(json),
     typeof json === 'object' && json !== null && !Array.isArray(json)
       ? { sinks: [], archive: false, genesis: null, machineFiles: [], machineWorkers: null, ...json }
       : json,
@@ -168,6 +171,7 @@ export async function loadPeer(
     key,
     addresses: followAddressBook(config.addresses, manifest, warn),
     url,
+    token: await loadPeerToken(config, manifest),
     remoteApi,
     store: config.store,
     machineFile,

@@ -60,6 +60,6 @@ export class PeerNetwork implements Network {
     const addresses = manifest.signers.map(({ publicKey }) => this.#addresses.get(toHex(publicKey)) ?? '')
     const chosen = this.chosenSigners(manifest)
     const follow = [...addresses.keys()].filter((signer) => (chosen ? chosen.includes(signer) : addresses[signer]))
-    return { manifest, crypto, log, addresses, follow, linkSecretKey: config.key.linkSecretKey }
+    return { manifest, crypto, log, addresses, follow, linkSecretKey: config.key.linkSecretKey, token: config.token }
   }
 }

@@ -1,7 +1,12 @@
-/** Loads the settings with which a peer serves other hosts: its tokens and its web certificate. */
+/** Loads the settings of a peer's API: its tokens, and the web certificate with which it serves other hosts. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { MusigError } from '../../base/errors.js'
 import { tokenIn } from '../../client/connections/cluster-file.js'
-import { checkPrivateFile, readPrivateFile } from '../../system/private-files.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { checkPrivateFile, readPrivateFile, writePrivateFile } from '../../system/private-files.js'
+import { isPrivateFromGenesis } from '../api/access/private-nodes.js'
+import { newToken } from '../api/access/token-digests.js'
 import { TokenRegistry } from '../api/access/token-file.js'
 import { type WebCertificate, webCertificate } from '../api/browser-tls-certificate.js'
 import { type ListenAddress, parseListenAddress } from '../process/listen-address.js'
@@ -15,10 +20,23 @@ export interface RemoteApiConfig {
 }
 
 export interface RemoteApi {
-  token: string
   tokens: TokenRegistry | undefined
   listen: ListenAddress | undefined
   certificateByHost: WebCertificate | undefined
+}
+
+/**
+ * Returns the peer's own token. Without a file, a peer of a private cluster keeps one in its store,
+ * which must exist, and a peer of another cluster has none.
+ */
+export async function loadPeerToken(
+  { tokenFile, store }: RemoteApiConfig & { store: string },
+  genesis: Manifest,
+): Promise<string | undefined> {
+  if (tokenFile === undefined && !isPrivateFromGenesis(genesis)) return undefined
+  const file = tokenFile ?? join(store, 'token')
+  if (tokenFile === undefined && !existsSync(file)) await writePrivateFile(file, `${newToken().token}\n`)
+  return tokenIn(await readPrivateFile(file))
 }
 
 /** Returns undefined for an API on loopback. Throws `NOT_FOUND` or `BAD_INPUT`. */
@@ -28,10 +46,10 @@ export async function loadRemoteApi(
   warn: (message: string) => void,
 ): Promise<RemoteApi | undefined> {
   if (url.protocol !== 'https:') {
-    if ([tokenFile, access, apiListen, certificate].every((value) => value === undefined)) return undefined
+    if ([access, apiListen, certificate].every((value) => value === undefined)) return undefined
     throw new MusigError(
       'BAD_INPUT',
-      `the API at ${url.origin} serves every program on this host, and no other; --token-file, --access, --api-listen and --web-certificate need --api https://HOST:PORT`,
+      `the API at ${url.origin} serves only this host; --access, --api-listen and --web-certificate need --api https://HOST:PORT`,
     )
   }
   if (tokenFile === undefined)
@@ -41,7 +59,6 @@ export async function loadRemoteApi(
     )
   if (certificate !== undefined) await checkPrivateFile(certificate)
   return {
-    token: tokenIn(await readPrivateFile(tokenFile)),
     tokens: access === undefined ? undefined : new TokenRegistry(access, warn),
     listen: apiListen === undefined ? undefined : parseListenAddress(apiListen, url, '--api-listen'),
     certificateByHost: certificate === undefined ? undefined : webCertificate(certificate, warn),

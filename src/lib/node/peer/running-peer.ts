@@ -12,9 +12,9 @@ import type { ReplicaOptions } from '../../replica/options.js'
 import { Replica, type ReplicaObserver } from '../../replica/replica.js'
 import { hostOf } from '../../system/address-validation.js'
 import { systemClock } from '../../system/clock.js'
-import { remoteAuthenticator } from '../api/access/authentication.js'
+import { localAuthenticator, remoteAuthenticator } from '../api/access/authentication.js'
 import { createApiServer } from '../api/http-server.js'
-import { Api } from '../api/request-dispatcher.js'
+import { Api, type ApiOptions } from '../api/request-dispatcher.js'
 import { checkOrigin, HttpError, READ_METHODS } from '../api/request-validation.js'
 import {
   behindMsOf,
@@ -55,6 +55,12 @@ const HEALTH_MESSAGES: Record<PeerHealth, string> = {
   begins: 'starting from a snapshot; reads are unavailable until the snapshot is confirmed',
 }
 
+function authenticatorOf({ token, key, remoteApi }: LoadedPeer): ApiOptions['authenticator'] {
+  if (token === undefined) return { check: (request) => void checkOrigin(request) }
+  if (remoteApi) return remoteAuthenticator(token, key.linkKey, remoteApi.tokens)
+  return localAuthenticator(token, key.linkKey, { hasOpenReads: false })
+}
+
 export class RunningPeer extends RunningNode<Following> implements ReplicaObserver {
   protected readonly kind = 'peer'
   protected readonly api: Api
@@ -91,6 +97,7 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
       addresses: config.addresses,
       journal: () => replica.journal,
       ownerSecretKey: config.key.linkSecretKey,
+      token: config.token,
       isNeeded: (hasUnknownSigners) =>
         replica.pruningReports.suggestRetention || (hasUnknownSigners && this.#hasTooFewLinks),
     })
@@ -180,15 +187,13 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
 
   #openApi(): Api {
     const state = this.#status
-    const { remoteApi, key } = this.options.config
+    const { config } = this.options
     return new Api({
       server: this.servers[0],
       sharedWithLinks: false,
       state,
-      authenticator: remoteApi
-        ? remoteAuthenticator(remoteApi.token, key.linkKey, remoteApi.tokens)
-        : { check: (request) => void checkOrigin(request) },
-      status: () => peerStatusResponse(state),
+      authenticator: authenticatorOf(config),
+      status: () => ({ ...peerStatusResponse(state), hasOpenReads: config.token === undefined }),
       health: () => {
         const status = peerHealthOf(state)
         return {

@@ -18,7 +18,7 @@ import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { EpochWitnesses } from '../../protocols/following/epoch-confirmation.js'
 import type { Findings } from '../../replica/voting/options.js'
 import { linkUrl } from '../../system/address-validation.js'
-import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
+import { PeerTransport, type PeerTransportOptions } from '../links/connections-from-peer-to-signers.js'
 import { evictionIn } from '../links/connections-from-peers.js'
 import type { AddressBook } from '../process/config-files.js'
 import { claimedLinkKey } from './fetch-node-public-key.js'
@@ -37,6 +37,7 @@ export interface SignerDiscoveryOptions {
   discovered: Discovered
   /** The secret of the node's own link key, which endorses the temporary key. */
   ownerSecretKey: Uint8Array
+  token?: string | undefined
   /** Given if the node is a signer. A signer looks only for epochs that include or evict it. */
   signer?: { publicKey: Uint8Array; linkKey: Uint8Array; mayBeEvicted: () => boolean; linkCount: () => number }
   /**
@@ -147,7 +148,7 @@ export class SignerDiscovery {
 
   /** Asks all addresses at once, and returns as soon as a later epoch has enough witnesses. */
   async #findLaterEpoch(book: AddressBook): Promise<LaterEpoch | undefined> {
-    const { crypto, journal, discovered, signer, ownerSecretKey, log } = this.#options
+    const { crypto, journal, discovered, signer, ownerSecretKey, token, log } = this.#options
     const { manifest } = journal()
     const witnesses = new EpochWitnesses(crypto, epochAhead(discovered, manifest) ?? manifest, signer?.linkKey)
     const ownKey = signer && toHex(signer.publicKey)
@@ -162,7 +163,7 @@ export class SignerDiscovery {
       const url = linkUrl(address)
       const linkKey = await claimedLinkKey(url, publicKey, linkSecretKey, search.signal)
       if (!linkKey || search.signal.aborted) return
-      const own = { manifest, crypto, linkSecretKey, ownerSecretKey }
+      const own = { manifest, crypto, linkSecretKey, ownerSecretKey, token }
       const response = await requestChanges(own, codec, address, linkKey, search.signal)
       // Without TLS, the listener could have relayed the handshake of a signer at another address.
       const responder = { linkKey, publicKey: url.protocol === 'wss:' ? undefined : publicKey }
@@ -217,7 +218,7 @@ const NO_EPOCH = 2 ** 32 - 1
  * undefined if `signal` ends the wait, and throws if the response is malformed.
  */
 async function requestChanges(
-  own: { manifest: Manifest; crypto: Crypto; linkSecretKey: Uint8Array; ownerSecretKey: Uint8Array },
+  own: Omit<PeerTransportOptions, 'addresses' | 'follow'>,
   codec: Codec<Message>,
   address: string,
   linkKey: Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * Authentication and authorization of API requests. On a loopback API anyone may read, and writes
- * need the cluster's token. On a remote API everything except /healthz needs a token. Each token
+ * Authentication and authorization of API requests. Everything except /healthz needs a token, but a
+ * loopback API has a few more public paths, and may have open reads (`private-nodes.ts`). Each token
  * has a role, a rate limit, and the origins of the web pages that may use it (`token-file.ts`).
  */
 
@@ -132,30 +132,46 @@ function urlTokenOf(request: RequestHead): string | undefined {
   return isEventsRequest(request) ? (urlOf(request).searchParams.get('access_token') ?? undefined) : undefined
 }
 
+export interface LocalApiSettings {
+  /** Whether every program on this machine may read without a token (`private-nodes.ts`). */
+  hasOpenReads: boolean
+  access?: TokenRegistry | undefined
+  users?: UserSettings | undefined
+}
+
 /**
- * Returns the checks for a loopback API: reads need no token, and writes need `token`. Web pages of
- * other origins are rejected, unless a token in `access` lists the origin. Such a page is then
- * checked like a remote client, so it needs that token for reads too. So is a user, or a program
- * that works against a local cluster could be refused only once it is deployed.
+ * The paths that hold no data of the application, and so need no token on loopback. A node that
+ * searches for the current signers reads the manifest at addresses that it cannot trust with a token.
+ */
+const PUBLIC_LOCAL_PATHS: readonly string[] = ['/', '/healthz', '/metrics', '/api/manifest']
+
+/**
+ * Returns the checks for a loopback API, where the holder of `token` may do everything. Whoever
+ * presents something else is checked like a remote client, and so is a web page whose origin a token
+ * in `access` lists, or a program that works against a local cluster could be refused only once it
+ * is deployed. Web pages of other origins are rejected.
  */
 export function localAuthenticator(
   token: string,
   linkKey: Uint8Array,
-  access?: TokenRegistry,
-  users?: UserSettings,
+  { hasOpenReads, access, users }: LocalApiSettings,
 ): Authenticator {
   const clusterToken = new TokenCheck(token, linkKey)
   const local: Authenticator = {
     check: (request) => void checkOrigin(request),
     checkWrite: (request) => clusterToken.check(request),
   }
-  const pages = remoteAuthenticator(token, linkKey, access, users)
-  const isUser = (request: RequestHead) => isUserCredential(tokenOf(request) ?? '')
-  const checksFor = (request: RequestHead) => {
-    const { origin } = request.headers
-    return (origin !== undefined && access?.allowsOrigin(origin)) || isUser(request) ? pages : local
+  const remote = remoteAuthenticator(token, linkKey, access, users)
+  const isTrusted = (request: RequestHead) => {
+    const given = tokenOf(request)
+    if (given !== undefined && isUserCredential(given)) return false
+    if (hasOpenReads) return true
+    if (given !== undefined && clusterToken.matches(clusterToken.digestOf(request, given))) return true
+    return PUBLIC_LOCAL_PATHS.includes(urlOf(request).pathname)
   }
-  const isPermanent = (request: RequestHead) => request.headers.origin === undefined && !isUser(request)
+  const isListedPage = ({ headers: { origin } }: RequestHead) => origin !== undefined && access?.allowsOrigin(origin)
+  const checksFor = (request: RequestHead) => (!isListedPage(request) && isTrusted(request) ? local : remote)
+  const isPermanent = (request: RequestHead) => request.headers.origin === undefined && isTrusted(request)
   const hasUserToken = (request: RequestHead) => {
     const given = tokenOf(request)
     return given !== undefined && access?.find(clusterToken.digestOf(request, given))?.role === 'user'
@@ -163,26 +179,33 @@ export function localAuthenticator(
   return {
     check(request) {
       const checks = checksFor(request)
-      if (checks === pages) checkHost(request)
+      if (checks === remote) {
+        checkHost(request)
+        if (request.headers.origin === undefined && (tokenOf(request) ?? urlTokenOf(request)) === undefined)
+          throw new HttpError(401, MISSING_LOCAL_TOKEN, { 'www-authenticate': 'Bearer' })
+      }
       const user = checks.check(request)
       if (checks === local && hasUserToken(request)) throw missingKeyError()
       return user
     },
-    isNewCredential: (request) => pages.isNewCredential?.(request) === true,
+    isNewCredential: (request) => remote.isNewCredential?.(request) === true,
     checkWrite: (request, resource) => checksFor(request).checkWrite(request, resource),
     checkExport: (request) => checksFor(request).checkExport?.(request),
     identify: (request) => checksFor(request).identify?.(request) ?? LOCAL_CALLER,
-    mustShare: (request) => checksFor(request) === pages,
+    mustShare: (request) => checksFor(request) === remote,
     isPermanent,
     recheck(request) {
       if (isPermanent(request)) return
-      if (checksFor(request) === pages) pages.recheck?.(request)
+      if (checksFor(request) === remote) remote.recheck?.(request)
       else checkOrigin(request)
     },
     count: (request, transactions) => checksFor(request).count?.(request, transactions),
-    headersFor: (request) => checksFor(request).headersFor?.(request) ?? {},
+    headersFor: (request) => remote.headersFor?.(request) ?? {},
   }
 }
+
+const MISSING_LOCAL_TOKEN =
+  'this node needs its token for reads too; send it as “Authorization: Bearer TOKEN”, or give the client “clusterFile” or “token”, and upgrade a client of 0.10.0. A local cluster’s token is the file “token” in its folder'
 
 /** The resources to which each role may write. */
 const WRITABLE_RESOURCES: Readonly<Record<Role, readonly string[]>> = {

@@ -1,0 +1,77 @@
+/**
+ * Keeps the other users of this machine out of the explorer. The address that `musig explorer` prints
+ * has a secret in its fragment, which browsers never send. A request without it gets the sign-in page,
+ * whose script exchanges the secret for a cookie, so that links, downloads and further tabs work.
+ */
+import { createHash, randomBytes } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { Card } from '../design/components.js'
+import { renderDocument } from '../design/render-document.js'
+import { TokenCheck, tokenOf } from '../node/api/access/authentication.js'
+import { PAGE_STYLE } from './page-style.js'
+
+export const SIGN_IN_PATH = '/sign-in'
+
+/** Pasting the address into a tab that shows this page changes only the fragment. */
+const SCRIPT = `
+const signIn = async () => {
+  if (!location.hash.startsWith('#secret=')) return
+  const headers = { authorization: 'Bearer ' + location.hash.slice(8) }
+  await fetch('${SIGN_IN_PATH}', { method: 'POST', headers })
+  // Without this check, a browser that refuses the cookie would reload for ever.
+  if ((await fetch('${SIGN_IN_PATH}')).ok) location.reload()
+}
+addEventListener('hashchange', signIn)
+signIn()
+`
+const SCRIPT_DIGEST = createHash('sha256').update(SCRIPT).digest('base64')
+export const SIGN_IN_POLICY = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${SCRIPT_DIGEST}'; connect-src 'self'; base-uri 'none'`
+
+/** A tab of an earlier run of the explorer replaces its content with the element `content`. */
+export function signInPage(): string {
+  return renderDocument(
+    { title: 'Sign in · MuSig Paxos', policy: SIGN_IN_POLICY, style: PAGE_STYLE, script: SCRIPT },
+    <main>
+      <div id="content" data-live>
+        <Card class="empty">
+          <h1>Sign in</h1>
+          <p>
+            Open the address that <code>musig explorer</code> has printed, with the secret at its end, in a browser that
+            accepts cookies. The secret changes at each start.
+          </p>
+        </Card>
+      </div>
+    </main>,
+  )
+}
+
+export class Visitors {
+  readonly secret = randomBytes(24).toString('hex')
+  /** A browser sends its cookies to every port of this host, so this one allows no actions. */
+  readonly #cookie = randomBytes(24).toString('hex')
+  readonly #secretCheck = new TokenCheck(this.secret)
+  readonly #cookieCheck = new TokenCheck(this.#cookie)
+
+  /** Throws an `HttpError` with status 401 unless the request has the secret. */
+  checkSecret(request: IncomingMessage): void {
+    this.#secretCheck.check(request)
+  }
+
+  mayRead(request: IncomingMessage): boolean {
+    const [, cookie] = new RegExp(`(?:^|; )${cookieName(request)}=(\\w+)`).exec(request.headers.cookie ?? '') ?? []
+    const accepts = (check: TokenCheck, given: string | undefined) =>
+      given !== undefined && check.matches(check.digestOf(request, given))
+    return accepts(this.#cookieCheck, cookie) || accepts(this.#secretCheck, tokenOf(request))
+  }
+
+  /** Returns the headers that give the browser its cookie. Throws like `checkSecret`. */
+  signIn(request: IncomingMessage): Record<string, string> {
+    this.checkSecret(request)
+    return { 'set-cookie': `${cookieName(request)}=${this.#cookie}; Path=/; HttpOnly; SameSite=Lax` }
+  }
+}
+
+/** The name has the port, because the explorers of two clusters would replace each other's cookie. */
+function cookieName({ socket }: IncomingMessage): string {
+  return `musig-explorer-${socket.localPort}`
+}
