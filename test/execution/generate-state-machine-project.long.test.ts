@@ -95,10 +95,7 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
     archive,
     'workload.js',
   ])
-  assert.match(
-    next.join(' '),
-    /npm install .* npx musig cluster up --cluster counters -n 4 --tolerance 1\/3 --retention 1d --machine dist\/machine.js/,
-  )
+  assert.match(next.join(' '), /npm install .* npx musig cluster up --cluster counters --machine dist\/machine.js/)
   const folder = join(project.folder, 'counters')
   const { name, devDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
   assert.is(name, 'counters')

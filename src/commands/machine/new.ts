@@ -54,7 +54,7 @@ export default class MachineNew extends MusigCommand {
       packsMusig,
       onPacking: () => this.note('Packing musig into the project, which takes some seconds'),
     })
-    const up = `npx musig cluster up --cluster ${args.name} -n 4 --tolerance 1/3 --retention 1d --machine`
+    const up = `npx musig cluster up --cluster ${args.name} --machine`
     const steps = {
       ts: [
         'npx musig keys gen --kind client --name admin --insecure',

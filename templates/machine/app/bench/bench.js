@@ -19,4 +19,4 @@ function musig(args, stdio) {
 }
 
 for (const key of KEYS) musig(['keys', 'gen', '--kind', 'client', '--insecure', '--name', key], 'pipe')
-musig(['bench', ...NEW_CLUSTER, '--workload', 'bench/workload.js', ...process.argv.slice(2)], 'inherit')
+musig(['bench', '-n', '4', ...NEW_CLUSTER, '--workload', 'bench/workload.js', ...process.argv.slice(2)], 'inherit')

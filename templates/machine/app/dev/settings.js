@@ -7,8 +7,8 @@ export const SHOPS = ['north', 'south']
 /** The client keys that initial-values.yaml names. */
 export const KEYS = SHOPS.flatMap((shop) => [`${shop}-login`, `${shop}-staff`])
 
-const PRODUCTION = ['-n', '4', '--tolerance', '1/3', '--retention', '1d']
-export const NEW_CLUSTER = [...PRODUCTION, '--machine', MACHINE, '--initial-values', 'initial-values.yaml']
+/** In production too, the signers keep transactions for one day. */
+export const NEW_CLUSTER = ['--machine', MACHINE, '--initial-values', 'initial-values.yaml', '--retention', '1d']
 
 /** The command `musig` of this project. */
 export const BIN = fileURLToPath(new URL('bin/run.js', import.meta.resolve('musig-paxos/package.json')))
