@@ -1,0 +1,21 @@
+/** People copy the tutorial and the templates, so these must show that the defaults are safe. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { packageFolder } from '../../src/lib/system/package-folder.js'
+
+/** A token without an origin has to name its role. */
+const NEEDLESS_FLAG = /--tolerance|--fanout|--listed-peers-only|--role.*--origin|--origin.*--role/
+
+test('no flag gives the tolerance, the fanout, the role of a page’s token or listed peers', () => {
+  const entries = readdirSync(join(packageFolder, 'templates/machine'), { recursive: true, withFileTypes: true })
+  const templates = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name))
+  const others = ['docs/tutorial.md', 'src/commands/machine/new.ts'].map((path) => join(packageFolder, path))
+  assert.equal(
+    [...templates, ...others].filter((file) => NEEDLESS_FLAG.test(readFileSync(file, 'utf8'))),
+    [],
+  )
+})
+
+test.run()
