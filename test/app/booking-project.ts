@@ -1,4 +1,4 @@
-/** A project from the template `app`, whose packages are links to those of this clone. */
+/** A project from the template `app` or `service`, whose packages are links to those of this clone. */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,11 +19,11 @@ export class BookingProject {
   }
 
   /** `source` is the release whose template is used. */
-  static async create(source = packageFolder): Promise<BookingProject> {
+  static async create(source = packageFolder, template: 'app' | 'service' = 'app'): Promise<BookingProject> {
     const project = new BookingProject()
     const templates = join(source, 'templates/machine')
     const parent = project.#parent
-    await writeMachineProject({ name: 'bookings', language: 'ts', template: 'app', parent, templates, musig: '1.0.0' })
+    await writeMachineProject({ name: 'bookings', language: 'ts', template, parent, templates, musig: '1.0.0' })
     for (const name of Object.keys(project.dependencies)) {
       const link = project.at(`node_modules/${name}`)
       mkdirSync(dirname(link), { recursive: true })

@@ -9,9 +9,10 @@ import { MACHINE_LANGUAGES, PROJECT_TEMPLATES, writeMachineProject } from '../..
 export default class MachineNew extends MusigCommand {
   static override summary = 'Create a project for a keyed state machine, with example code, tests and instructions.'
   static override description =
-    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project’s README explains how to test and run it. The full guides are docs/applications.md for the template “app”, and docs/state-machines.md for “plain”.'
+    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project’s README explains how to test and run it. The full guides are docs/applications.md for the templates “app” and “service”, and docs/state-machines.md for “plain”.'
   static override examples = [
     '<%= config.bin %> machine new bookings --template app',
+    '<%= config.bin %> machine new invoices --template service',
     '<%= config.bin %> machine new counters',
     '<%= config.bin %> machine new counters --language python',
   ]
@@ -26,7 +27,7 @@ export default class MachineNew extends MusigCommand {
     })(),
     template: Flags.option({
       description:
-        '“app” is a whole product in TypeScript, with tables, accounts, a page and a login server. “plain” is a small state machine without a library.',
+        '“app” is a whole product in TypeScript, with tables, accounts, a page and a login server. “service” is for companies without customers, and has tables and one back end. “plain” is a small state machine without a library.',
       options: PROJECT_TEMPLATES,
       default: 'plain' as const,
     })(),
@@ -63,7 +64,7 @@ export default class MachineNew extends MusigCommand {
       ],
       python: ['npm test', `${up} machine.py`],
     }
-    const next = [`cd ${args.name}`, 'npm install', ...(template === 'app' ? ['npm run dev'] : steps[language])]
+    const next = [`cd ${args.name}`, 'npm install', ...(template === 'plain' ? steps[language] : ['npm run dev'])]
     this.log(`Wrote ${folder}: ${files.join(', ')}.`)
     this.log(`Next: ${next.join(' && ')}`)
     return { name: args.name, language, template, folder, files, next }

@@ -15,8 +15,8 @@ import { systemCode } from '../system/private-files.js'
 /** Languages that have a template. */
 export const MACHINE_LANGUAGES = ['ts', 'python'] as const
 
-/** `plain` has the bare interface of a state machine, and `app` is built on `musig-paxos/app`. */
-export const PROJECT_TEMPLATES = ['plain', 'app'] as const
+/** `plain` has the bare interface of a state machine, and the others are built on `musig-paxos/app`. */
+export const PROJECT_TEMPLATES = ['plain', 'app', 'service'] as const
 
 export interface ProjectOptions {
   /** The name of the project and of its folder. */
@@ -48,9 +48,22 @@ const NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/
 const SPEC = /^[\x21-\x7e]{1,200}$/
 /** Reserved names: npm does not install a dependency into a package of the same name. */
 const RESERVED_NAMES = ['musig-paxos', 'typescript', 'node_modules']
-const RESERVED_APP_NAMES = ['esbuild', 'hono', 'oidc-provider', 'openid-client', 'react', 'react-dom', 'vite', 'zod']
-/** The files that the template `app` takes from another one. */
-const BORROWED_BY_APP = { 'src/machine/sandbox.d.ts': 'ts/src/sandbox.d.ts' }
+const RESERVED_NAMES_BY_TEMPLATE = {
+  plain: [],
+  app: ['esbuild', 'hono', 'oidc-provider', 'openid-client', 'react', 'react-dom', 'vite', 'zod'],
+  service: ['esbuild', 'hono', 'zod'],
+}
+/** The files that a template takes from the others, by their paths in the project. */
+const BORROWED_FILES: Record<string, Record<string, string>> = {
+  app: { 'src/machine/sandbox.d.ts': 'ts/src/sandbox.d.ts' },
+  service: {
+    gitignore: 'app/gitignore',
+    'src/machine/sandbox.d.ts': 'ts/src/sandbox.d.ts',
+    'src/server/purge-uploads.ts': 'app/src/server/purge-uploads.ts',
+    'tsconfig.json': 'app/tsconfig.node.json',
+    'tsconfig.machine.json': 'app/tsconfig.machine.json',
+  },
+}
 
 /**
  * Writes the project. Throws `BAD_INPUT` if the name is invalid or the files cannot be written, and
@@ -71,10 +84,12 @@ export async function writeMachineProject({
       'BAD_INPUT',
       `“${excerpt(name, name.search(/[^a-z0-9._-]/))}” is not a valid project name; use up to 64 of a–z, 0–9, “.”, “_” and “-”, starting with a letter or digit`,
     )
-  const isApp = template === 'app'
-  if (isApp && language !== 'ts')
-    throw new MusigError('BAD_INPUT', `the template “app” is in TypeScript, not in ${language}; leave out --language`)
-  if (RESERVED_NAMES.includes(name) || (isApp && RESERVED_APP_NAMES.includes(name)))
+  if (template !== 'plain' && language !== 'ts')
+    throw new MusigError(
+      'BAD_INPUT',
+      `the template “${template}” is in TypeScript, not in ${language}; leave out --language`,
+    )
+  if ([...RESERVED_NAMES, ...RESERVED_NAMES_BY_TEMPLATE[template]].includes(name))
     throw new MusigError(
       'BAD_INPUT',
       `“${name}” is reserved, because the project uses a package or folder of that name; choose another name`,
@@ -88,7 +103,7 @@ export async function writeMachineProject({
     if (packsMusig) onPacking?.()
     const archive = packsMusig ? await packInto(draft, musig) : undefined
     const filled = { name, musig: archive === undefined ? specOf(musig, folder) : `file:${archive}` }
-    const files = await fill(await sourcesOf(templates, isApp ? 'app' : language), draft, filled)
+    const files = await fill(await sourcesOf(templates, template === 'plain' ? language : template), draft, filled)
     await rename(draft, folder)
     return { folder, files: [...files, ...(archive === undefined ? [] : [archive])].sort() }
   } catch (error) {
@@ -108,8 +123,7 @@ async function sourcesOf(templates: string, name: string): Promise<Map<string, s
   const entries = await readdir(template, { recursive: true, withFileTypes: true })
   const files = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name))
   const sources = new Map(files.map((file) => [relative(template, file), file]))
-  if (name === 'app')
-    for (const [path, file] of Object.entries(BORROWED_BY_APP)) sources.set(path, join(templates, file))
+  for (const [path, file] of Object.entries(BORROWED_FILES[name] ?? {})) sources.set(path, join(templates, file))
   return sources
 }
 

@@ -1,4 +1,4 @@
-/** Destroys the contacts and photos that were uploaded, but that no operation has ever stored. */
+/** Destroys the sealed values that were uploaded, but that no operation has ever stored. */
 import type { Issuer } from 'musig-paxos/app/login'
 
 const DAY_MS = 86_400_000
