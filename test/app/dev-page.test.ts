@@ -49,8 +49,12 @@ const printed = (text: string, times = 1) =>
 async function expectBookings(page: Page, count: number, card = 'Catalogue', success = CONFIRMED): Promise<void> {
   const feedback = cardOn(page, card)
     .getByRole('status')
-    .filter({ hasText: /confirmed|succeeded|Refused|Error/ })
+    .filter({ hasText: /confirmed|succeeded|Refused|wrong|cannot/ })
   assert.is(await feedback.textContent(), success)
+  await expectStoredBookings(page, count)
+}
+
+async function expectStoredBookings(page: Page, count: number): Promise<void> {
   await bookingOn(page)
     .nth(count - 1)
     .waitFor()
@@ -64,7 +68,7 @@ async function bookOnceEachTime(page: Page): Promise<void> {
   await expectBookings(page, 1)
   // The second half of this double click comes after the outcome.
   await button.dispatchEvent('click', { detail: 2 })
-  await expectBookings(page, 1)
+  await expectStoredBookings(page, 1)
   await button.dblclick()
   await expectBookings(page, 2)
 
@@ -89,7 +93,7 @@ async function printOutputOnce(page: Page): Promise<void> {
   const saw = '{"op":"addItem","id":"saw","shop":"north","title":"Saw","lateFee":1}'
   await musig(`tx submit '${saw}' --deps auto --as north-staff --to 0`)
   await bookingOn(page).first().getByRole('button', { name: 'Cancel' }).click()
-  await page.getByText('Refused: the state machine failed').waitFor()
+  await page.getByText('Something has gone wrong on our side.').waitFor()
   await printed(`${MACHINE}:${project.read(MACHINE).split(THROW)[0]?.split('\n').length}:`)
   assert.equal(['booking drill', 'adding saw', 'RangeError: a bug in cancel'].map(timesPrinted), [4, 1, 1], output)
 }

@@ -54,7 +54,7 @@ test('it starts a cluster with the settings for production, which imports the RE
 })
 
 test('a saved file upgrades the application, but a changed index only with a new dataVersion', async () => {
-  project.edit('src/machine/tables.ts', '{2,}', '{4,}')
+  project.edit('src/machine/words.ts', 'word.length >= 2', 'word.length >= 4')
   await printed('the index item.search has changed, but no migration would run; raise dataVersion to 2')
   assert.match(await musig(`query 'in:public:item.search:saw*' --fresh`), 'Circular saw')
   project.edit('src/page/page.tsx', 'dataVersion: 1', 'dataVersion: 2')

@@ -157,7 +157,7 @@ else {
     assert.ok(
       (await new AppClient(service.client(), { dataVersion: 1 }).submit('deleteMember', { member }, asStaff)).ok,
     )
-    assert.equal([await names(), [...browser.cookies]], [{ shop: 'north' }, []])
+    assert.equal([await names(), [...browser.cookies]], [{ shop: 'north', isDeleted: true }, []])
   })
 
   test('accounts stay as earlier projects derived them, also after the provider has moved', async () => {

@@ -12,7 +12,7 @@ import { chromiumPath, withChromium } from '../library/chromium.js'
 import { hasOpenssl } from '../replica/sinks/own-authority.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
-import { bookingOn, cardOn, ONLY_LOOPBACK, signInAt } from './booking-browser.js'
+import { bookingOn, ONLY_LOOPBACK, signInAt } from './booking-browser.js'
 import { BookingProject } from './booking-project.js'
 import { BookingService, secretKeyOf } from './booking-service.js'
 import { codeOf } from './notes-kit.js'
@@ -106,9 +106,9 @@ async function signInAgain(browser: BrowserContext, page: Page): Promise<void> {
 }
 
 async function warningInOutage(page: Page): Promise<string> {
+  const logged = page.waitForEvent('console', (message) => message.text().includes('could not connect'))
   await service.stopProcesses()
-  const notice = cardOn(page, 'Your bookings').getByText('could not connect')
-  return present(await notice.textContent(), 'a warning')
+  return (await logged).text()
 }
 
 async function serveCustomers(browser: BrowserContext): Promise<void> {

@@ -6,10 +6,9 @@ import { Button, Card, Feedback } from './ui.js'
 export function Account({ app, member }: { app: Client; member: LiveMember }) {
   const deletion = useSubmit(app, 'deleteAccount')
 
-  async function deleteAccount() {
-    if (!confirm('Delete your account, your contact and your photo? This cannot be undone.')) return
-    // The session's cookie has the customer's name too.
-    if ((await deletion.submit({}))?.ok) document.forms.namedItem('sign-out')?.submit()
+  // The deletion signs this device out, and the start page then confirms it.
+  function deleteAccount() {
+    if (confirm('Delete your account, your contact and your photo? This cannot be undone.')) void deletion.submit({})
   }
 
   return (

@@ -4,6 +4,7 @@ import { type Booking, Contact, shopOf } from '../machine/tables.js'
 import type { Client } from './client.js'
 import { formatPeriod } from './format.js'
 import { PagingButtons, usePaging } from './paging.js'
+import { Problem } from './problems.js'
 import { Button, Card } from './ui.js'
 
 /** Shows a shop's staff the contacts of those who have booked its items. */
@@ -18,7 +19,7 @@ export function BorrowerList({ app }: { app: Client }) {
           <Borrower key={`${booking.member} ${booking.ref}`} app={app} booking={booking} />
         ))}
       </ul>
-      {bookings.status === 'live' && bookings.rows.length === 0 && paging.range.after === null && (
+      {bookings.status === 'live' && bookings.rows.length === 0 && paging.isFirst && (
         <p className="detail">No open booking has a contact.</p>
       )}
       <PagingButtons list={bookings} paging={paging} />
@@ -31,7 +32,6 @@ function Borrower({ app, booking }: { app: Client; booking: Omit<Booking, 'item'
   const [showsPhoto, setShowsPhoto] = useState(false)
   const contact = useSealed(app, booking.contact, Contact.parse)
   const photo = useSealed(app, showsPhoto ? booking.photo : undefined)
-  const error = contact.error ?? photo.error
 
   return (
     <li className="contact">
@@ -39,7 +39,7 @@ function Borrower({ app, booking }: { app: Client; booking: Omit<Booking, 'item'
         <h3>{booking.title}</h3>
         <p className="detail">{formatPeriod(booking)}</p>
         <p>{contact.value ? `${contact.value.name}, ${contact.value.address}` : '…'}</p>
-        {error && <p className="notice">Error: {error.message}</p>}
+        <Problem error={contact.error ?? photo.error} />
       </div>
       {photo.url && <img src={photo.url} alt="Portrait" />}
       {booking.photo && !photo.url && (

@@ -1,25 +1,27 @@
-import { useList, useSubmit } from 'musig-paxos/app/react'
+import { useSubmit } from 'musig-paxos/app/react'
 import { useRef, useState } from 'react'
 import { MAX_TIME_MS } from '../machine/tables.js'
 import { usesOfBook } from '../machine/uses.js'
 import { type Client, type LiveMember, newId } from './client.js'
 import { DAY_MS, formatShop } from './format.js'
+import { PagingButtons } from './paging.js'
 import { SearchField } from './search-field.js'
 import { Button, Card, Feedback } from './ui.js'
+import { useItems } from './use-items.js'
 
-const tomorrow = () => new Date(Date.now() + DAY_MS).toISOString().slice(0, 10)
+const dayOf = (timeMs: number) => new Date(timeMs).toISOString().slice(0, 10)
+const tomorrow = () => dayOf(Date.now() + DAY_MS)
 
 export function Catalogue({ app, member }: { app: Client; member: LiveMember }) {
-  const [word, setWord] = useState('')
+  const [search, setSearch] = useState('')
   const [from, setFrom] = useState(tomorrow)
   const [until, setUntil] = useState(tomorrow)
-  const found = useList(app, 'item.search', ['public'], { startsWith: word, limit: 30 })
+  const { items, list, paging } = useItems(app, search)
   const book = useSubmit(app, 'book')
   const openBooking = useRef<{ item: string; ref: string }>(undefined)
-  // The index has an entry for each word of a title.
-  const items = [...new Map(found.rows.map((item) => [item.id, item])).values()]
+  const today = dayOf(Date.now())
   const period = { fromMs: Date.parse(from), toMs: Date.parse(until) + DAY_MS }
-  const isValid = period.fromMs >= 0 && period.fromMs < period.toMs && period.toMs <= MAX_TIME_MS
+  const isValid = period.fromMs >= Date.parse(today) && period.fromMs < period.toMs && period.toMs <= MAX_TIME_MS
 
   async function bookItem(item: string) {
     // With a new id, a second click on the same item would be another input, and so another booking.
@@ -30,14 +32,14 @@ export function Catalogue({ app, member }: { app: Client; member: LiveMember }) 
   }
 
   return (
-    <Card title="Catalogue" data={found}>
+    <Card title="Catalogue" data={list}>
       <div className="fields">
-        <SearchField onSearch={setWord} />
-        <DayField label="From" day={from} onChange={setFrom} />
-        <DayField label="Until" day={until} onChange={setUntil} />
+        <SearchField onSearch={setSearch} />
+        <DayField label="From" day={from} min={today} onChange={setFrom} />
+        <DayField label="Until" day={until} min={from} onChange={setUntil} />
       </div>
-      {!isValid && <p className="notice">Choose the first and the last day of your booking.</p>}
-      <ul>
+      {!isValid && <p className="notice">Choose the first and the last day of your booking, from today on.</p>}
+      <ul className="items">
         {items.map(({ id, title, shop }) => (
           <li key={id}>
             <div>
@@ -50,18 +52,22 @@ export function Catalogue({ app, member }: { app: Client; member: LiveMember }) 
           </li>
         ))}
       </ul>
-      {found.status === 'live' && items.length === 0 && <p className="detail">No item matches your search.</p>}
-      {found.next !== null && <p className="detail">There are more items; type to narrow the search.</p>}
+      {list.status === 'live' && items.length === 0 && (
+        <p className="detail">{paging.isFirst ? 'No item matches your search.' : 'There are no further items.'}</p>
+      )}
+      <PagingButtons list={list} paging={paging} />
       <Feedback of={book} success="Your booking is confirmed." />
     </Card>
   )
 }
 
-function DayField({ label, day, onChange }: { label: string; day: string; onChange: (day: string) => void }) {
+type DayFieldProps = { label: string; day: string; min: string; onChange: (day: string) => void }
+
+function DayField({ label, day, min, onChange }: DayFieldProps) {
   return (
     <label>
       {label}
-      <input type="date" value={day} onChange={(event) => onChange(event.target.value)} />
+      <input type="date" value={day} min={min} onChange={(event) => onChange(event.target.value)} />
     </label>
   )
 }

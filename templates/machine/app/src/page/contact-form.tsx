@@ -2,14 +2,16 @@ import { useSealed, useSubmit } from 'musig-paxos/app/react'
 import { useState } from 'react'
 import { Contact } from '../machine/tables.js'
 import type { Client, LiveMember } from './client.js'
+import { checkPhoto, PHOTO_TYPES } from './photo.js'
+import { Problem } from './problems.js'
 import { Button, Card, Feedback } from './ui.js'
 
 export function ContactForm({ app, member }: { app: Client; member: LiveMember }) {
   const saved = useSealed(app, member.row?.contact, Contact.parse)
   const photo = useSealed(app, member.row?.photo)
+  // The calls of one hook are sent in order, so a photo can be removed while a save is on its way.
   const setContact = useSubmit(app, 'setContact')
-  const removal = useSubmit(app, 'setContact')
-  const { contact: savedContact, photo: savedPhoto } = member.row ?? {}
+  const [success, setSuccess] = useState('')
   const [changes, setChanges] = useState<Partial<Contact>>({})
   const isBusy = setContact.status === 'sending'
   const contact = { name: '', address: '', ...saved.value, ...changes }
@@ -22,37 +24,38 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
   async function save(form: HTMLFormElement) {
     const picker = form.elements.namedItem('photo') as HTMLInputElement
     const file = picker.files?.[0]
-    const sealInput = async () => ({
-      ...(file && { photo: await app.sealFile(file) }),
-      contact: await app.seal(contact),
-    })
+    const trimmed = { name: contact.name.trim(), address: contact.address.trim() }
+    async function sealInput() {
+      if (file) await checkPhoto(file)
+      return { ...(file && { photo: await app.sealFile(file) }), contact: await app.seal(trimmed) }
+    }
+    setChanges(trimmed)
+    setSuccess('Your contact is saved.')
     if ((await setContact.submit(sealInput))?.ok) picker.value = ''
+  }
+
+  function removePhoto() {
+    setSuccess('Your photo is removed.')
+    void setContact.submit({ photo: null })
   }
 
   const field = (name: keyof Contact) => ({
     value: contact[name],
     required: true,
     maxLength: Contact.shape[name].maxLength ?? undefined,
-    pattern: '\\P{Cc}*',
-    title: 'Text without tabs or other control characters',
+    pattern: '(?=.*\\S)\\P{Cc}*',
+    title: 'Text that is not blank, and has no tabs or other control characters',
     onChange: ({ target }: { target: HTMLInputElement }) => setChanges({ ...changes, [name]: target.value }),
   })
 
   return (
-    <Card title="Your contact" data={member}>
+    <Card title="Your contact" data={error ? { ...member, status: 'stale' } : member}>
       <div className="contact">
         {photo.url && <img src={photo.url} alt="Portrait" />}
         <p className="detail">
           We keep these details. When you book, the lending shop gets them until that booking ends.
         </p>
-        {savedContact && savedPhoto && (
-          <Button
-            disabled={removal.status === 'sending'}
-            onClick={() => removal.submit({ contact: savedContact, photo: null })}
-          >
-            Remove photo
-          </Button>
-        )}
+        {member.row?.photo && <Button onClick={removePhoto}>Remove photo</Button>}
       </div>
       <form
         className="fields"
@@ -68,17 +71,15 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
           Address <input autoComplete="street-address" {...field('address')} />
         </label>
         <label className="wide">
-          Photo (optional, up to 16 MiB) <input name="photo" type="file" accept="image/jpeg,image/png,image/webp" />
+          Photo (optional, up to 16 MiB) <input name="photo" type="file" accept={PHOTO_TYPES.join()} />
         </label>
         <Button type="submit" className="primary" disabled={isBusy}>
           {isBusy ? 'Saving…' : 'Save'}
         </Button>
       </form>
-      <p role="alert" className="notice">
-        {error && `Error: ${error.message}`}
-      </p>
-      <Feedback of={setContact} success="Your contact is saved." />
-      {!(savedPhoto && removal.outcome?.ok) && <Feedback of={removal} success="Your photo is removed." />}
+      {/* During an outage, the banner says the same. */}
+      <Problem error={member.error ? undefined : error} />
+      <Feedback of={setContact} success={success} />
     </Card>
   )
 }

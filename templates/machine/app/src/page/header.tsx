@@ -1,23 +1,31 @@
 import { useEffect, useState } from 'react'
 import { formatShop } from './format.js'
 
-export function Header({ isSignedIn }: { isSignedIn: boolean }) {
-  const [names, setNames] = useState<{ shop: string; customer?: string }>()
+type Names = { shop?: string; customer?: string; isDeleted?: boolean }
+
+/** Asks the shop's server about the visitor once the page is connected, and again after a sign-out. */
+export function useNames(status: string): Names {
+  const [names, setNames] = useState<Names>({})
   useEffect(() => {
+    if (status === 'loading') return
+    // Only one answer reports a deletion, because it also ends the session.
     fetch('/names')
       .then((response) => response.json())
-      .then(setNames, console.error)
-  }, [])
+      .then((latest: Names) => setNames((earlier) => ({ ...earlier, ...latest })), console.warn)
+  }, [status])
+  return names
+}
 
+export function Header({ names, isSignedIn }: { names: Names; isSignedIn: boolean }) {
   return (
     <header className="masthead">
       <div className="brand">
         <h1>Library of things</h1>
-        <p className="detail">{names && formatShop(names.shop)}</p>
+        <p className="detail">{names.shop && formatShop(names.shop)}</p>
       </div>
       {isSignedIn && (
-        <form name="sign-out" method="post" action="/logout" className="actions">
-          <strong>{names?.customer}</strong>
+        <form method="post" action="/logout" className="actions">
+          <strong>{names.customer}</strong>
           <button type="submit">Sign out</button>
         </form>
       )}

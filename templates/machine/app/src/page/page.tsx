@@ -7,23 +7,32 @@ import { BorrowerList } from './borrower-list.js'
 import { Catalogue } from './catalogue.js'
 import type { Client } from './client.js'
 import { ContactForm } from './contact-form.js'
-import { Header } from './header.js'
+import { Header, useNames } from './header.js'
+import { useBanner, WithBanner } from './problems.js'
 import { ResumedRequests } from './resumed-requests.js'
 import { Welcome } from './welcome.js'
 
 export function Page() {
   // After an upgrade, this page gets no rows in a form that is newer than this version.
   const { status, app, error } = useConnection<Bookings>({ dataVersion: 1 })
+  const names = useNames(status)
   return (
     <>
-      <Header isSignedIn={status === 'signed-in'} />
-      <main>
-        {status === 'loading' && <p role="status">{error ? `Cannot connect yet: ${error.message}` : 'Connecting…'}</p>}
-        {status === 'signed-out' && <Welcome />}
-        {status === 'signed-in' && <Sections app={app} />}
-      </main>
+      <Header names={names} isSignedIn={status === 'signed-in'} />
+      <WithBanner>
+        <main>
+          {status === 'loading' && <Connecting error={error} />}
+          {status === 'signed-out' && <Welcome isDeleted={names.isDeleted === true} />}
+          {status === 'signed-in' && <Sections app={app} />}
+        </main>
+      </WithBanner>
     </>
   )
+}
+
+function Connecting({ error }: { error: Error | undefined }) {
+  useBanner(error)
+  return <p role="status">Connecting…</p>
 }
 
 function Sections({ app }: { app: Client }) {

@@ -5,26 +5,35 @@ import { Button } from './ui.js'
 
 const STEP = 50
 /** The most rows that one list can have. */
-const MAX_LIMIT = 200
+export const MAX_LIMIT = 200
 
 type Range = { limit: number; after: string | null }
-type Paging = { range: Range; setRange: (range: Range) => void }
+/** `isFirst` says that the customer has not turned the page. */
+type Position = { range: Range; isFirst: boolean }
+type Paging = Position & { moveTo: (position: Position) => void }
 
-/** Give `range` to `useList`, which keeps its rows while the limit grows. */
-export function usePaging(): Paging {
-  const [range, setRange] = useState<Range>({ limit: STEP, after: null })
-  return { range, setRange }
+const START: Position = { range: { limit: STEP, after: null }, isFirst: true }
+
+/** Give `range` to `useList`, which keeps its rows while the limit grows. Another `subject` starts again. */
+export function usePaging(subject = ''): Paging {
+  const [state, setState] = useState({ subject, position: START })
+  // The position in one list means nothing in another.
+  if (state.subject !== subject) setState({ subject, position: START })
+  const position = state.subject === subject ? state.position : START
+  return { ...position, moveTo: (position) => setState({ subject, position }) }
 }
 
 export function PagingButtons({ list, paging }: { list: LiveStatus & { next: string | null }; paging: Paging }) {
-  const { range, setRange } = paging
+  const { range, isFirst, moveTo } = paging
   const canGrow = range.limit < MAX_LIMIT
-  const following = canGrow ? { ...range, limit: range.limit + STEP } : { limit: STEP, after: list.next }
+  const following = canGrow
+    ? { range: { ...range, limit: range.limit + STEP }, isFirst }
+    : { range: { limit: STEP, after: list.next }, isFirst: false }
   return (
     <>
-      {range.after !== null && <Button onClick={() => setRange({ limit: STEP, after: null })}>First page</Button>}
+      {!isFirst && <Button onClick={() => moveTo(START)}>First page</Button>}
       {list.next !== null && (
-        <Button disabled={list.status === 'loading'} onClick={() => setRange(following)}>
+        <Button disabled={list.status === 'loading'} onClick={() => moveTo(following)}>
           {canGrow ? 'Load more' : 'Next page'}
         </Button>
       )}

@@ -1,10 +1,12 @@
 import { useState, useTransition } from 'react'
-import { Button } from './ui.js'
+import { Problem } from './problems.js'
+import { Button, useIsOld } from './ui.js'
 
 /** Downloads a file that `musig verify proof` checks offline. */
 export function ProofButton({ fileName, prove }: { fileName: string; prove: () => Promise<object> }) {
   const [isBusy, startTransition] = useTransition()
   const [error, setError] = useState<Error>()
+  const isOld = useIsOld(error)
 
   async function download() {
     setError(undefined)
@@ -17,11 +19,7 @@ export function ProofButton({ fileName, prove }: { fileName: string; prove: () =
       <Button disabled={isBusy} onClick={() => startTransition(() => download().catch(setError))}>
         Get proof
       </Button>
-      {error && (
-        <p role="alert" className="notice">
-          Error: {error.message}
-        </p>
-      )}
+      {error && !isOld && <Problem error={error} />}
     </>
   )
 }

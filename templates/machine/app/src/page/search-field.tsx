@@ -2,12 +2,11 @@ import { useEffect, useState } from 'react'
 
 const PAUSE_MS = 200
 
-/** Reports the first word, in the form that the index `item.search` has, when the customer pauses. */
-export function SearchField({ onSearch }: { onSearch: (word: string) => void }) {
+/** Reports the text when the customer pauses. */
+export function SearchField({ onSearch }: { onSearch: (text: string) => void }) {
   const [text, setText] = useState('')
   useEffect(() => {
-    const [word = ''] = text.toLowerCase().match(/[\p{L}\p{N}]{1,16}/u) ?? []
-    const timer = setTimeout(() => onSearch(word), PAUSE_MS)
+    const timer = setTimeout(() => onSearch(text), PAUSE_MS)
     return () => clearTimeout(timer)
   }, [text, onSearch])
 
