@@ -67,15 +67,15 @@ function join(cluster: SmallCluster, bend: Bend): BeginningBeside {
   return beside
 }
 
-const asEarlierRelease: Bend = (_, message) => (message.type === 'state-epochs' ? undefined : message)
+const withoutEpochs: Bend = (_, message) => (message.type === 'state-epochs' ? undefined : message)
 
-/** The Byzantine signer moves one entry of its history, and pretends to be of an earlier release. */
+/** The Byzantine signer moves one entry of its history. */
 function moving(from: number, to: number): Bend {
   let pastBytes = 0
   return (signer, message) => {
     if (signer !== LIAR) return message
     if (message.type === 'snapshot') pastBytes = message.pastBytes
-    if (message.type !== 'part') return asEarlierRelease(signer, message)
+    if (message.type !== 'part') return message
     const entries: HistoryEntry[] = [...new FrameReader().read(message.bytes.slice(0, pastBytes))].map(decodeEntry)
     assert.is(entries.findIndex(endsEpoch), 4)
     entries.splice(to, 0, ...entries.splice(from, 1))
@@ -107,13 +107,17 @@ for (const [what, from, to, words] of [
     assertSameEpochs(beside, cluster)
   })
 
-test('another order within an epoch is confirmed, and so is a snapshot among signers of an earlier release', () => {
+test('another order within an epoch is confirmed', () => {
   const cluster = withTwoEpochs()
-  for (const bend of [moving(0, 1), asEarlierRelease]) {
-    const beside = join(cluster, bend)
-    assert.equal(beside.suspected, [])
-    assertSameEpochs(beside, cluster)
-  }
+  const beside = join(cluster, moving(0, 1))
+  assert.equal(beside.suspected, [])
+  assertSameEpochs(beside, cluster)
+})
+
+test('a STATE without its STATE-EPOCHS confirms nothing', () => {
+  const forge = moving(1, 4)
+  const beside = join(withTwoEpochs(), (from, message) => withoutEpochs(from, message) && forge(from, message))
+  assert.not.ok(beside.isOver)
 })
 
 /** Garbage collection has dropped the first renewal, and the second was skipped as expired. */
@@ -141,8 +145,6 @@ test('an approved rival cannot take the place of such a reconfiguration', () => 
   const beside = join(cluster, withRival)
   assert.match(suspicionsOf(beside).join(), new RegExp(`^${LIAR}: .*report a different state`))
   assertSameEpochs(beside, cluster)
-  const amongEarlier = join(cluster, (from, message) => asEarlierRelease(from, message) && withRival(from, message))
-  assert.not.ok(amongEarlier.isOver)
 })
 
 test('a snapshot that claims another epoch gets no honest signer suspected', () => {
@@ -278,11 +280,12 @@ test('a trial leaves out no batch whose id the snapshot has given to an old batc
   const close = mock.method(SnapshotTrial.prototype, 'close')
   const bend: Bend = (from, message) => {
     if (from !== ACCOMPLICE) return forge(from, message)
-    if (message.type === 'state-epochs') return undefined
     const trial = execute.mock.calls.at(-1)?.this
-    if (message.type !== 'state' || close.mock.callCount() > 0 || !(trial instanceof SnapshotTrial)) return message
+    const isReport = message.type === 'state' || message.type === 'state-epochs'
+    if (!isReport || close.mock.callCount() > 0 || !(trial instanceof SnapshotTrial)) return message
     // The accomplice can compute what the trial reports, and first leads it past the second batch.
     const { epochsDigest, ...own } = present(trial.digests(), 'the digests')
+    if (message.type === 'state-epochs') return { ...message, epochsDigest }
     const ids = message.ids.filter((id) => id !== leftOut)
     return own.executed < message.executed - 1
       ? { ...message, ids }

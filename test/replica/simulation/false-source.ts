@@ -2,8 +2,9 @@
  * A Byzantine source of snapshots that chooses which reconfigurations a node sees. It shows a valid
  * list that is outdated or was never executed, and invents a state for the end of that list.
  */
-import { concat, fromHex, toHex } from '../../../src/lib/base/bytes.js'
+import { bytesOfIds, concat, fromHex, toHex } from '../../../src/lib/base/bytes.js'
 import { present } from '../../../src/lib/base/errors.js'
+import { statementId } from '../../../src/lib/base/hash.js'
 import {
   decodeSummaries,
   encodeEntry,
@@ -51,7 +52,12 @@ function inventSnapshot(genesis: Manifest, { changes, executed }: Story) {
   journal.restore(toRestorableSummaries(decodeSummaries(history)), snapshot)
   const { orderDigest } = journal.logs
   const statement = { executed, orderDigest, machineDigest: toHex(digestOfEntries([])), pastDigest: past.digest() }
-  return { statement, digest: stateDigest(journal.manifest, statement), body: concat(...history.map(framed)) }
+  // No entry follows the last reconfiguration, so the digest of their placements is the empty one.
+  const expiring = chain.flatMap(({ transaction, batchId }) => (transaction.expiry === null ? [] : batchId))
+  const placements = new HistoryDigest(clusterId).digest()
+  const epochsDigest = statementId('musig/v1/epochs', clusterId, bytesOfIds([placements, ...expiring]))
+  const body = concat(...history.map(framed))
+  return { statement, epochsDigest, digest: stateDigest(journal.manifest, statement), body }
 }
 
 /** Makes these signers serve and confirm the story that `storyFor` gives for a node, if any. */
@@ -71,7 +77,7 @@ export function tellStories(
     }
     const invented = told.get(to)
     if (!invented) return message
-    const { statement, digest, body } = invented
+    const { statement, epochsDigest, digest, body } = invented
     if (message.type === 'part' && message.snapshot === toHex(digest)) {
       traits['an invented snapshot'] = true
       return { ...message, bytes: body.slice(message.at, message.at + LIMITS.partBytes) }
@@ -79,6 +85,6 @@ export function tellStories(
     const signed = () => ({ ...statement, signature: FAKE.ed25519.sign(present(keys[liar], 'keys').link, digest) })
     if (message.type === 'snapshot') return { ...message, ...signed(), pastBytes: body.length, machineBytes: 0 }
     if (message.type === 'state') return { ...message, ...signed(), from: statement.executed, ids: [] }
-    return message.type === 'state-epochs' ? undefined : message
+    return message.type === 'state-epochs' ? { ...message, epochsDigest } : message
   }
 }

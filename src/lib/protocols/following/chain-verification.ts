@@ -29,8 +29,6 @@ const ID_BYTES = 32
 export class ReconfigurationChain {
   /** The manifest that results from the verified reconfigurations. */
   manifest: Manifest
-  /** Whether `matchWithHistory` has found every reconfiguration in the history. */
-  isListed = false
   /** The manifest before each of them. */
   #earlier: readonly Manifest[] = []
   readonly #first: Manifest
@@ -115,7 +113,6 @@ export class ReconfigurationChain {
     }
     const reject = (): never => rejectValue(ERROR_PATH, 'they differ from the reconfigurations in the snapshot')
     if (!isRenewed && `${inHistory.slice(epoch)}` !== `${claimed}`) reject()
-    this.isListed = ![...batchOf.values()].includes(undefined)
     return this.#transactions.map((transaction, i) => {
       const txId = transactionId(clusterId, transaction)
       const lastBatchId = i === claimed.length - 1 ? (lastInHistory ?? reject()) : undefined

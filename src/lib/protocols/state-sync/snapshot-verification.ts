@@ -20,8 +20,8 @@ export interface TrialDigests extends StateStatement {
   epochsDigest: Id
 }
 
-/** A STATE message, with the digest from the preceding STATE-EPOCHS. Earlier releases send none. */
-type StateResponse = MessageOf<'state'> & { epochsDigest: Id | undefined }
+/** A STATE message, with the digest from the preceding STATE-EPOCHS. */
+type StateResponse = MessageOf<'state'> & { epochsDigest: Id }
 type ReportedDigests = Omit<StateResponse, 'type' | 'from' | 'ids'>
 
 /** A downloaded snapshot that runs apart from the node's own state, and that no reader sees. */
@@ -48,8 +48,6 @@ export interface SnapshotVerificationOptions {
   confirm: number
   /** Whether these signers are enough witnesses in the snapshot's epoch, or in the one before. */
   includesHonestSigner: (signers: readonly number[]) => boolean
-  /** Whether the history lists every reconfiguration of the chain, as it normally does. */
-  isChainListed: boolean
   /** How many signers must have executed a batch before the trial does. */
   witnesses: number
   /** Returns the linked signers. */
@@ -415,8 +413,6 @@ export class SnapshotVerification {
     const signed = stateDigest(journal.manifest, statement)
     if (!ctx.crypto.ed25519.verify(linkKeyOf(signer), signed, statement.signature))
       return this.#finishTarget(() => unsound.add(signer))
-    // Only the `epochsDigest` covers a reconfiguration that the history lacks (SNAP-33).
-    if (statement.epochsDigest === undefined && !this.#options.isChainListed) return this.#finishTarget(() => {})
     const own = trial.digests()
     if (own && isSameState(own, statement)) return this.#finishTarget(() => confirmed.add(signer))
     // Otherwise the counts may match by coincidence (SNAP-17).
@@ -479,6 +475,6 @@ export class SnapshotVerification {
 }
 
 function isSameState(own: TrialDigests, other: ReportedDigests): boolean {
-  if (other.epochsDigest !== undefined && other.epochsDigest !== own.epochsDigest) return false
-  return (['orderDigest', 'machineDigest', 'pastDigest'] as const).every((digest) => own[digest] === other[digest])
+  const digests = ['orderDigest', 'machineDigest', 'pastDigest', 'epochsDigest'] as const
+  return digests.every((digest) => own[digest] === other[digest])
 }
