@@ -13,13 +13,12 @@ import {
 } from '../../bls/multi-signature.js'
 import { type ArrivalView, validateView } from '../model/arrival-view.js'
 import { isTimestampChecked } from '../model/batch-time.js'
-import type { Order } from '../model/certificate.js'
+import { type Certificate, type Order, rankOf } from '../model/certificate.js'
 import type { Lock } from '../model/lock.js'
 import type { AcceptSet, MessageOf } from '../model/message.js'
 import { VALUE_DIGESTS, type ValuePhase, valueDigest, voteDigest } from '../model/signed-statement-digests.js'
 import { multiSignatureOf, type VoteSet, voteSetOf } from '../model/vote-set.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import type { BatchAdmission } from '../voting/batch-admission.js'
 import type { RootSigner } from './choose-fast-or-slow-path.js'
 import type { OpenRounds } from './open-rounds.js'
 import type { Phase, Round } from './round-state.js'
@@ -27,7 +26,6 @@ import type { Phase, Round } from './round-state.js'
 export class ShareCollector {
   constructor(
     private readonly ctx: SignerContext,
-    private readonly admission: BatchAdmission,
     private readonly rounds: OpenRounds,
     private readonly root: Pick<RootSigner, 'mayKeep'>,
   ) {}
@@ -145,10 +143,7 @@ export class ShareCollector {
   sendUp(round: Round, phase: Phase, isDue = false): void {
     const { self, journal } = this.ctx
     const aggregator = round.aggregatorOf(phase)
-    const abstains =
-      phase !== 'vote'
-        ? round.abstains.has(phase)
-        : hasBit(round.postponed, self) || this.admission.isInvalid(round.batch.id)
+    const abstains = round.abstains.has(phase) || (phase === 'vote' && hasBit(round.postponed, self))
     const own = hasBit(aggregator.gathered, self) || abstains
     if (!aggregator.flushed && !isDue && (aggregator.awaiting.size > 0 || !own)) return
     if (isDue) aggregator.flushed = true
@@ -169,12 +164,24 @@ export class ShareCollector {
   /**
    * Answers the open requests of a round that has ended. A signer can get the certificate while it
    * still waits for its children, and then sends no more shares. Its parent would take that silence
-   * for a fault, and suspect an honest signer (VOTE-10).
+   * for a fault, and suspect an honest signer (VOTE-10). `from` has sent or assembled the certificate.
    */
-  respondWithoutShares({ batch: { id: batchId }, votes, endorsements, accepts, postponed }: Round): void {
-    for (const to of votes.takeUnanswered()) this.ctx.send(to, { type: 'vote', batchId, votes: null, postponed })
-    for (const to of endorsements.takeUnanswered())
-      this.ctx.send(to, { type: 'endorse', batchId, ballot: 0, accepts: null })
-    for (const to of accepts.takeUnanswered()) this.ctx.send(to, { type: 'accept', batchId, ballot: 0, accepts: null })
+  respondAfterDecision(round: Round, certificate: Certificate, from: number): void {
+    const { batch, postponed } = round
+    const batchId = batch.id
+    const open = round.phases.flatMap((phase) =>
+      round
+        .aggregatorOf(phase)
+        .takeUnanswered()
+        .map((to) => ({ phase, to })),
+    )
+    // A Byzantine signer can complete the certificate, and show it to everybody but the root signer.
+    // That one would get neither signatures nor the certificate, and wait for a recovery.
+    if (from !== batch.initiator && rankOf(certificate) <= 0)
+      for (const to of new Set(open.map((request) => request.to)))
+        if (to !== from) this.ctx.send(to, { type: 'certificate', certificate })
+    for (const { phase, to } of open)
+      if (phase === 'vote') this.ctx.send(to, { type: 'vote', batchId, votes: null, postponed })
+      else this.ctx.send(to, { type: phase, batchId, ballot: 0, accepts: null })
   }
 }
