@@ -17,7 +17,6 @@ import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { USER_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { FailedSeeds } from './failed-seeds.js'
-import { FIRST_SEED_WITH_LATENCIES } from './general/staying-course.js'
 import { runSweep, type Sweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
 import { SWEEPS } from './sweeps.js'
 import { FIRST_SEED_WITH_VARIED_TREES } from './tree-variation.js'
@@ -26,7 +25,7 @@ const RULES = Object.keys({ ...ALL_RULES, ...ALL_RESULT_RULES })
 /** How many runs pass between two progress lines. */
 const PROGRESS_RUNS = 100
 /** Lower seeds lack some variations. */
-const FIRST_FRESH_SEED = Math.max(FIRST_SEED_WITH_VARIED_TREES, FIRST_SEED_WITH_LATENCIES)
+const FIRST_FRESH_SEED = FIRST_SEED_WITH_VARIED_TREES
 
 function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions; json: boolean } {
   const { values, positionals } = parseArgs({

@@ -8,7 +8,7 @@ import { coreSweep, type SweepPlan, sweepOfSizes } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral, simulateStaying } from './general/core-cluster.js'
 import { drawsPacer, drawsPreparer, nthPreparedSeed, withFocus } from './general/focus.js'
-import { latencyOf, stayingPlanOf, stayingVariationOf } from './general/staying-course.js'
+import { type StayingPlan, stayingPlanOf, stayingVariationOf } from './general/staying-course.js'
 import { variationOf } from './general/variation.js'
 import { drawsOneThird, LARGE_SIZES, MEDIUM_SIZES } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
@@ -115,33 +115,37 @@ const general: SweepPlan = {
   }),
 }
 
-const staying: SweepPlan = {
-  description: 'Attackers that stay, with a deadline for a write and for their replacement',
-  runOf: (seed) => ({ scenario: stayingVariationOf(seed).scenario, rules: {} }),
-  needsSmallClusterRules: (seed) => stayingPlanOf(seed).isMeasured,
-  simulate: simulateStaying,
-  goal: 'executed batches',
-  evaluate({ scenario }, history) {
-    const plan = stayingPlanOf(scenario.seed)
-    const { n, jammedType, hasStock, isCostly, hasMutations, orderAfterMs } = plan
-    const isSlow = plan.slowStepMs !== undefined
-    return {
-      count: executedBatches(history).size,
-      traits: {
-        [`${n} signers`]: true,
-        'an unknown attack': jammedType !== undefined,
-        'a floor on the throughput': plan.isMeasured,
-        'a floor with hops under 10 ms': latencyOf(scenario.seed).hopMs < 10,
-        'slow root signers': isSlow,
-        'false logs': plan.hiding === 'false logs',
-        'withheld certificates': plan.hiding === 'withheld certificates',
-        'private batches': hasStock && !isSlow,
-        'costly batches': isCostly && !isSlow,
-        'an operator’s order': orderAfterMs !== undefined && !isSlow,
-        [MUTATING]: hasMutations && !isSlow,
-      },
-    }
-  },
+/** A test passes `planOf` to repeat a run with stored settings. */
+export function stayingSweep(planOf: (seed: number) => StayingPlan = stayingPlanOf): Sweep {
+  return coreSweep({
+    description: 'Attackers that stay, with a deadline for a write and for their replacement',
+    runOf: (seed) => ({ scenario: stayingVariationOf(seed, planOf(seed)).scenario, rules: {} }),
+    needsSmallClusterRules: (seed) => planOf(seed).isMeasured === true,
+    simulate: (scenario, options) => simulateStaying(scenario, options, planOf(scenario.seed)),
+    goal: 'executed batches',
+    evaluate({ scenario }, history) {
+      const plan = planOf(scenario.seed)
+      const { n, jammedType, isMeasured = false, hasStock = false, isCostly = false, hasMutations = false } = plan
+      const isSlow = plan.slowStepMs !== undefined
+      return {
+        count: executedBatches(history).size,
+        traits: {
+          [`${n} signers`]: true,
+          'an unknown attack': jammedType !== undefined,
+          'a floor on the throughput': isMeasured,
+          'a floor with hops under 10 ms': plan.hopMs < 10,
+          'slow root signers': isSlow,
+          'false logs': plan.hiding === 'false logs',
+          'withheld certificates': plan.hiding === 'withheld certificates',
+          'early aggregates': plan.earlyAggregates !== undefined,
+          'private batches': hasStock && !isSlow,
+          'costly batches': isCostly && !isSlow,
+          'an operator’s order': plan.orderAfterMs !== undefined && !isSlow,
+          [MUTATING]: hasMutations && !isSlow,
+        },
+      }
+    },
+  })
 }
 
 const crashes = orderingSweep('none', 'Crashes, state loss and network faults')
@@ -179,7 +183,7 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
     run: (index, options) =>
       coreSweep(general).run(nthPreparedSeed(index), { ...options, ...(index % 2 === 0 && { isOneThird: true }) }),
   },
-  staying: coreSweep(staying),
+  staying: stayingSweep(),
   replicas: replicaSweep,
   timers: timerSweep,
 }

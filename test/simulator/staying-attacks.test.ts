@@ -7,21 +7,38 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Cluster } from '../../scripts/fault-tests/general/cluster.js'
+import type { StayingPlan } from '../../scripts/fault-tests/general/staying-course.js'
 import { FLOOR, ThroughputFloor } from '../../scripts/fault-tests/general/throughput-floor.js'
 import { runSweep, type SweepOptions } from '../../scripts/fault-tests/sweep-runner.js'
-import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
-import { present } from '../../src/lib/base/errors.js'
+import { stayingSweep } from '../../scripts/fault-tests/sweeps.js'
 import type { ExecutedBatch } from '../../src/lib/core/events-and-effects.js'
+import { SubtreeRequests } from '../../src/lib/core/round/subtree-requests.js'
 import { RootShares } from '../../src/lib/core/shares/root-shares.js'
 import { WaitingPages } from '../../src/lib/core/sync/waiting-pages.js'
 import { longTest } from '../long-run.js'
 
-const UNKNOWN_ATTACK = 10_000_000_014
-const COSTLY_BATCHES = 10_000_000_001
-const SLOW_ROOT_SIGNER = 10_000_000_040
-const MUTATING_ATTACKERS = 15_300_000_304
-const FALSE_LOGS = 16_000_000_025
-const WITHHELD_CERTIFICATES = 16_000_000_043
+/** The seed chooses only what the settings leave open, such as the trees and the attackers' places. */
+type Run = StayingPlan & { seed: number }
+
+const FOUR = { n: 4, hopMs: 45, distanceMs: 0 }
+const MEASURED = { ...FOUR, isMeasured: true }
+const SEVEN_SLOW = { ...MEASURED, n: 7, hasMutations: true, hasStock: true, slowStepMs: 600 }
+const UNKNOWN_ATTACK: Run = { ...FOUR, seed: 10_000_000_014, jammedType: 'order' }
+const FENCE: Run = { ...FOUR, seed: 10_000_000_029, hasStock: true, hasFence: true, hasPacer: true, orderAfterMs: 1849 }
+const COSTLY_BATCHES: Run = { ...MEASURED, seed: 10_000_000_001, hasStock: true, isCostly: true }
+const SLOW_ROOT_SIGNER: Run = { ...MEASURED, seed: 10_000_000_040, slowStepMs: 1000 }
+const MUTATING_ATTACKERS: Run = { ...SEVEN_SLOW, seed: 15_300_000_304, isCostly: true }
+const FALSE_LOGS: Run = { ...MEASURED, seed: 16_000_000_025, hiding: 'false logs' }
+const WITHHELD_CERTIFICATES: Run = { ...MEASURED, seed: 16_000_000_043, hiding: 'withheld certificates' }
+const EARLY_AGGREGATES: Run = {
+  ...{ ...MEASURED, seed: 10_000_000_001 },
+  earlyAggregates: {
+    aggregates: ['fast certificate'],
+    audiences: ['all'],
+    delaysInHops: [2.5],
+    responses: 'empty responses',
+  },
+}
 /**
  * These runs have flat trees and no mutations, and must keep more than the guarantees promise. The
  * floors of the runs that have a control lie above what remains without the defence.
@@ -32,35 +49,39 @@ const HIGHER_FLOORS = new Map([
   [FALSE_LOGS, 0.5],
 ])
 
-async function run(first: number, options: Partial<SweepOptions> = {}) {
+async function run(settings: Run, options: Partial<SweepOptions> = {}) {
   const { share } = FLOOR
-  FLOOR.share = HIGHER_FLOORS.get(first) ?? share
+  FLOOR.share = HIGHER_FLOORS.get(settings) ?? share
   try {
-    return await runSweep(present(SWEEPS['staying'], 'the sweep'), { first, seeds: 1, priority: 'epoch', ...options })
+    return await runSweep(
+      stayingSweep(() => settings),
+      { first: settings.seed, seeds: 1, priority: 'epoch', ...options },
+    )
   } finally {
     FLOOR.share = share
   }
 }
 
-for (const [seed, attack] of [
+for (const [settings, attack] of [
   [UNKNOWN_ATTACK, 'an unknown attack'],
   [COSTLY_BATCHES, 'private and costly batches'],
   [SLOW_ROOT_SIGNER, 'a root signer that sends each step late'],
   [FALSE_LOGS, 'false logs'],
-  [10_000_000_029, 'a fence, until the operators ignore its author'],
+  [EARLY_AGGREGATES, 'certificates that a voter completes'],
+  [FENCE, 'a fence, until the operators ignore its author'],
 ] as const)
   test(`a write and the attacker’s replacement finish despite ${attack}`, async () => {
-    const { failures, verdicts } = await run(seed)
+    const { failures, verdicts } = await run(settings)
     assert.equal([failures, verdicts.ok], [[], 1])
   })
 
-for (const [seed, attack] of [
+for (const [settings, attack] of [
   [WITHHELD_CERTIFICATES, 'certificates that are withheld from one signer'],
-  [16_000_000_045, 'withheld certificates that keep a signer behind'],
-  [14_000_000_393, 'two slow root signers that also mutate messages'],
+  [{ ...WITHHELD_CERTIFICATES, seed: 16_000_000_045 }, 'withheld certificates that keep a signer behind'],
+  [{ ...SEVEN_SLOW, seed: 14_000_000_393 }, 'two slow root signers that also mutate messages'],
 ] as const)
   longTest(`the floor holds despite ${attack}`, async () => {
-    const { failures, verdicts } = await run(seed)
+    const { failures, verdicts } = await run(settings)
     assert.equal([failures, verdicts.ok], [[], 1])
   })
 
@@ -69,11 +90,11 @@ test('the unknown attack succeeds without the backstop', async () => {
   assert.match(String(failures[0]?.violations), '150 s during the attack')
 })
 
-async function violationsWithoutShares(seed: number): Promise<string> {
+async function violationsWithoutShares(settings: Run): Promise<string> {
   const { hasRoomFor, isInDebt } = RootShares.prototype
   Object.assign(RootShares.prototype, { hasRoomFor: () => true, isInDebt: () => false })
   try {
-    return String((await run(seed)).failures[0]?.violations)
+    return String((await run(settings)).failures[0]?.violations)
   } finally {
     Object.assign(RootShares.prototype, { hasRoomFor, isInDebt })
   }
@@ -94,6 +115,18 @@ test('false logs break the floor if a signer fetches nothing beside a scan', asy
     assert.match(String((await run(FALSE_LOGS)).failures[0]?.violations), /the attackers leave [\d.]+ % of/)
   } finally {
     WaitingPages.prototype.fetchOverdue = fetchOverdue
+  }
+})
+
+test('a root signer is blamed if it passes on only the certificates that it has assembled', async () => {
+  const { forwardCertificate } = SubtreeRequests.prototype
+  SubtreeRequests.prototype.forwardCertificate = function (round, signers) {
+    if (round.self !== round.tree.root || round.passed?.isOwn) forwardCertificate.call(this, round, signers)
+  }
+  try {
+    assert.match(String((await run(EARLY_AGGREGATES)).failures[0]?.violations), /blames the honest signer \d: no cert/)
+  } finally {
+    SubtreeRequests.prototype.forwardCertificate = forwardCertificate
   }
 })
 

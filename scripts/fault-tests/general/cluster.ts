@@ -5,12 +5,13 @@
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
-import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
+import type { Effect, Event, ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
 import type { Journal } from '../../../src/lib/core/journal/journal.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
 import type { RootShares } from '../../../src/lib/core/shares/root-shares.js'
+import type { Signer } from '../../../src/lib/core/signer.js'
 import type { Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
 import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
 
@@ -18,6 +19,8 @@ import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
 export interface Observer {
   onDurable?(host: number, record: DurableRecord): void
   onExecuted?(host: number, executed: ExecutedBatch): void
+  /** Called after each step of an honest signer's core. */
+  onStep?(host: number, core: Signer, event: Event, effects: readonly Effect[]): void
   onSent?(from: number, to: number, message: Message): void
   /** Returns whether the observer takes a message over, so that it is not delivered. */
   intercept?(from: number, to: number, message: Message): boolean

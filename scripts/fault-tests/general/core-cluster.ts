@@ -38,7 +38,7 @@ import { Dice } from './dice.js'
 import { withFocus } from './focus.js'
 import { addMutators } from './mutators.js'
 import { Scheduler } from './scheduler.js'
-import { stayingCourse, stayingVariationOf } from './staying-course.js'
+import { type StayingPlan, stayingCourse, stayingVariationOf } from './staying-course.js'
 import { type Moves, type Variation, variationOf, withThresholds } from './variation.js'
 
 export type SweptRun = Pick<RunResult, 'verdict' | 'violations' | 'unknown' | 'command' | 'faults'>
@@ -92,6 +92,7 @@ class CoreCluster implements Cluster {
         // Otherwise a Byzantine signer would take the forged signatures for a loss of its records.
         if (this.byzantine.has(host)) signer.journal?.apply({ type: 'rejoin' })
         if (signer instanceof Signer) this.#signers.set(host, signer)
+        if (signer instanceof Signer && !this.byzantine.has(host)) this.#observeSteps(host, signer)
         return signer
       },
       viewer: {
@@ -107,6 +108,16 @@ class CoreCluster implements Cluster {
     })
     this.world = this.#run.world
     this.timeline = this.world.timeline
+  }
+
+  /** The core is changed in place, because the simulator prunes only instances of `Signer`. */
+  #observeSteps(host: number, core: Signer): void {
+    const step = core.step.bind(core)
+    core.step = (event) => {
+      const effects = step(event)
+      for (const observer of this.observers) observer.onStep?.(host, core, event, effects)
+      return effects
+    }
   }
 
   #openShares(signer: number): RootShares | undefined {
@@ -318,8 +329,10 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?:
   return simulateCourse('general', course, variation, options)
 }
 
-export function simulateStaying(scenario: Scenario, options: RunOptions): SweptRun {
-  return simulateCourse('staying', stayingCourse, { ...stayingVariationOf(scenario.seed), scenario }, options)
+export function simulateStaying(scenario: Scenario, options: RunOptions, plan: StayingPlan): SweptRun {
+  const play: typeof course = (cluster, { scenario: { seed } }, scheduler) =>
+    stayingCourse(cluster, seed, plan, scheduler)
+  return simulateCourse('staying', play, { ...stayingVariationOf(scenario.seed, plan), scenario }, options)
 }
 
 function simulateCourse(sweep: string, play: typeof course, variation: Variation, options: RunOptions): SweptRun {

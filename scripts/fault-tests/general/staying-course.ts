@@ -8,9 +8,11 @@ import { deploymentTiming } from '../../../src/lib/cluster/default-timeouts.js'
 import { isFence } from '../../../src/lib/core/model/dependency-keys.js'
 import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
 import { Adversary } from './adversary.js'
+import { BlameCheck } from './blame-check.js'
 import { type Cluster, honestHosts, type Script, spawn, until } from './cluster.js'
 import { CostlyWork } from './costly-work.js'
 import { Dice } from './dice.js'
+import { EarlyAggregates, type EarlyAggregatesPlan, earlyAggregatesPlanOf } from './early-aggregates.js'
 import type { Forger } from './forger.js'
 import { FalseLogs, WithheldCertificates } from './hiders.js'
 import { Monitor } from './monitor.js'
@@ -27,57 +29,64 @@ const KNOWN_ATTACK_MS = 60_000
 const UNRELATED_KEY_MS = 20_000
 /** The bounds assume that one cut is enough to recover from whatever the attackers have left. */
 const CUT_MS = 9000
-/** Lower seeds never draw the attacks of `hiders.ts`, because tests refer to their runs. */
-const FIRST_SEED_WITH_HIDERS = 15_400_000_000
 const HIDERS = { 'false logs': FalseLogs, 'withheld certificates': WithheldCertificates }
-/** Lower seeds measure with hops of 45 ms and the local timeouts, because tests refer to their runs. */
-export const FIRST_SEED_WITH_LATENCIES = 17_000_000_000
 /** The promise begins at 5 ms, where the fixed waits weigh most. */
 const HOPS_MS = [5, 5, 5, 6, 8, 12, 20, 45, 100]
 
-/** Returns the one-way latency of a measured run, and the `--distance` of its manifest. */
-export function latencyOf(seed: number): { hopMs: number; distanceMs: number } {
-  if (seed < FIRST_SEED_WITH_LATENCIES || !stayingPlanOf(seed).isMeasured) return { hopMs: LATE_MS, distanceMs: 0 }
-  const dice = new Dice(`latency/${seed}`)
-  const hopMs = dice.pick(HOPS_MS)
-  return { hopMs, distanceMs: dice.pick([0, hopMs, 2 * hopMs]) }
+/** The settings of a run. A test stores them beside its seed, so that a new attack does not change its run. */
+export interface StayingPlan {
+  n: number
+  /** The one-way latency, and the `--distance` of the manifest. */
+  hopMs: number
+  distanceMs: number
+  /** Whether the run checks the floor on the throughput. */
+  isMeasured?: boolean
+  /** Stands for an unknown attack: a signer misses these messages while it hears an attacker. */
+  jammedType?: 'order' | 'lock' | 'endorse' | 'accept'
+  /** The others are silent except for their attacks, and so leave no fast path. */
+  hasMutations?: boolean
+  hasStock?: boolean
+  isCostly?: boolean
+  hasFence?: boolean
+  hasPacer?: boolean
+  /** When the operators order their signers to ignore the attackers, if they do. */
+  orderAfterMs?: number
+  /** The delay of each step, if the attackers are only slow root signers. */
+  slowStepMs?: number
+  /** The attack, if the attackers only keep some signers behind. */
+  hiding?: keyof typeof HIDERS
+  /** The attack, if the attackers only send valid messages by unexpected routes. */
+  earlyAggregates?: EarlyAggregatesPlan
 }
 
-export function stayingPlanOf(seed: number) {
+export function stayingPlanOf(seed: number): StayingPlan {
   const dice = new Dice(`staying/${seed}`)
+  const n = dice.pick([4, 4, 4, 4, 4, 7, 7, dice.pick([5, 6])])
+  const hopMs = dice.pick(HOPS_MS)
+  const measured = { n, hopMs, distanceMs: dice.pick([0, hopMs, 2 * hopMs]), isMeasured: true }
+  if (dice.chance(0.25)) return { ...measured, earlyAggregates: earlyAggregatesPlanOf(dice) }
+  if (dice.chance(0.3)) return { ...measured, hiding: dice.pick(['false logs', 'withheld certificates'] as const) }
   const isJammed = dice.chance(0.5)
   const hasStock = !isJammed || dice.chance(0.5)
-  const plan = {
-    n: dice.pick([4, 4, 4, 4, 4, 7, 7, dice.pick([5, 6])]),
-    /** Stands for an unknown attack: a signer misses these messages while it hears an attacker. */
-    jammedType: isJammed ? dice.pick(['order', 'lock', 'endorse', 'accept'] as const) : undefined,
-    /** The others are silent except for their attacks, and so leave no fast path. */
+  const attacks = {
+    ...(isJammed && { jammedType: dice.pick(['order', 'lock', 'endorse', 'accept'] as const) }),
     hasMutations: !isJammed && dice.chance(0.4),
     hasStock,
     isCostly: hasStock && dice.chance(0.4),
     hasFence: dice.chance(0.3),
     hasPacer: dice.chance(0.5),
-    /** When the operators order their signers to ignore the attackers, if they do. */
-    orderAfterMs: dice.chance(0.25) ? dice.upTo(isJammed ? 60_000 : 5000) : undefined,
+    ...(dice.chance(0.25) && { orderAfterMs: dice.upTo(isJammed ? 60_000 : 5000) }),
   }
   // The backstop only ends an unknown attack again and again, and a fence ends the attackers' epoch.
-  const isMeasured = !isJammed && !plan.hasFence
-  /** The delay of each step, if the attackers are only slow root signers. */
-  const slowStepMs = isMeasured && dice.chance(0.5) ? dice.pick([100, 300, 600, 1000]) : undefined
-  if (seed < FIRST_SEED_WITH_HIDERS || dice.chance(0.7)) return { ...plan, isMeasured, slowStepMs, hiding: undefined }
-  return {
-    ...{ ...plan, jammedType: undefined, hasMutations: false, hasStock: false, isCostly: false, hasFence: false },
-    ...{ orderAfterMs: undefined, isMeasured: true, slowStepMs: undefined },
-    /** The attack, if the attackers only keep some signers behind. */
-    hiding: dice.pick(['false logs', 'withheld certificates'] as const),
-  }
+  if (isJammed || attacks.hasFence) return { n, hopMs: LATE_MS, distanceMs: 0, ...attacks }
+  return { ...measured, ...attacks, ...(dice.chance(0.5) && { slowStepMs: dice.pick([100, 300, 600, 1000]) }) }
 }
 
 /** The bound holds for the real timeouts and limits, so only the shares are lowered. */
-export function stayingVariationOf(seed: number): Variation {
-  const { n, hasMutations, isCostly, isMeasured, slowStepMs } = stayingPlanOf(seed)
+export function stayingVariationOf(seed: number, plan: StayingPlan): Variation {
+  const { n, hasMutations = false, isCostly, isMeasured, slowStepMs } = plan
   const broad = variationOf(seed, true, n)
-  const timing = deploymentTiming(latencyOf(seed).distanceMs)
+  const timing = deploymentTiming(plan.distanceMs)
   return {
     ...broad,
     scenario: {
@@ -95,44 +104,46 @@ export function stayingVariationOf(seed: number): Variation {
   }
 }
 
-export function* stayingCourse(cluster: Cluster, { scenario }: Variation, scheduler: Scheduler): Script {
-  const plan = stayingPlanOf(scenario.seed)
-  const dice = new Dice(`course/${scenario.seed}`)
-  const adversary = new Adversary(cluster, new Dice(`adversary/${scenario.seed}`), scheduler)
+export function* stayingCourse(cluster: Cluster, seed: number, plan: StayingPlan, scheduler: Scheduler): Script {
+  const { hopMs, isMeasured = false, isCostly = false } = plan
+  const dice = new Dice(`course/${seed}`)
+  const adversary = new Adversary(cluster, new Dice(`adversary/${seed}`), scheduler)
   const write = (key: string) => cluster.submit(dice.pick(honestHosts(cluster)), [key])
   cluster.observers.add(new Monitor(cluster))
   cluster.avoidByzantineSigners()
-  const work = new CostlyWork(cluster, plan.isCostly)
+  const work = new CostlyWork(cluster, isCostly)
   cluster.observers.add(work)
-  if (plan.isCostly) spawn(cluster, work.run())
-  const { hopMs } = latencyOf(scenario.seed)
+  if (isCostly) spawn(cluster, work.run())
   scheduler.lateMs = hopMs
   scheduler.heal()
   // Mutations would lower the healthy throughput, and the floor with it.
-  scheduler.areMutationsPaused = plan.isMeasured
+  scheduler.areMutationsPaused = isMeasured
   write(ATTACKED_KEY)
   // The attack may begin in any turn of the rota.
   const boundMs = present(BOUNDS_MS[plan.n], 'a bound')
   yield 10_000 + dice.upTo(boundMs)
-  const floor = plan.isMeasured && new ThroughputFloor(cluster, dice.pick(honestHosts(cluster)))
+  const floor = isMeasured && new ThroughputFloor(cluster, dice.pick(honestHosts(cluster)))
   // With equal delays, two measurements differ only by the attack.
-  scheduler.isStalling = plan.isMeasured
+  scheduler.isStalling = isMeasured
   if (floor) yield* floor.measureHealthy(hopMs)
   scheduler.areMutationsPaused = false
+  const forger = present(adversary.forger, 'a Byzantine signer')
   const slowRoots = plan.slowStepMs !== undefined && new SlowRoots(cluster, plan.slowStepMs)
-  const onlyAttack = plan.hiding ? new HIDERS[plan.hiding](cluster, dice) : slowRoots
+  const early = plan.earlyAggregates && new EarlyAggregates(forger, plan.earlyAggregates, hopMs)
+  const onlyAttack = plan.hiding ? new HIDERS[plan.hiding](cluster, dice) : (early ?? slowRoots)
   if (floor && onlyAttack) {
     cluster.observers.add(onlyAttack)
     spawn(cluster, onlyAttack.run())
     spawn(cluster, checkSuspects(cluster))
+    const blame = early && new BlameCheck(cluster)
     yield* floor.check()
+    blame?.finish()
     cluster.reconfigure('replace', dice.pick([...cluster.byzantine]))
     return yield* serves(cluster, KNOWN_ATTACK_MS, 'during the attack')
   }
-  const forger = present(adversary.forger, 'a Byzantine signer')
   // The adversary's own attacks leave evidence, which spares the honest signers the rota.
   cluster.observers.add(plan.hasMutations ? adversary : forger)
-  const stayer = new Stayer(forger, plan.isCostly)
+  const stayer = new Stayer(forger, isCostly)
   scheduler.areAttackersSilent = !plan.hasMutations
   scheduler.isJammed = (to, message) => isJammed(forger, plan.jammedType, to, message)
   const attacks = [...(plan.hasStock ? [stayer] : []), ...(plan.hasPacer ? [new Pacer(cluster, adversary, dice)] : [])]
@@ -143,7 +154,7 @@ export function* stayingCourse(cluster: Cluster, { scenario }: Variation, schedu
   spawn(cluster, checkSuspects(cluster))
   if (floor) yield* floor.check()
   scheduler.isStalling = false
-  yield dice.upTo(plan.isCostly ? 40_000 : 6000)
+  yield dice.upTo(isCostly ? 40_000 : 6000)
   const limitMs = plan.jammedType ? boundMs : KNOWN_ATTACK_MS
   if (plan.hasFence) {
     const fence = yield* obtainFence(forger, forger.honest)
