@@ -19,6 +19,18 @@ test('only as many signers are queried as must agree', async () => {
   assert.equal(asked, [0, 1, 2])
 })
 
+test('no further signer is queried because all are slow, but one is if a signer lags behind', async () => {
+  for (const [frozen, expected] of [
+    [undefined, [0, 1, 2]],
+    [1, [0, 1, 2, 3]],
+  ] as const) {
+    const [asked, busy] = [[] as number[], sleep(150)]
+    const readFrom = (place: number) => asked.push(place) && (place === frozen ? new Promise(() => {}) : busy)
+    await readMajorityValue([0, 1, 2, 3], async (place) => readFrom(place), 3_600_000)
+    assert.equal(asked, expected)
+  }
+})
+
 test('if a minority reports the same false value or is down, the other signers decide', async () => {
   assert.is(await readMajorityValue([0, 1, 2, 3, 4], async (place) => (place < 2 ? 'old' : 'new'), 1000), 'new')
   assert.is(
