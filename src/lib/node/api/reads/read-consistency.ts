@@ -16,6 +16,7 @@ import type { CallerController, CallerSignal } from '../../../system/caller.js'
 import { OWN_WORK } from '../../../system/caller.js'
 import { FairSeats } from '../../../system/fair-seats.js'
 import { unlessAborted } from '../../../system/unless-aborted.js'
+import { askIsDefaultPath, knownDefaultPaths } from '../default-paths.js'
 
 /**
  * A read barrier. Resolves with true once this node has every batch that was decided before the
@@ -160,9 +161,12 @@ export class ReadConsistency {
 
   /** Asks the state machine whether a path has the default meaning. Undefined if it cannot say. */
   async isDefaultPath(path: string, deadline: number, caller: CallerController): Promise<boolean | undefined> {
+    const { runtime } = this.#executor
+    // While an upgrade or a repair is pending, the path may come to have another meaning.
+    const known = runtime.pendingSteps ? undefined : knownDefaultPaths(runtime).get(path)
+    if (known !== undefined) return known
     try {
-      const call = this.#executor.runtime.isDefaultPath?.(path, caller.signal)
-      return call && (await within(deadline - performance.now(), caller, call))
+      return await within(deadline - performance.now(), caller, askIsDefaultPath(runtime, path, caller.signal))
     } catch (error) {
       if (error instanceof MusigError) return undefined
       throw error
