@@ -7,7 +7,7 @@ import type { Bank } from './bank.js'
 
 const [clusterFile = '', books = ''] = process.argv.slice(2)
 const after = Number(readFileSync(books, 'utf8').split('\n').at(-2)?.split(' ')[0] ?? 0)
-const bank = new AppClient<Bank>(new Client({ clusterFile }))
+const bank = new AppClient<Bank>(new Client({ clusterFile }), { dataVersion: 1 })
 for await (const { number, event } of bank.events('payout', 'bank/alfa', { after, timeoutMs: 60_000 })) {
   // The pause lets a kill fall between getting an event and booking it.
   await sleep(2)

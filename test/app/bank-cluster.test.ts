@@ -51,7 +51,7 @@ async function openPage() {
     user: { secretKey: secretKeyOf(ANN) },
   })
   opened.push(client, ...proxies)
-  return { page: new AppClient<Bank>(client), proxies }
+  return { page: new AppClient<Bank>(client, { dataVersion: 1 }), proxies }
 }
 
 test.before(async () => {
@@ -71,7 +71,7 @@ test.before(async () => {
     '--out',
     tokenFile,
   )
-  service = new AppClient<Bank>(new Client({ clusterFile }))
+  service = new AppClient<Bank>(new Client({ clusterFile }), { dataVersion: 1 })
   const enrolment = { op: 'account.enrol', account: ANN, device: publicKeyOf(ANN), signedInAtMs: 1 }
   await service.client.submitJson(enrolment, { ...AS_STAFF, deps: 'auto' })
   const { page } = await openPage()

@@ -57,7 +57,7 @@ async function lieAbout(ann: Account, annsKey: string, service: BookingService):
   const { token } = service.south
   function clientOf(secretKey: Uint8Array): AppClient<App> {
     const fetchTicket = (publicKey: string) => ticketFor(token, { publicKey, account: ann })
-    return new AppClient(service.client({ secretKey, fetchTicket }))
+    return new AppClient(service.client({ secretKey, fetchTicket }), { dataVersion: 1 })
   }
   const secretKey = new Uint8Array(randomBytes(32))
   const device = toHex(nodeEd25519.publicKey(secretKey))
@@ -72,7 +72,9 @@ async function lieAbout(ann: Account, annsKey: string, service: BookingService):
   for (const app of [issuer, eve])
     for (const path of [`in:${ann}:booking:*100`, `in:${ann}:member`, 'in:*', 'account:north:*', `device:${annsKey}`])
       assert.match(await failureOf(() => app.client.query(path, patient)), 'may not read', path)
-  const [booking] = (await new AppClient(service.client()).list('booking', [ann], { ...patient, fresh: true })).rows
+  const [booking] = (
+    await new AppClient(service.client(), { dataVersion: 1 }).list('booking', [ann], { ...patient, fresh: true })
+  ).rows
   assert.is(codeOf(await eve.submit('cancel', booking, patient)), 'NO_BOOKING')
 }
 
@@ -95,7 +97,10 @@ async function serveCustomers(browser: Browser, service: BookingService): Promis
   await bob.getByLabel('Search').fill('Dri')
   await itemOn(bob, 'Folding ladder').waitFor({ state: 'detached' })
   const press = { id: 'press', shop: 'north', title: '<b>Drill</b> press', lateFee: 1 }
-  await new AppClient(service.client()).submit('addItem', press, { ...patient, secretKey: secretKeyOf('north-staff') })
+  await new AppClient(service.client(), { dataVersion: 1 }).submit('addItem', press, {
+    ...patient,
+    secretKey: secretKeyOf('north-staff'),
+  })
   await bob.getByText(press.title).waitFor()
 
   const [, phonesDevice] = await north.issuer.devicesOf(userOf(ann))

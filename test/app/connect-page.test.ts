@@ -40,7 +40,7 @@ async function loginServer(path: string, { headers }: RequestInit): Promise<Resp
 }
 
 async function openPage(): Promise<PageClient<App>> {
-  const page = present(await connectPage<App>({ onSignedOut: () => seen.signOuts++ }), 'a page')
+  const page = present(await connectPage<App>({ dataVersion: 1, onSignedOut: () => seen.signOuts++ }), 'a page')
   pages.push(page)
   await cluster.run(['grant', page.publicKey, 'mine'], ['set', 'mine', 1])
   await page.client.query('mine', { timeoutMs, fresh: true })
@@ -113,13 +113,16 @@ test('another tab’s sign-out closes the client, but a slow answer from before 
 test('a browser that cannot create, store or read back an Ed25519 key gets an error that says so', async () => {
   const cannotStore = /^UNSUPPORTED: this browser cannot store an Ed25519 key in IndexedDB .*Firefox 136/
   Object.assign(globalThis, { structuredClone: () => null })
-  assert.match(await errorOf(connectPage()), cannotStore)
+  assert.match(await errorOf(connectPage({ dataVersion: 1 })), cannotStore)
   Object.assign(globalThis, { structuredClone: real.structuredClone, indexedDB: undefined })
-  assert.match(await errorOf(connectPage()), cannotStore)
+  assert.match(await errorOf(connectPage({ dataVersion: 1 })), cannotStore)
   Object.assign(crypto.subtle, {
     generateKey: () => Promise.reject(new DOMException('Unrecognized name', 'NotSupportedError')),
   })
-  assert.match(await errorOf(connectPage()), /^UNSUPPORTED: this browser cannot create an Ed25519 key .*Edge 137/)
+  assert.match(
+    await errorOf(connectPage({ dataVersion: 1 })),
+    /^UNSUPPORTED: this browser cannot create an Ed25519 key .*Edge 137/,
+  )
   assert.is(seen.tickets, 0)
 })
 

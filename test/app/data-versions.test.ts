@@ -33,7 +33,7 @@ class StagedClient {
 
   constructor(private version: number) {}
 
-  app(options?: AppClientOptions<Parcels>): AppClient<Parcels> {
+  app(options: AppClientOptions<Parcels>): AppClient<Parcels> {
     return new AppClient<Parcels>(this as unknown as Client, options)
   }
 
@@ -44,16 +44,16 @@ class StagedClient {
 
   onClose = () => () => {}
 
-  async read(path: string) {
+  async read(path: string, { fresh = true } = {}) {
+    if (fresh && !this.hasBarrier) throw new MusigError('NO_QUORUM', 'too few signers respond')
     const value = this.#answer(path)
     const at = { key: path, epoch: this.version, height: 1 }
     if (value === undefined) throw new NothingAt(path, at)
     return { value, at }
   }
 
-  async query(path: string, { fresh = false } = {}) {
-    if (fresh && !this.hasBarrier) throw new MusigError('NO_QUORUM', 'too few signers respond')
-    return (await this.read(path)).value
+  async query(path: string, options?: { fresh?: boolean }) {
+    return (await this.read(path, options)).value
   }
 
   async watch([key = '']: string[], onValue: (value: object) => void) {
@@ -147,11 +147,11 @@ test('wherever the upgrade falls among its requests, no reader gets a form that 
     }
 })
 
-test('a reader that names no version takes the first that it meets, and is told of a later change', async () => {
+test('a reader goes on after an upgrade that changes nothing for it, and is told of a later change', async () => {
   for (const [name, reader] of Object.entries(READERS))
     for (const setting of [{}, { lastOldBundle: 3 }, { lastOldBundle: 2, isUser: true }]) {
       const client = Object.assign(new StagedClient(1), setting)
-      const app = client.app()
+      const app = client.app({ dataVersion: 1 })
       const running = await start(reader, app)
       client.upgradeTo(2)
       await settle()
@@ -161,7 +161,9 @@ test('a reader that names no version takes the first that it meets, and is told 
       assert.equal(running, name.startsWith('watch') ? [42, MISMATCH] : [42], name)
       assert.equal(await start(reader, app), [MISMATCH], name)
       assert.equal(await app.get('depot', ['public', 'main']), { name: 'main', count: 1 })
-      assert.equal(await start(reader, client.app()), [4200], name)
+      assert.equal(await start(reader, client.app({ dataVersion: 3 })), [4200], name)
+      // Plain JavaScript can leave the version out.
+      assert.equal(await start(reader, client.app(undefined as never)), [MISMATCH], name)
     }
 })
 
@@ -210,33 +212,80 @@ test('a watch holds a value back while its check fails, and a signer’s error c
   assert.equal(shown, [42, 4200])
 })
 
-test('a named version is never left unchecked, but a program without one keeps working', async () => {
+test('a bundle that cannot tell its version stays readable, but narrow grants do not excuse the check', async () => {
   const oldBundle = Object.assign(new StagedClient(1), { lastOldBundle: 1, isUser: true })
-  assert.equal(await start(READERS['get'], oldBundle.app({ dataVersion: 1 })), ['UNSUPPORTED'])
+  for (const reader of Object.values(READERS))
+    assert.equal(await start(reader, oldBundle.app({ dataVersion: 1 })), [42])
   const narrow = new StagedClient(1)
   narrow.beforeRequest = (path) => {
     if (isFormsPath(path) || path === LAYOUT_PATH) throw new MusigError('BAD_INPUT', 'only one key is granted')
   }
   assert.equal(await start(READERS['get'], narrow.app({ dataVersion: 1 })), ['BAD_INPUT'])
-  assert.equal(await start(READERS['get'], narrow.app()), [42])
   for (const dataVersion of [0, 1.5, '1', [2, 1], [1, 2, 3], null])
     assert.throws(() => narrow.app({ dataVersion } as never), /give a whole number from 1/)
 })
 
-test('a reader that names no version reads without a barrier, as it always could, and is still checked', async () => {
-  for (const reader of [READERS['get'], READERS['list']])
+test('with fresh: false, a reader needs no barrier, and is still checked', async () => {
+  const readers: Reader[] = [
+    async (app, show) => show((await app.get('parcel', ['public', 1], { fresh: false }))?.price),
+    async (app, show) => show((await app.list('parcel', ['public'], { fresh: false })).rows[0]?.price),
+  ]
+  for (const reader of readers)
     for (const lastOldBundle of [0, 3]) {
       const client = Object.assign(new StagedClient(2), { hasBarrier: false, lastOldBundle })
-      const app = client.app()
-      assert.equal(await start(reader, app), [42])
+      const app = client.app({ dataVersion: 2 })
+      assert.equal([await start(reader, app), await start(READERS['get'], app)], [[42], ['NO_QUORUM']])
       client.upgradeTo(3)
       assert.equal(await start(reader, app), [MISMATCH])
-      assert.equal(await start(reader, client.app({ dataVersion: 3 })), ['NO_QUORUM'])
     }
 })
 
+test('a current page opens its list with one request, which an older bundle may refuse', async () => {
+  for (const reader of [READERS['list'], READERS['watchList']]) {
+    const client = new StagedClient(3)
+    assert.equal([await start(reader, client.app({ dataVersion: 3 })), client.paths.length], [[4200], 1])
+    const old = Object.assign(new StagedClient(1), { lastOldBundle: 1 })
+    old.beforeRequest = (path) => {
+      if (path.includes('@')) throw new MusigError('BAD_INPUT', 'this is no key')
+    }
+    assert.equal(await start(reader, old.app({ dataVersion: 1 })), [42])
+  }
+})
+
+test('a query of the application that makes an empty page of another version deceives no reader', async () => {
+  const client = new StagedClient(3)
+  const { query } = StagedClient.prototype
+  client.query = (path) => query.call(client, path).catch(() => ({ rows: [], next: null }))
+  assert.equal(await start(READERS['list'], client.app({ dataVersion: 2 })), [MISMATCH])
+})
+
+test('no reader gets the record of sealed values in a row', async () => {
+  const stored = { id: 1, 'musig:sealed': { key: 'in:public:parcel:1', sharing: {} } }
+  const page = { rows: [stored], next: null }
+  const client = new StagedClient(1)
+  const { query } = StagedClient.prototype
+  Object.assign(client, {
+    read: async (path: string) => ({ value: isFormsPath(path) ? kits[1]?.query(path) : stored }),
+    query: async (path: string) => (isFormsPath(path) ? query.call(client, path) : page),
+    async watch(_keys: unknown, onValue: (value: object) => void) {
+      onValue({ value: stored, text: '' })
+      return () => {}
+    },
+    async watchPage({ onValue }: { onValue: (value: object) => void }) {
+      onValue(page)
+      return () => {}
+    },
+  })
+  const app = client.app({ dataVersion: 1 })
+  const rows: unknown[] = [await app.get('parcel', ['public', 1]), ...(await app.list('parcel', ['public'])).rows]
+  await app.watch('parcel', ['public', 1], (row) => rows.push(row))
+  await app.watchList('parcel', ['public'], (shown) => rows.push(...shown.rows))
+  await settle()
+  assert.equal(rows, Array(4).fill({ id: 1 }))
+})
+
 test('a program can wrap its client in a proxy, or derive an object from it', async () => {
-  const app = new StagedClient(2).app()
+  const app = new StagedClient(2).app({ dataVersion: 2 })
   for (const wrapped of [new Proxy(app, {}), Object.create(app)])
     for (const reader of Object.values(READERS)) assert.equal(await start(reader, wrapped), [42])
 })

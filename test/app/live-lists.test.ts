@@ -36,7 +36,7 @@ const PAGE = `import { AppClient } from './dist/app-client.js'
 import { Client, readManifest } from './dist/browser.js'
 const { manifest, ...settings } = SETTINGS
 const user = { secretKey: new Uint8Array(32).fill(7) }
-const app = new AppClient(new Client({ ...settings, manifest: readManifest(manifest), user }))
+const app = new AppClient(new Client({ ...settings, manifest: readManifest(manifest), user }), { dataVersion: 1 })
 app.watchList('note', ['public'], ({ rows }) => document.body.append(rows + '\\n'), { timeoutMs: ${timeoutMs} })`
 
 const set = (id: string, value: unknown) => ['set', `in:public:note:${id}`, value]
@@ -87,7 +87,7 @@ async function start(n: number, query: string) {
   const proxies = await Promise.all(cluster.addresses.map((address) => LyingProxy.start(address)))
   const [addresses, user] = [proxies.map(({ url }) => url), { secretKey: secretKeyOf('ann') }]
   const client = new Client({ addresses, manifest: cluster.manifest, token: cluster.tokens.page, user })
-  const app = new AppClient<App>(client)
+  const app = new AppClient<App>(client, { dataVersion: 1 })
   return {
     run: cluster.run,
     client,
@@ -104,11 +104,15 @@ async function start(n: number, query: string) {
       }
       await app.watchList('note' as never, ['public'] as never, show, { limit, timeoutMs })
       return async () => {
-        const page = await new AppClient<App>(cluster.operator).list('note' as never, ['public'] as never, {
-          limit,
-          fresh: true,
-          timeoutMs,
-        })
+        const page = await new AppClient<App>(cluster.operator, { dataVersion: 1 }).list(
+          'note' as never,
+          ['public'] as never,
+          {
+            limit,
+            fresh: true,
+            timeoutMs,
+          },
+        )
         await until(
           () => `the list shows ${JSON.stringify(page)}, not ${shown}`,
           () => shown === JSON.stringify(page),

@@ -11,7 +11,7 @@ import { build } from 'esbuild'
 import type { BrowserContext, Page } from 'playwright-core'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { AppClient, type AppClientOptions } from '../../src/app-client.js'
+import { AppClient } from '../../src/app-client.js'
 import { Client } from '../../src/lib/client/client.js'
 import { pageSettingsOf } from '../../src/lib/cluster/deployment/page-settings.js'
 import { readManifest } from '../../src/lib/core/model/manifest.js'
@@ -77,7 +77,7 @@ async function startCluster(origin: string): Promise<AppClient<Parcels>> {
   await musig('cluster', 'up', ...size, '--machine', parcelsFile(1), '--initial-values', values)
   const files = ['--file', join(clusterFile, '../access.json'), '--out', tokenFile]
   await musig('access', 'add', 'page', '--role', 'user', '--per-second', '0', '--origin', origin, ...files)
-  const service = new AppClient<Parcels>(new Client({ clusterFile }))
+  const service = new AppClient<Parcels>(new Client({ clusterFile }), { dataVersion: [1, 3] })
   ends.push(() => service.close())
   const enrolment = { op: 'account.enrol', account: ANN, device: publicKeyOf(ANN), signedInAtMs: 1 }
   await service.client.submitJson(enrolment, { ...AS_STAFF, deps: 'auto' })
@@ -85,7 +85,7 @@ async function startCluster(origin: string): Promise<AppClient<Parcels>> {
 }
 
 /** The first signer, which the client asks first, always repeats its first answer about the forms. */
-async function connectPastLiar(): Promise<(options?: AppClientOptions<Parcels>) => AppClient<Parcels>> {
+async function connectPastLiar(): Promise<() => AppClient<Parcels>> {
   const { addresses, manifest, token } = userSettings()
   const liar = await LyingProxy.start(String(addresses[0]))
   let first: Awaited<ReturnType<NonNullable<typeof liar.lies.respond>>> | undefined
@@ -97,10 +97,10 @@ async function connectPastLiar(): Promise<(options?: AppClientOptions<Parcels>) 
   }
   ends.push(() => liar.close())
   const settings = { addresses: addresses.with(0, liar.url), manifest: readManifest(manifest), token }
-  return (options) => {
+  return () => {
     const client = new Client({ ...settings, user: { secretKey: secretKeyOf(ANN) } })
     ends.push(() => client.close())
-    return new AppClient<Parcels>(client, options)
+    return new AppClient<Parcels>(client, { dataVersion: 1 })
   }
 }
 
@@ -170,15 +170,15 @@ async function meetUpgrades(browser: BrowserContext): Promise<void> {
   const page = await openPage(browser, port, shown)
   const card = (name: string) => page.getByRole('region', { name })
   let backEnd = startBackEnd(1)
-  const unnamed = connect()
+  const reader = connect()
   const note = (name: string) => (result: unknown) => read.add(`${name} ${Object(result).price ?? Object(result).code}`)
   const stopLoad = keepDoing(
     book,
     book,
-    () => unnamed.get('parcel', ['public', 0], { timeoutMs }).then(note('get'), note('get')),
-    () => unnamed.get('parcel', ['public', 1], { timeoutMs, fresh: true }).then(note('get'), note('get')),
+    () => reader.get('parcel', ['public', 0], { timeoutMs, fresh: false }).then(note('get'), note('get')),
+    () => reader.get('parcel', ['public', 1], { timeoutMs }).then(note('get'), note('get')),
     () =>
-      unnamed
+      reader
         .list('parcel', ['public'], { timeoutMs, limit: 2 })
         .then(({ rows }) => rows.map(note('list')), note('list')),
   )
@@ -222,7 +222,7 @@ async function meetUpgrades(browser: BrowserContext): Promise<void> {
     await page.getByRole('status').getByRole('button', { name: 'Reload' }).waitFor()
     await Promise.all([page.waitForEvent('load'), card('List').getByRole('button', { name: 'Reload' }).click()])
   }
-  const late = connect({ dataVersion: 1 })
+  const late = connect()
   await late.get('parcel', ['public', 1], { timeoutMs }).then(note('get'), note('get'))
   await late.list('parcel', ['public'], { timeoutMs }).then(({ rows }) => rows.map(note('list')), note('list'))
 

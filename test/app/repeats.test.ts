@@ -103,7 +103,9 @@ test('even without retention, no signer can withhold a transaction until its id 
   try {
     const { code, stderr } = await bench.here(['cluster', 'up', '-n', '1', '--machine', bankFile(1)])
     assert.is(code, 0, stderr)
-    const bank = new AppClient<Bank>(new Client({ clusterFile: join(bench.home, 'clusters/default/cluster.json') }))
+    const bank = new AppClient<Bank>(new Client({ clusterFile: join(bench.home, 'clusters/default/cluster.json') }), {
+      dataVersion: 1,
+    })
     app = bank
     async function expiryOf(options: { id?: string; expiresIn?: number }) {
       const { txId } = await bank.submit('clock', {}, { ...options, secretKey: secretKeyOf('staff'), timeoutMs })

@@ -177,7 +177,7 @@ test('the callback of a watch or a live list finishes one value before it gets t
 test('an application’s client names the cause of changing keys, and refuses a field “op”', async () => {
   const reason = 'the transaction uses the key “in:public:review:7”, which is not among its dependency keys'
   const submitJson = async () => ({ receipt: { ok: false, reason }, attempts: 9 })
-  const app = new AppClient<App>({ submitJson } as unknown as Client)
+  const app = new AppClient<App>({ submitJson } as unknown as Client, { dataVersion: 1 })
   assert.match(JSON.stringify(await app.submit('review', {})), /"FAILED".*review:7.*each of 9 attempts.*a counter/)
   assert.match(await app.submit('review', { op: 'add' }).then(JSON.stringify, String), /“review” has a field “op”/)
 })

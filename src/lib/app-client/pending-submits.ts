@@ -1,4 +1,5 @@
 /** Keeps the operations that have no outcome yet in the tab's session storage, which survives a reload. */
+import type { VersionRange } from '../app/data-forms.js'
 
 export interface PendingSubmit {
   id: string
@@ -8,6 +9,8 @@ export interface PendingSubmit {
   position?: number
   /** Set while a function prepares the input, so that a reload does not end the call unnoticed. */
   lacksInput?: true
+  /** Those of the page that has stored the call. A reload may bring a page whose inputs have another unit. */
+  versions?: VersionRange | undefined
 }
 
 declare const sessionStorage: Record<string, string>
@@ -18,7 +21,10 @@ export class PendingSubmits {
   readonly #prefix: string
 
   /** A device's key belongs to one account and one cluster, so the tab's next user sends none of these. */
-  constructor(publicKey: string) {
+  constructor(
+    publicKey: string,
+    private readonly versions?: VersionRange,
+  ) {
     this.#prefix = `${PREFIX}${publicKey}:`
   }
 
@@ -32,7 +38,13 @@ export class PendingSubmits {
   }
 
   add(operation: string, pending: PendingSubmit): void {
-    tryStorage(() => (sessionStorage[`${this.#prefix}${operation}:${pending.id}`] = JSON.stringify(pending)))
+    tryStorage(
+      () =>
+        (sessionStorage[`${this.#prefix}${operation}:${pending.id}`] = JSON.stringify({
+          versions: this.versions,
+          ...pending,
+        })),
+    )
   }
 
   delete(operation: string, id: string): void {

@@ -1,6 +1,8 @@
 /** Reads and watches rows and pages, and delivers only the forms that the program knows. */
+import type { VersionRange } from '../app/data-forms.js'
 import { type Key, type KeyPart, type ListRange, type Page, type Scope, storedKey } from '../app/keys.js'
 import { explainMissingList, pageOf, pagePath, withVersion } from '../app/pages.js'
+import { asTyped } from '../app/stored-form.js'
 import { MusigError, present } from '../base/errors.js'
 import type { Client, NodeRef, QueryOptions, ReadOptions } from '../client/client.js'
 import { DEFAULT_TIMEOUT_MS } from '../client/client-options.js'
@@ -8,27 +10,28 @@ import { NothingAt } from '../client/state-queries.js'
 import type { WatchOptions } from '../client/watching/watch.js'
 import type { WatchedValue } from '../client/watching/watched-values.js'
 import { CheckedWatch, type WatchSource } from './checked-watch.js'
-import { FormCheck, type Subject, type VersionRange } from './form-check.js'
+import { FormCheck, type PageVersion, type Subject } from './form-check.js'
 import { readIfPresent } from './read-if-present.js'
 
-/** The answer to the path of a page, which has named `version` unless that is undefined. */
-interface PageAnswer<Row> {
+/** The answer to the path of a page, with the version that the path has named. */
+interface PageAnswer<Row> extends PageVersion {
   page: Page<Row> | undefined
-  version: number | undefined
 }
+
+const OUTAGE_CODES = ['UNREACHABLE', 'TIMED_OUT', 'BUSY', 'NO_QUORUM']
 
 export class RowReader {
   readonly #checks = new Map<NodeRef | undefined, FormCheck>()
 
   constructor(
     readonly client: Client,
-    private readonly versions?: VersionRange,
+    readonly versions: VersionRange,
   ) {}
 
   /** Throws at once what a read of this table would throw for its form. */
   async requireKnownForm(name: string, scope: Scope, options: ReadOptions): Promise<void> {
     const check = this.#checkFor(options)
-    await check.before(subjectOf(name, scope, options))
+    await check.before(subjectOf(name, scope, { ...options, fresh: true }))
     check.requireKnownForm(name)
   }
 
@@ -39,18 +42,18 @@ export class RowReader {
     await check.before(subject)
     const { value, at } = await this.client.read(path, { ...options, timeoutMs: subject.leftMs() }).catch(asAbsence)
     await check.after(subject, at?.epoch)
-    return value as Row | undefined
+    return asTyped(value as Row | undefined)
   }
 
   async list<Row>(name: string, start: Key, options: ListRange<KeyPart> & QueryOptions): Promise<Page<Row>> {
     const path = pagePath(name, start, options)
     const [check, subject] = [this.#checkFor(options), subjectOf(name, start[0], options)]
-    await check.before(subject)
     for (;;) {
-      const version = check.pageVersion
+      const named = await check.beforePage(subject)
       const query = { ...options, timeoutMs: subject.leftMs() }
-      const page = await readIfPresent<Page<Row>>(this.client, withVersion(path, version), query)
-      if (await isCurrent(check, subject, path, { page, version })) return present(page, 'a current page')
+      const reading = readIfPresent<Page<Row>>(this.client, withVersion(path, named.version), query)
+      const page = await reading.catch((error: unknown) => ignoreIfGuessed(error, named))
+      if (await isCurrent(check, subject, path, { ...named, page })) return typedPage(page)
     }
   }
 
@@ -66,13 +69,13 @@ export class RowReader {
     const source: WatchSource<WatchedValue<Row>> = {
       open: (onValue, ownOptions) => this.client.watch([path], onValue, ownOptions),
       async check({ epoch }) {
-        await check.after(subjectOf(name, key[0], options), epoch)
+        await check.after(subjectOf(name, key[0], { ...options, fresh: true }), epoch)
         return true
       },
     }
     const deliver = withoutRepeats<WatchedValue<Row>>(
       ({ text }) => text,
-      ({ value }) => onRow(value),
+      ({ value }) => onRow(asTyped(value)),
     )
     return new CheckedWatch(this.client, source, deliver, options).start()
   }
@@ -85,33 +88,35 @@ export class RowReader {
   ): Promise<() => void> {
     const path = pagePath(name, start, options)
     const check = this.#checkFor({})
-    await check.before(subjectOf(name, start[0], options))
+    const newSubject = () => subjectOf(name, start[0], { ...options, fresh: true })
     const source: WatchSource<PageAnswer<Row>> = {
       open: async (onValue, ownOptions) => {
+        const named = await check.beforePage(newSubject())
         // This throws the right error. A watch would reconnect all others of the client at each attempt.
-        if (check.findMismatch(name)) await this.list(name, start, options)
-        const version = check.pageVersion
-        return this.client.watchPage({
+        if (check.findMismatch(name)) await this.list(name, start, { ...options, fresh: true })
+        const watching = this.client.watchPage({
           ...ownOptions,
-          path: withVersion(path, version),
+          path: withVersion(path, named.version),
           answer: (values) => pageOf(path, values),
-          onValue: (page) => onValue({ page: page as Page<Row> | undefined, version }),
+          onValue: (page) => onValue({ ...named, page: page as Page<Row> | undefined }),
+        })
+        return watching.catch((error: unknown) => {
+          onValue({ ...named, page: ignoreIfGuessed(error, named) })
+          return () => {}
         })
       },
-      check: (answer) => isCurrent(check, subjectOf(name, start[0], options), path, answer),
+      check: (answer) => isCurrent(check, newSubject(), path, answer),
     }
     const deliver = withoutRepeats<PageAnswer<Row>>(
       ({ page }) => JSON.stringify(page),
-      ({ page }) => onPage(present(page, 'a current page')),
+      ({ page }) => onPage(typedPage(page)),
     )
     return new CheckedWatch(this.client, source, deliver, options).start()
   }
 
-  /** A program that names no version and reads from one node must keep working without the others. */
   #checkFor({ from }: Pick<ReadOptions, 'from'>): FormCheck {
-    const node = this.versions && this.client.verifies ? undefined : from
-    const check = this.#checks.get(node) ?? new FormCheck(this.client, this.versions, node)
-    this.#checks.set(node, check)
+    const check = this.#checks.get(from) ?? new FormCheck(this.client, this.versions, from)
+    this.#checks.set(from, check)
     return check
   }
 }
@@ -124,20 +129,35 @@ async function isCurrent(
   check: FormCheck,
   subject: Subject,
   path: string,
-  { page, version }: PageAnswer<unknown>,
+  { page, version, isGuess }: PageAnswer<unknown>,
 ): Promise<boolean> {
-  if (page === undefined || version === undefined) {
+  // Under another version, the application reads no rows. Its own `query` could make an empty page of that.
+  const mayBeWrongGuess = isGuess && !page?.rows?.length && check.pageVersion !== version
+  if (page === undefined || version === undefined || mayBeWrongGuess) {
     await check.ask(subject)
-    if (check.pageVersion !== version) return false
+    // The upgrade to the guessed version may have come between the page and that answer.
+    if (check.pageVersion !== version || (isGuess && page === undefined)) return false
   }
   if (page === undefined) throw new MusigError('NOT_FOUND', explainMissingList(subject.name, path))
   check.requireKnownForm(subject.name)
   return true
 }
 
-function subjectOf(name: string, scope: Scope, { timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions): Subject {
+/** A stored bundle may fail on a path with a version. The read is then repeated without the guess. */
+function ignoreIfGuessed(error: unknown, { isGuess }: PageVersion): undefined {
+  if (isGuess && error instanceof MusigError && !OUTAGE_CODES.includes(error.code)) return undefined
+  throw error
+}
+
+function typedPage<Row>(answer: Page<Row> | undefined): Page<Row> {
+  const page = present(answer, 'a current page')
+  return { ...page, rows: page.rows.map(asTyped) }
+}
+
+function subjectOf(name: string, scope: Scope, options: QueryOptions): Subject {
+  const { timeoutMs = DEFAULT_TIMEOUT_MS, verifyAge, fresh = verifyAge ? false : undefined } = options
   const deadline = performance.now() + timeoutMs
-  return { name, scope, leftMs: () => Math.max(1, Math.round(deadline - performance.now())) }
+  return { name, scope, fresh, leftMs: () => Math.max(1, Math.round(deadline - performance.now())) }
 }
 
 function asAbsence(error: unknown): { value: undefined; at: NothingAt['at'] } {

@@ -36,7 +36,9 @@ export class ResumedSubmits {
     this.#hasStarted = true
     const interrupted = this.page.stored.list()
     if (interrupted.length === 0) return
-    for (const { operation, ...pending } of interrupted) {
+    for (const { operation, ...stored } of interrupted) {
+      // A stored call that names no version may be of any, so it must not write a migrated table.
+      const pending: PendingSubmit = { versions: [1, 1], ...stored }
       if (!pending.lacksInput) this.#unsettled.set(operation, pending)
       const end = this.endOf(operation).then(() => this.#complete(operation, pending))
       this.#ends.set(operation, end)

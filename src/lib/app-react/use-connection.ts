@@ -19,14 +19,9 @@ type OwnConnection<A extends App> = Connection<A, PageClient<A> & Discloser>
  * device is signed out. Call it once, near the root of the page. Only the first options count.
  *
  * @example
- * const { status, app } = useConnection<Shop>()
+ * const { status, app } = useConnection<Shop>({ dataVersion: 1 })
  */
-export function useConnection<A extends App>(options: ConnectPageOptions<A>): Connection<A, PageClient<A> & Discloser>
-// The last signature is the one that `Parameters` sees, so its options must fit every application.
-export function useConnection<A extends App>(options?: ConnectPageOptions): Connection<A, PageClient<A> & Discloser>
-export function useConnection<A extends App>(
-  options: ConnectPageOptions<A> = {},
-): Connection<A, PageClient<A> & Discloser> {
+export function useConnection<A extends App>(options: ConnectPageOptions<A>): Connection<A, PageClient<A> & Discloser> {
   // Unlike a memo, state survives a hot reload, and with it the client and all components below.
   const [connection] = useState(() => connectionState<A>(options))
   return useExternalState(connection)
@@ -40,7 +35,7 @@ function connectionState<A extends App>(options: ConnectPageOptions<A>): Externa
         onSignedOut() {
           publish({ status: 'signed-out' })
           app?.close()
-          options.onSignedOut?.()
+          options?.onSignedOut?.()
         },
       })
       publish(app ? { status: 'signed-in', app } : { status: 'signed-out' })

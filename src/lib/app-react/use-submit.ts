@@ -2,7 +2,7 @@
 import { useState } from 'react'
 import type { InputOf, OperationName, OutcomeOf } from '../app/app-types.js'
 import type { App } from '../app/define-app.js'
-import type { AppSubmitOptions } from '../app-client/app-client.js'
+import { type AppSubmitOptions, versionsOf } from '../app-client/app-client.js'
 import type { PageClient } from '../app-client/connect-page.js'
 import { PendingSubmits } from '../app-client/pending-submits.js'
 import type { PageCalls, SubmitStatus } from './call-sender.js'
@@ -58,9 +58,13 @@ function callsOf<A extends App>(app: PageClient<A>): { page: PageCalls; resumed:
   const known = callsByClient.get(app)
   if (known) return known
   const page: PageCalls = {
-    stored: new PendingSubmits(app.publicKey),
-    send: (operation, { id, input }, options) =>
-      app.submit(operation as OperationName<A>, input as InputOf<A, OperationName<A>>, { ...options, id }),
+    stored: new PendingSubmits(app.publicKey, versionsOf(app)),
+    send: (operation, { id, input, versions }, options) =>
+      app.submit(operation as OperationName<A>, input as InputOf<A, OperationName<A>>, {
+        ...options,
+        id,
+        ...(versions && { versions }),
+      }),
     // A test of a component may pass a stand-in that has no client.
     isClosed: () => app.client?.isClosed === true,
   }

@@ -4,6 +4,9 @@
  */
 import { type Layout, SCOPED_PREFIX, type Scope, storedKey } from './keys.js'
 
+/** The first and the last `dataVersion` whose forms a program handles. */
+export type VersionRange = readonly [oldest: number, newest: number]
+
 export type DataForms = {
   dataVersion: number
   /** Each table or index with a version at which it was converted, renamed or removed. */
@@ -41,8 +44,20 @@ export function formsOf(running: Layout, stored: Layout | undefined, hasVersione
 }
 
 /** Returns the latest version at which a table or an index may have changed. An index copies its table's fields. */
-export function lastChangeOf({ changes, completeAfter }: DataForms, name: string): number {
+function lastChangeOf({ changes, completeAfter }: DataForms, name: string): number {
   const [table] = name.split('.')
   const own = changes.filter(([changed]) => changed === name || changed === table)
   return Math.max(completeAfter, ...own.map(([, version]) => version))
+}
+
+/** Returns why a program does not know the form of a table or an index, or undefined if it does. */
+export function explainChange(forms: DataForms, name: string, [, newest]: VersionRange): string | undefined {
+  const changedAt = lastChangeOf(forms, name)
+  if (changedAt <= newest) return undefined
+  const change = changedAt === forms.completeAfter ? 'may have changed' : 'has changed'
+  return `an upgrade to dataVersion ${changedAt} ${change} “${name}”, but this program was built for version ${newest}; reload the page, or update the program and its option dataVersion`
+}
+
+export function explainOlderData(oldest: number, dataVersion: number): string {
+  return `this program was built for dataVersion ${oldest}, but the data still has version ${dataVersion}; wait for the upgrade, or name both versions if the program handles them`
 }

@@ -1,4 +1,5 @@
 /** Copies and compares values as the node would store them, with few of the sandbox's steps. */
+import { SHARING_FIELD } from './sealed/records.js'
 
 export type Fields = Record<string, unknown>
 
@@ -9,6 +10,13 @@ const LONG_LIST = 32
 export function asStored(row: Fields): Fields {
   const isPlain = Object.getPrototypeOf(row) === Object.prototype && row['toJSON'] === undefined
   return isPlain ? row : JSON.parse(JSON.stringify(row))
+}
+
+/** Returns a stored row with only the fields of its type. */
+export function asTyped<Row>(stored: Row): Row {
+  if (!Object.hasOwn(Object(stored), SHARING_FIELD)) return stored
+  const { [SHARING_FIELD]: _, ...row } = stored as Fields
+  return row as Row
 }
 
 /** The copy has sorted fields, because storing an object changes their order. */

@@ -106,13 +106,16 @@ test('a failed outcome is tried again, a signal ends the loop, and a wrong posit
   const seen: unknown[] = []
   const handler = ({ number }: { number: number }) => (number === 2 ? stop.abort() : { ok: seen.push(number) > 1 })
   const reports = { warning: () => seen.push('warning'), recovered: () => seen.push('recovered') }
-  await handleEvents(new RowReader(client), 'filed', 'company/south', handler, { ...reports, signal: stop.signal })
+  await handleEvents(new RowReader(client, [1, 1]), 'filed', 'company/south', handler, {
+    ...reports,
+    signal: stop.signal,
+  })
   assert.equal(seen, [1, 'warning', 1, 'recovered'])
   assert.match(
-    await failureOf(() => handleEvents(new RowReader(client), 'filed', 'company/south', handler, { after: 3 })),
+    await failureOf(() => handleEvents(new RowReader(client, [1, 1]), 'filed', 'company/south', handler, { after: 3 })),
     'only 2',
   )
-  await handleEvents(new RowReader(client), 'filed', 'company/south', () => ({ ok: false }), {
+  await handleEvents(new RowReader(client, [1, 1]), 'filed', 'company/south', () => ({ ok: false }), {
     warning: () => client.close(),
   })
 })
@@ -140,7 +143,7 @@ test('the back end waits for a holder, notices a decision by hand, and goes on a
 test('a client that is already closed ends the loop', async () => {
   const { client } = service.client()
   client.close()
-  await handleEvents(new RowReader(client), 'filed', 'company/south', () => {}, {
+  await handleEvents(new RowReader(client, [1, 1]), 'filed', 'company/south', () => {}, {
     warning: ({ message }) => assert.unreachable(message),
   })
 })
@@ -151,7 +154,7 @@ test('a loop that could not start reports its recovery without waiting for an ev
   watch.mock.mockImplementationOnce(() => Promise.reject(new MusigError('UNREACHABLE', 'the signers are down')))
   const seen: string[] = []
   const reports = { warning: () => seen.push('warning'), recovered: () => seen.push('recovered') }
-  const loop = handleEvents(new RowReader(client), 'filed', 'company/south', () => seen.push('event'), reports)
+  const loop = handleEvents(new RowReader(client, [1, 1]), 'filed', 'company/south', () => seen.push('event'), reports)
   await until(
     () => `it has recovered: ${seen}`,
     () => seen.length > 1,
@@ -173,7 +176,7 @@ test('with two back ends, each event takes effect once', async () => {
       if (outcome.ok) decided.push(number)
       return outcome
     }
-    return handleEvents(new RowReader(client), 'filed', 'company/south', decide, {
+    return handleEvents(new RowReader(client, [1, 1]), 'filed', 'company/south', decide, {
       warning: ({ message }) => (output += message),
     })
   })

@@ -45,7 +45,7 @@ export class DealsService {
   client(user?: { secretKey: Uint8Array; fetchTicket(): string | null }): AppClient<Deals> {
     const client = new Client({ clusterFile: this.clusterFile, user })
     this.ends.push(() => client.close())
-    return new AppClient(client)
+    return new AppClient(client, { dataVersion: 1 })
   }
 
   async company(name: Name, options: Partial<SealedOptions> = {}): Promise<CompanyServer> {

@@ -141,9 +141,11 @@ test('an operation fails if a value reaches no declared field, or an unknown com
   assert.throws(() => ann.submit('save', { id: 'b', readers: ['public' as Reader], terms }), /must look like/)
 })
 
-test('an operation never sees a row’s record, and its input cannot plant one', async () => {
+test('neither an operation nor a caller sees a row’s record, and an input cannot plant one', async () => {
   const { ann, bob, terms } = await withDeal()
   assert.equal(ann.submit('show', { id: 'a' }), { ok: true, result: { id: 'a', readers: [], terms } })
+  const row = { id: 'a', readers: [], terms }
+  assert.equal([ann.get('deal', ['public', 'a']), ann.list('deal', ['public']).rows], [row, [row]])
   const planted = { 'musig:sealed': { key: 'in:public:deal:b', sharing: { [terms]: [] } } }
   bob.submit('save', { id: 'b', readers: [], ...planted })
   bob.submit('remove', { id: 'b' })

@@ -81,7 +81,7 @@ export function withLibraryShop<T>(options: ShopOptions, use: (shop: RunningShop
         const { AppClient, Client, ticketFor } = await libraryOf(clients[index % clients.length])
         const fetchTicket = (publicKey: string) => ticketFor(token, { publicKey, account: person.account })
         const client = new Client({ ...cluster, user: { secretKey: person.secretKey, fetchTicket } })
-        shop.customers.push(new Customer(person, new AppClient(client), shop.seen))
+        shop.customers.push(new Customer(person, new AppClient(client, { dataVersion: 1 }), shop.seen))
       }
       return await use(shop)
     } finally {
