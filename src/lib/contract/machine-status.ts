@@ -70,6 +70,8 @@ export interface MachineReport {
     /** The error. */
     error: string
   } | null
+  /** The milliseconds since that failure. Nodes of release 0.10.0 omit it. */
+  lastFailureAgeMs?: number
   /** The transactions that took over 250 ms. Null after ten minutes without one. */
   slow: {
     /** Their number. */
@@ -90,6 +92,8 @@ export interface MachineReport {
     /** Why it failed. */
     error: string
   }
+  /** The milliseconds since the latest of these timers failed. Nodes of release 0.10.0 omit it. */
+  failedTimerAgeMs?: number
   /** The timer that has been due for longest, if any. Only signers report it. */
   overdueTimer?: {
     /** Its name. */

@@ -4,7 +4,7 @@
  */
 
 import { reasonOnOneLine } from '../../base/sanitize-output.js'
-import type { MachineStatus } from '../../contract/machine-status.js'
+import type { MachineCall, MachineStatus } from '../../contract/machine-status.js'
 import { SLOW_APPLY_MS } from '../../execution/state-machine-monitor.js'
 import { engineIn } from '../../machines/state-machine-versions.js'
 import { DIVERGENCE_FILE, describeDifference } from '../../replica/results/divergence-state.js'
@@ -21,6 +21,13 @@ const SHOWN_FATAL = 5
 /** A shorter wait is normal while a burst of timers drains. */
 const OVERDUE_TIMER_MS = 60_000
 
+/** For how long the latest failure of a call is shown. */
+const FAILURE_SHOWN_MS = 600_000
+/** For how long a failed timer makes the cluster degraded, which is as long as its alert fires. */
+const FAILED_TIMER_MS = 3_600_000
+/** The calls that any client can make fail with its input. */
+const CLIENTS_CALLS: readonly MachineCall[] = ['apply', 'check', 'query']
+
 interface NodeReport {
   node: ComparedNode
   report: MachineStatus
@@ -35,11 +42,28 @@ export function machineWarnings(status: NodeStates & Pick<ClusterStatus, 'machin
     ...haltWarnings(status),
     ...divergenceLines(status.machine),
     ...divergedWarnings(status),
-    ...failedTimerLines(reports),
+    ...(hasTimerFailedLately(reports) ? failedTimerLines(reports) : []),
     ...overdueTimerLines(reports),
-    ...failureLines(reports),
+    ...failureLines(reports.filter((one) => !isFailureOfClient(one))),
     ...slowLines(reports),
   ]
+}
+
+/** Returns what the application's owners should know, although the cluster is healthy. */
+export function machineNotes(status: NodeStates): string[] {
+  const reports = reportsOf(status)
+  return [
+    ...(hasTimerFailedLately(reports) ? [] : failedTimerLines(reports)),
+    ...failureLines(reports.filter(isFailureOfClient)),
+  ]
+}
+
+function isFailureOfClient({ report: { lastFailure } }: NodeReport): boolean {
+  return CLIENTS_CALLS.some((call) => call === lastFailure?.call)
+}
+
+function hasTimerFailedLately(reports: readonly NodeReport[]): boolean {
+  return reports.some(({ report }) => report.failedTimers && (report.failedTimerAgeMs ?? 0) <= FAILED_TIMER_MS)
 }
 
 /** Tells the owners of an application in `quickjs1` what to check. The cluster is still healthy. */
@@ -129,8 +153,8 @@ export function divergedWarnings(status: NodeStates): string[] {
 function failureLines(reports: readonly NodeReport[]): string[] {
   const failed = reports.flatMap(
     ({ node, report }): { node: ComparedNode; value: { call: string; txId: string | null; error: string } }[] => {
-      const { lastFailure, failedTimers } = report
-      if (!lastFailure) return []
+      const { lastFailure, lastFailureAgeMs = 0, failedTimers } = report
+      if (!lastFailure || lastFailureAgeMs > FAILURE_SHOWN_MS) return []
       if (lastFailure.call !== 'apply' || !failedTimers) return [{ node, value: lastFailure }]
       // Nodes count an exception in `onTimer` under `apply`, and name only the last failed timer.
       const isTimer = lastFailure.txId === failedTimers.txId
