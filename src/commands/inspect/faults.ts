@@ -16,6 +16,7 @@ import { type ClusterConnection, withCluster } from '../../lib/cluster/open-clus
 import { FaultReportCollector, type NodeFaultReport } from '../../lib/cluster/status/fault-reports.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { disruptionLines } from '../../lib/inspect/faults/describe-disruption.js'
+import { provedIn } from '../../lib/inspect/faults/disruption.js'
 import { FaultCollector } from '../../lib/inspect/faults/fault-collector.js'
 import { faultsText } from '../../lib/inspect/faults/format-fault-report.js'
 import type { FaultsData } from '../../lib/inspect/faults/merge-fault-reports.js'
@@ -30,7 +31,7 @@ const RETRY_MS = 5000
 export default class InspectFaults extends MusigCommand {
   static override summary = 'List the signers that are provably faulty or suspected, with advice on what to do.'
   static override description =
-    'Queries all signers and peers. Evidence is a proof that anyone can verify: this command fetches it from the nodes and verifies it against the manifest and its proofs of possession. --export writes each proof to a file for musig verify evidence. A suspicion is what a node reports to have observed: late or missing votes, invalid signature shares or rejected messages. It proves nothing, because a Byzantine node can accuse any signer. Reports that delays explain are dismissed: if most signers were late, the machine or the network is slow, and nobody is suspected for it. The output has one entry for each kind of fault; --details and --json have all. Exit code 1: at least one signer is provably faulty, even if it has been evicted.'
+    'Queries all signers and peers. Evidence is a proof that anyone can verify: this command fetches it from the nodes and verifies it against the manifest and its proofs of possession. --export writes each proof to a file for musig verify evidence. A suspicion is what a node reports to have observed: late or missing votes, invalid signature shares or rejected messages. It proves nothing, because a Byzantine node can accuse any signer. A report that too few signers make is disputed, and one that delays explain is dismissed. Suspicions expire, usually after ten minutes, and proofs do not. The output has one entry for each kind of fault; --details and --json have all, including expired reports. Exit code 1: a signer is provably faulty, and has not been evicted.'
   static override examples = [
     '<%= config.bin %> inspect faults',
     '<%= config.bin %> inspect faults --details',
@@ -41,7 +42,7 @@ export default class InspectFaults extends MusigCommand {
   static override flags = {
     since: Flags.custom<number>({ parse: async (typed) => readTime(typed, Date.now()) })({
       description:
-        'Show only faults observed since this time: a duration (90s, 10m, 2h, 1d) or a timestamp, in UTC unless it names a zone.',
+        'Show the faults observed since this time, even if they have expired: a duration (90s, 10m, 2h, 1d) or a timestamp, in UTC unless it names a zone.',
       helpValue: 'TIME',
     }),
     details: Flags.boolean({ description: 'List every proof and every report, with advice.' }),
@@ -91,7 +92,7 @@ export default class InspectFaults extends MusigCommand {
 
   private async fetchFaults(faults: FaultSource, since: number | undefined): Promise<FaultsData> {
     const data = await faults.collect(since)
-    if (data.evidence.length > 0) this.markCheckFailed()
+    if (provedIn(data).length > 0) this.markCheckFailed()
     return data
   }
 
@@ -111,8 +112,9 @@ export default class InspectFaults extends MusigCommand {
       exported = proofs
       const state = JSON.stringify([
         data.evidence.map(({ kind, signers, batchIds }) => [kind, signers, batchIds]),
-        data.suspicion.map(({ signer, reason, count }) => [signer, reason, count]),
+        data.suspicion.map(({ signer, reason, count, isDismissed }) => [signer, reason, count, isDismissed]),
         data.silent,
+        data.undelivered,
         disruptionLines(data, ''),
         data.evidence.length === 0 && data.contention?.contested === 0,
       ])

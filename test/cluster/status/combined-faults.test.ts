@@ -3,8 +3,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { healthOf } from '../../../src/lib/cluster/status/cluster-health.js'
 import type { SignerStatus } from '../../../src/lib/cluster/status/collect-status.js'
+import { disruptionOf } from '../../../src/lib/cluster/status/disruption-of-cluster.js'
 import type { NodeFaultReport } from '../../../src/lib/cluster/status/fault-reports.js'
-import { disruptionOf } from '../../../src/lib/cluster/status/poll-cluster.js'
 import { sampleOverview } from '../../explorer/sample-cluster.js'
 
 interface Faults {
@@ -32,7 +32,7 @@ function adviceOn(n: number, { proved = [], lost = [], down = [], accepting = []
   const reports = sample.reports.map(
     (one) => ({ ...one, status: one.status && { ...one.status, backstop } }) as NodeFaultReport,
   )
-  const faults = { ...sample.faults, disruption: disruptionOf(status, reports) }
+  const faults = { ...sample.faults, disruption: disruptionOf(status, reports, sample.faults) }
   return healthOf({ status, reports, faults }).warnings.join('\n')
 }
 

@@ -9,7 +9,8 @@ import type { BatchDiagrams } from '../../../src/lib/inspect/batch/fetch-diagram
 import { clusterFindings } from '../../../src/lib/inspect/batch/verdict.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
 import { type FaultsData, mergeFaultReports } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
-import type { FaultKind, SuspectedFault } from '../../../src/lib/inspect/faults/weigh-suspicions.js'
+import type { FaultKind } from '../../../src/lib/inspect/faults/observations.js'
+import type { SuspectedFault } from '../../../src/lib/inspect/faults/weigh-suspicions.js'
 import { drawOrderSvg } from '../../../src/lib/inspect/order/order-svg.js'
 import { drawOrderText } from '../../../src/lib/inspect/order/order-text.js'
 import { drawSignatureSvg } from '../../../src/lib/inspect/signature/signature-svg.js'
@@ -105,7 +106,7 @@ test('with --since, only the batches of that period examine a signer', () => {
 })
 
 test('every view names a suspect of any kind, also if the reports are about other batches', () => {
-  const isDegrading: Record<Exclude<FaultKind, 'silent'>, boolean> = {
+  const isDegrading: Record<Exclude<FaultKind, 'silent' | 'disk'>, boolean> = {
     ...{ invalid: true, omits: true, flood: true, slander: true, 'other-history': true },
     ...{ late: false, absent: false, clock: false, outlier: false, 'two-processes': false },
   }

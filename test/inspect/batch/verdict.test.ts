@@ -47,16 +47,17 @@ const proofs = liars.samples().map(({ evidence, guilty: [index = 0] }): CheckedE
   }
 })
 
-/** Signer 0 suspects signer 8, and the faulty signer 5 slanders signer 2. */
+/** A peer suspects signer 8, and the faulty signer 5 slanders signer 2. */
 function faultsWith(proof: CheckedEvidence, batchId: string, evicted: number[] = []): FaultsData {
   const suspects = (by: string, signer: number) => {
     const suspicion = [{ signer, reason: 'late', count: 1, since: SINCE, last: SINCE, batchIds: [batchId] }]
     return { by, suspicion, decisions: 0, missing: [] }
   }
-  return mergeFaultReports([proof], [suspects('signer 0', 8), suspects('signer 5', 2)], {
+  return mergeFaultReports([proof], [suspects('peer 0', 8), suspects('signer 5', 2)], {
     maxByzantine: 3,
     silent: [],
     evicted,
+    now: Date.parse(SINCE),
   })
 }
 

@@ -111,7 +111,7 @@ test('for every kind of proof, the proof determines the faulty signer, and one c
   for (const { guilty, document, file } of samples) {
     const found = evidence.find((fault) => fault.file === file)
     if (!found) continue
-    assert.equal([found.signers, found.heldBy, found.since], [guilty, ['signer 0', 'signer 1'], EARLY])
+    assert.equal([found.signers, found.heldBy, found.since], [guilty, ['signer 0', 'signer 1'], LATE])
     assert.is(faults.document(file), document)
   }
   assert.equal(
@@ -163,6 +163,23 @@ test('one proof is requested for each contradiction, and the next only if that p
   const spoilt = live(reports, (name) => (name === 'signer 0' ? 'nonsense' : first.document))
   assert.equal((await spoilt.faults.collect()).evidence[0]?.heldBy, ['signer 1', 'signer 2'])
   assert.equal(spoilt.asked, ['signer 0 a.json', 'signer 1 b.json'])
+})
+
+test('a node cannot replace one proof with another of the same name, and the result names the keys', async () => {
+  const second = samples.find(({ evidence }) => evidence.type !== first.evidence.type)
+  assert.ok(second)
+  const reports = [
+    report(0, { proofs: [claim(first)] }),
+    report(3, { proofs: [{ ...claim(second), file: first.file }] }),
+  ]
+  const signers = manifest.signers.map((signer, index) => ({ ...signer, name: `team-${index + 10}` }))
+  const delivered = (name: string) => (name === 'signer 0' ? first : second).document
+  const { faults } = live(reports, delivered, { manifest: { ...manifest, signers } })
+  const data = await faults.collect()
+  assert.equal(new Set(data.evidence.map(({ file }) => faults.document(file))).size, 2)
+  const [guilty = 0] = first.guilty
+  assert.is(data.keys?.find(({ signer }) => signer === guilty)?.name, `team-${guilty + 10}`)
+  assert.match(faultsText(data, { color: false, width: 200 }), `igner ${guilty} is team-${guilty + 10}, key `)
 })
 
 test('a signer that attributes a proof to the wrong signer incriminates only itself', async () => {
@@ -249,7 +266,7 @@ test('since excludes everything that was last seen before that time', async () =
 test('the text separates proofs from suspicions, and its details say what to do', async () => {
   const proofs = samples.map((sample) => claim(sample))
   const { faults } = live(
-    [{ ...report(0, { proofs, status: { suspicion: [seen(2, 'bad \u001b[31m')] } }), name: 'peer 0' }],
+    [{ ...report(0, { proofs, status: { suspicion: [{ ...seen(2, 'bad \u001b[31m'), ageMs: 0 }] } }), name: 'peer 0' }],
     (_, file) => given(file),
   )
   const text = faultsText(await faults.collect(), { color: false, width: 80 }, { details: true })
@@ -303,7 +320,9 @@ test('a distant signer that is in no certificate is not suspected while it is re
   const isDismissed = async ({ health = 'ready', isOwing = false, hasLedger = true }) => {
     const conduct = { decisions: 32, signers: [{ signer: 1, missingInARow: 32 }] }
     const { suspicion } = await live([
-      report(0, { conduct: { ...conduct, duties: { ...empty, missing: isOwing ? [unanswered] : [] } } }),
+      ...[0, 2, 3].map((by) =>
+        report(by, { conduct: { ...conduct, duties: { ...empty, missing: isOwing ? [unanswered] : [] } } }),
+      ),
       report(1, {
         status: { suspicion: [], health },
         conduct: { ...conduct, ...(hasLedger && { duties: { ...empty, missing: [] } }) },

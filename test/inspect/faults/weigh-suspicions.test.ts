@@ -13,6 +13,7 @@ import {
 const ALL = Array.from({ length: 31 }, (_, i) => i)
 const BATCH = 'ab'.repeat(32)
 const SINCE = '2026-01-01T00:00:00.000Z'
+const now = Date.parse(SINCE)
 const SCREEN = { color: false, width: 100 }
 
 type Accusation = readonly [by: number, signer: number, reason?: string, kind?: SuspicionKind]
@@ -28,7 +29,7 @@ function faultsOf(accusations: readonly Accusation[], proofs: readonly CheckedEv
         return { signer, kind, reason, count: 2, since: SINCE, last: SINCE, batchIds: [BATCH] }
       }),
   }))
-  return mergeFaultReports(proofs, reports, { maxByzantine: 15, silent: [] })
+  return mergeFaultReports(proofs, reports, { maxByzantine: 15, silent: [], now })
 }
 
 const suspectsOf = ({ suspicion }: FaultsData) => suspicion.flatMap((one) => (one.isDismissed ? [] : [one.signer]))
@@ -87,6 +88,36 @@ test('a node cannot change the kind of other nodes’ reports, nor invent a kind
   }
 })
 
+test('invalid data that too few signers report is a dispute, which takes neither side', () => {
+  const share = byAll(6, 'invalid vote share', 'invalid')
+  assert.match(
+    faultsText(faultsOf(share.slice(0, 1)), SCREEN),
+    /^\? Signer 0 accuses signer 6; either side.*nobody\n\nDisputed/s,
+  )
+  assert.equal(findingsOf(faultsOf(share.slice(0, 15)), BATCH), [])
+  assert.match(faultsText(faultsOf(share.slice(0, 16)), SCREEN), /^\? Signer 6 is suspected/)
+})
+
+test('an expired report is only counted in the summary, is listed in the details, and counts again with --since', () => {
+  const suspicion = [{ signer: 3, reason: 'a bad share', count: 1, since: SINCE, last: SINCE, batchIds: [] }]
+  const reports = [0, 1].map((by) => ({ by: `signer ${by}`, decisions: 0, missing: [], suspicion }))
+  const later = (since?: number) =>
+    mergeFaultReports([], reports, { maxByzantine: 1, silent: [], now: now + 601_000, since })
+  assert.match(faultsText(later(), SCREEN), /Suspected: nobody\n\nExpired: 1 earlier report\n\nEvery proof/)
+  assert.match(faultsText(later(), SCREEN, { details: true }), /Expired: .*\n +signer 3 · a bad share/)
+  assert.equal(suspectsOf(later(now)), [3])
+})
+
+test('most signers must have been late at about the same time to excuse one', () => {
+  const suspectsIf = (othersAgeMs: number) => {
+    const late = { kind: 'late', reason: 'late', count: 1, since: SINCE, last: SINCE, batchIds: [] } as const
+    const suspicion = [1, 2, 3].map((signer) => ({ ...late, signer, ageMs: signer === 3 ? 1000 : othersAgeMs }))
+    const reports = [0, 1, 2, 3].map((by) => ({ by: `signer ${by}`, decisions: 0, missing: [], suspicion }))
+    return suspectsOf(mergeFaultReports([], reports, { maxByzantine: 1, silent: [] }))
+  }
+  assert.equal([suspectsIf(5000), suspectsIf(30_000)], [[], [3]])
+})
+
 test('signers without a ledger get no tick', () => {
   assert.match(faultsText(faultsOf([]), SCREEN), /^No evidence .* but signers 0–30 are unexamined/)
 })
@@ -111,7 +142,7 @@ test('the summary fits on a screen whatever is reported, and the details have ev
 })
 
 test('it takes eight of 31 signers to get one suspected of omissions, and no tick hides an unexamined one', () => {
-  const faultsWith = (witnesses: number, roots = ALL, since = 0) => {
+  const faultsWith = (witnesses: number, roots = ALL, since?: number) => {
     const reports = ALL.map((node) => {
       const missing = [{ signer: 30, duty: 'answer', batchId: BATCH, ageMs: 5000, isCertain: true }] as const
       const duties = {
@@ -139,7 +170,7 @@ test('a signer that is in no recent certificate is suspected, unless most signer
     })
     const missing = [{ signer: 14, missingInARow: 32 }]
     const reports = ALL.map((node) => ({ by: `signer ${node}`, decisions: 32, missing, suspicion }))
-    const faults = mergeFaultReports([], reports, { maxByzantine: 15, silent: [] })
+    const faults = mergeFaultReports([], reports, { maxByzantine: 15, silent: [], now })
     return faults.suspicion.find(({ kind }) => kind === 'absent')?.isDismissed
   }
   assert.equal([isDismissed([14]), isDismissed(ALL)], [false, true])

@@ -4,24 +4,28 @@
  * of misbehaving.
  */
 
-import { suspicionsIn } from '../../inspect/batch/verdict.js'
+import type { Margin } from '../../diagnostics/quorum-margin.js'
+import { disputesIn, disputeText, suspicionsIn } from '../../inspect/batch/verdict.js'
 import { signerRanges, signersArgument, signersText } from '../../inspect/drawing/signer-numbers.js'
 import { disruptionLines } from '../../inspect/faults/describe-disruption.js'
+import { provedIn } from '../../inspect/faults/disruption.js'
+import { undeliveredText } from '../../inspect/faults/fault-summary.js'
 import type { FaultsData } from '../../inspect/faults/merge-fault-reports.js'
+import type { FaultKind } from '../../inspect/faults/observations.js'
 import { stateName } from '../../inspect/faults/state-names.js'
-import type { FaultKind } from '../../inspect/faults/weigh-suspicions.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { accessWarnings } from './access-differences.js'
 import { limitLines } from './capacity-limit-reports.js'
 import { clockWarnings } from './clock-skew.js'
 import type { ClusterStatus, SignerStatus } from './collect-status.js'
+import { disruptionOf } from './disruption-of-cluster.js'
 import type { NodeFaultReport } from './fault-reports.js'
 import { haltedPeerCauses, haltedPeerWarnings } from './halted-peers.js'
 import { openReadWarnings } from './open-reads.js'
 import { orderWarnings } from './order-divergence.js'
 import { overdueBatchLines, overdueLines } from './stall.js'
-import { divergedWarnings, engineWarnings, machineWarnings } from './state-machine-warnings.js'
+import { divergedWarnings, engineWarnings, machineNotes, machineWarnings } from './state-machine-warnings.js'
 import { preparationWarnings } from './upgrade-progress.js'
 import { isMuted, liftAdvice, nonVotingWarnings } from './warn-about-non-participating-nodes.js'
 
@@ -56,8 +60,10 @@ export interface ClusterHealth {
   readonly signers: readonly SignerHealth[]
   /** The sets of signers that reach each other, the largest first. */
   readonly groups: readonly (readonly number[])[]
-  /** The signers that count towards a quorum now. */
+  /** The signers that are ready to vote now, by their own word. */
   readonly voters: readonly number[]
+  /** Who does not vote, and who is in doubt. */
+  readonly margin: Margin
 }
 
 const WAITING = 'waiting for a quorum'
@@ -66,8 +72,8 @@ const FAILURES = ['provably faulty', 'diverged', 'halted', 'down', 'not respondi
 /** The conditions of a signer that an operator can bring back. */
 const UNREACHABLE = ['down', 'paused', 'not responding', 'partitioned']
 /**
- * The suspicions that outlast their cause, such as a restart, or that the status measures itself. They
- * do not make a cluster degraded, because it would stay so after the signer has recovered.
+ * The suspicions that an ordinary restart or a slow link causes, or that the status measures itself.
+ * They do not make a cluster degraded.
  */
 const PASSING_SUSPICIONS: readonly FaultKind[] = ['late', 'absent', 'clock', 'outlier', 'two-processes']
 /** A signer is behind if it lacks this many batches. Signers are not all queried at one instant. */
@@ -91,12 +97,14 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
   const counts = current.flatMap(({ executed }) => executed ?? []).sort((a, b) => a - b)
   const usual = counts[counts.length >> 1] ?? 0
   const suspects = suspicionsIn(faults).flatMap(({ signer, kind }) => (PASSING_SUSPICIONS.includes(kind) ? [] : signer))
+  const hung = faults.suspicion.flatMap(({ signer, kind }) => (kind === 'disk' ? signer : []))
   const conditionOf = ({ index, state, lie: strategy, executed, overdueBatch }: SignerStatus) => {
     if (faults.evidence.some((proof) => proof.signers.includes(index))) return 'provably faulty'
     // The largest group is only waiting for the signers that are cut off from it.
     if (['no quorum', 'partitioned'].includes(state) && groups.length > 1)
       return groups[0]?.includes(index) ? WAITING : 'partitioned'
     if (state === 'no quorum' && isMuted(current, index, status.syncByzantineBound)) return 'ignored'
+    if (hung.includes(index)) return 'waiting for its disk'
     if (overdueBatch && (state === 'ready' || state === 'behind')) return 'waiting for a batch'
     if (state !== 'ready') return state === 'no quorum' ? WAITING : stateName(state)
     if (suspects.includes(index)) return 'suspected'
@@ -113,12 +121,17 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
   const voters = current
     .filter(({ state }) => ['ready', 'diverged', 'halted'].includes(state))
     .map(({ index }) => index)
+  const { margin } = disruptionOf(status, reports, faults)
   // A signer to which an honest one has a link runs, even if this command cannot see it.
   const linked = current
     .filter((one) => current.filter((other) => reaches(other, one)).length > status.syncByzantineBound)
     .map(({ index }) => index)
   const warnings = [
-    ...warningsOf(status, signers, voters, linked),
+    ...warningsOf(status, signers, { voters, margin }, linked),
+    ...hung.map(
+      (signer) => `The disk of signer ${signer} hangs, so it cannot vote. It stops itself unless the write ends.`,
+    ),
+    ...unprovedWarnings(status, faults),
     ...disruptionLines(faults, clusterFlagSuffix(status.cluster)),
   ]
   const failure = failureOf(status, signers)
@@ -130,6 +143,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     causes,
     warnings: [
       ...warnings,
+      ...machineNotes(status),
       ...preparationWarnings(status),
       ...engineWarnings(status),
       ...accessWarnings(status.signers),
@@ -138,7 +152,25 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     signers,
     groups,
     voters,
+    margin,
   }
+}
+
+/** Returns the signs that some signer is faulty, although it is not known which. */
+function unprovedWarnings({ cluster, syncByzantineBound }: ClusterStatus, faults: FaultsData): string[] {
+  const { suspicion, undelivered = [] } = faults
+  const named = [
+    ...provedIn(faults),
+    ...suspicionsIn(faults).flatMap(({ signer, kind }) => (PASSING_SUSPICIONS.includes(kind) ? [] : signer)),
+  ]
+  const disputes = disputesIn({
+    suspicion: suspicion.filter(({ signer, kind }) => !PASSING_SUSPICIONS.includes(kind) && !named.includes(signer)),
+  })
+  const next = `See: musig inspect faults${clusterFlagSuffix(cluster)}`
+  return [
+    ...(disputes.length > 0 ? [`${disputeText(disputes)} ${next}`] : []),
+    ...(undelivered.length > syncByzantineBound ? [`${undeliveredText(undelivered)} ${next}`] : []),
+  ]
 }
 
 /** Returns the connected components of a graph, the largest first. */
@@ -201,12 +233,13 @@ function causesOf(signers: readonly SignerHealth[], status: ClusterStatus): stri
 }
 
 /** Advises an eviction only if the cluster can order it, and keeps a quorum afterwards. */
-function evictionAdvice(status: ClusterStatus, faulty: readonly number[], voters: readonly number[]): string {
+function evictionAdvice(status: ClusterStatus, faulty: readonly number[], margin: Margin): string {
   const at = clusterFlagSuffix(status.cluster)
   const fact = `There is evidence against ${signersText(faulty)} (musig inspect faults${at})`
   const [subject, object, possessive] = faulty.length === 1 ? ['it', 'it', 'its'] : ['they', 'them', 'their']
   // Signers leave one at a time, so the other faulty ones still vote when the first one leaves.
-  const others = voters.length - Number(faulty.every((signer) => voters.includes(signer)))
+  const lacking = new Set([...margin.absent, ...margin.doubtful.filter((signer) => !faulty.includes(signer))])
+  const others = status.n - status.unstarted - lacking.size - Number(!faulty.some((signer) => lacking.has(signer)))
   if (!(status.ready || status.halted) || others < Math.min(status.quorum, status.n - 1))
     return `${fact}; ${subject} can be evicted once a quorum of the other signers makes progress`
   if (isRemoteCluster(status))
@@ -218,7 +251,7 @@ function evictionAdvice(status: ClusterStatus, faulty: readonly number[], voters
 function warningsOf(
   status: ClusterStatus,
   signers: readonly SignerHealth[],
-  voters: readonly number[],
+  { voters, margin }: Pick<ClusterHealth, 'voters' | 'margin'>,
   linked: readonly number[],
 ): string[] {
   const where = (holds: (signer: SignerHealth) => boolean) => signers.filter(holds).map(({ index }) => index)
@@ -242,7 +275,7 @@ function warningsOf(
       ? [`To start the signers that are down, run: ${start}${clusterFlagSuffix(status.cluster)}`]
       : []),
     ...hidden.map((signer) => `The others have a link to signer ${signer}, so its key runs in another process.`),
-    ...(faulty.length > 0 ? [evictionAdvice(status, faulty, voters)] : []),
+    ...(faulty.length > 0 ? [evictionAdvice(status, faulty, margin)] : []),
     ...nonVotingWarnings(status, undefined, faulty),
     ...clockWarnings(status),
     ...limitLines(status.limitWarnings),

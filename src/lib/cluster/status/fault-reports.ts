@@ -119,7 +119,7 @@ export class FaultReportCollector {
     const node = this.#nodes.get(name)
     if (node === undefined) return undefined
     const [document] = await queryAll([node], (from) =>
-      this.#client.evidence(file, { from, timeoutMs: PROOF_TIMEOUT_MS }),
+      this.#client.evidence(file, { from, timeoutMs: PROOF_TIMEOUT_MS }).catch(blameNode),
     )
     return document ?? undefined
   }
@@ -134,7 +134,7 @@ export class FaultReportCollector {
   }
 }
 
-/** A request without parameters cannot be wrong, so `BAD_INPUT` is a failure of that node alone. */
+/** No parameter of these requests comes from the user, so `BAD_INPUT` is a failure of that node alone. */
 function blameNode(error: unknown): never {
   const blamesCaller = error instanceof MusigError && error.code === 'BAD_INPUT' && !(error instanceof Unauthorized)
   throw blamesCaller ? new MusigError('BAD_ENCODING', error.message) : error

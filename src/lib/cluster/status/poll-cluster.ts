@@ -3,13 +3,15 @@
 import { toHex } from '../../base/bytes.js'
 import { Client } from '../../client/client.js'
 import { loadCrypto } from '../../crypto/load-crypto.js'
-import { type Disruption, mergeDisruption, voterMarginOf } from '../../inspect/faults/disruption.js'
+import { spareSigners } from '../../diagnostics/quorum-margin.js'
+import { marginText } from '../../inspect/faults/describe-margin.js'
 import { type EvidenceContext, FaultCollector } from '../../inspect/faults/fault-collector.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import { verifiedEpochs } from '../load-and-verify-manifests.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 import type { Poll } from './cluster-health.js'
 import { type ClusterStatus, clusterStatus, type StatusOptions } from './collect-status.js'
+import { disruptionOf } from './disruption-of-cluster.js'
 import { FaultReportCollector, faultReportOf, type NodeFaultReport } from './fault-reports.js'
 
 /** A signer whose proofs have taken this long in total is asked for no more of them. */
@@ -34,10 +36,17 @@ export async function pollCluster(location: ClusterLocation, options: Pick<Statu
       .filter(({ index, knowsToken }) => knowsToken && !reports.some(({ node }) => node === index))
       .map(({ index }) => faultReportOf(index, null, null))
     const faults = await collectFaults(location, nodes, [...reports, ...unresponsive, ...ofPeers])
-    return { status, reports, faults: { ...faults, disruption: disruptionOf(status, reports) } }
+    return { status, reports, faults: { ...faults, disruption: disruptionOf(status, reports, faults) } }
   } finally {
     client.close()
   }
+}
+
+/** Returns a warning if the signers that still run are no quorum, or are one only with a doubtful signer. */
+export async function quorumWarning(location: ClusterLocation): Promise<string | undefined> {
+  const { status, reports, faults } = await pollCluster(location, { digests: 'none' })
+  const { margin } = disruptionOf(status, reports, faults)
+  return spareSigners(margin) < 0 ? `the cluster now ${marginText(margin)}` : undefined
 }
 
 /** Returns the provably faulty signers, but fetches proofs only if the advice on a lost store needs them. */
@@ -45,18 +54,6 @@ export async function provedBesideLoss(location: ClusterLocation, { signers }: C
   if (!signers.some(({ state }) => state === 'returns')) return []
   const { faults } = await pollCluster(location, { digests: 'none' })
   return faults.evidence.flatMap((proof) => proof.signers)
-}
-
-/** The indexes in a report from another epoch may belong to other signers, so it is left out. */
-export function disruptionOf(status: ClusterStatus, reports: readonly NodeFaultReport[]): Disruption {
-  const { signers, epoch, n, quorum, syncByzantineBound } = status
-  const numbers: number[] = []
-  for (const { index, seat } of signers) if (seat !== null) numbers[seat] = index
-  const current = signers
-    .filter((signer) => signer.seat !== null && signer.epoch === epoch)
-    .map(({ index }) => ({ ...reports.find(({ node }) => node === index)?.status, by: index, numbers }))
-  const states = signers.filter(({ seat }) => seat !== null).map(({ index, state }) => [index, state] as const)
-  return mergeDisruption(current, syncByzantineBound, voterMarginOf(states, n, quorum))
 }
 
 async function collectFaults(
@@ -68,8 +65,7 @@ async function collectFaults(
   async function proof(name: string, file: string): Promise<unknown> {
     if ((spentMs.get(name) ?? 0) >= PROOF_BUDGET_MS) return undefined
     const startedAt = performance.now()
-    // An error that a signer returns for its own proof must not hide the cluster's status.
-    const document = await nodes.proof(name, file).catch(() => undefined)
+    const document = await nodes.proof(name, file)
     spentMs.set(name, (spentMs.get(name) ?? 0) + performance.now() - startedAt)
     return document
   }

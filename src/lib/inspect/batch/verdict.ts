@@ -8,10 +8,11 @@ import { getOrAdd } from '../../base/collections.js'
 import { cut, wrap } from '../../base/terminal-width.js'
 import { timeText } from '../../base/time.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
+import { keyText, type SignerKey } from '../drawing/signer-keys.js'
 import { fewSigners, signerNamed, signersText } from '../drawing/signer-numbers.js'
 import { count, type Line, paragraph, shortId } from '../drawing/terminal-formatting.js'
 import type { FaultsData, ProvedFault } from '../faults/merge-fault-reports.js'
-import type { Finding, SignerFindings } from './diagram-data.js'
+import type { Dispute, Finding, SignerFindings } from './diagram-data.js'
 import { omissionSentences, omissionsIn } from './omissions.js'
 
 /** One sentence of a verdict. */
@@ -61,10 +62,10 @@ export function batchesIn({ batchIds, disputedBatchId }: Pick<ProvedFault, 'batc
   return disputedBatchId === undefined ? [...batchIds] : [...batchIds, disputedBatchId]
 }
 
-/** Returns the suspicions about a batch, those of lateness last. */
+/** Returns the suspicions about a batch, those of lateness last. What happened in a batch does not expire. */
 export function suspicionsAbout({ suspicion }: FaultsData, batchId: string): FaultsData['suspicion'] {
   return suspicion
-    .filter(({ batchIds, isDismissed }) => batchIds.includes(batchId) && !isDismissed)
+    .filter(({ batchIds, isDismissed, isExpired }) => batchIds.includes(batchId) && (!isDismissed || isExpired))
     .sort((a, b) => Number(a.kind === 'late') - Number(b.kind === 'late'))
 }
 
@@ -85,10 +86,15 @@ export function clusterFindings(faults: FaultsData, batchId?: string): SignerFin
   const unresponsive = unresponsiveIn(faults)
   const unexamined = unexaminedIn(faults)
   const omissions = batchId === undefined ? [] : omissionsIn(faults, batchId)
+  const disputes = disputesIn(faults).filter(({ signer }) => !findings.some((one) => one.signer === signer))
+  const keys =
+    faults.keys?.filter(({ signer }) => [...findings, ...disputes].some((one) => one.signer === signer)) ?? []
   // An empty list clears the signers, which the responses of a few nodes cannot do.
   const isKnown = findings.length > 0 || 2 * faults.silent.length < faults.asked.length
   return {
     ...(isKnown && { findings }),
+    ...(disputes.length > 0 && { disputes }),
+    ...(keys.length > 0 && { keys }),
     ...(unresponsive.length > 0 && { unresponsive }),
     ...(unexamined.length > 0 && { unexamined }),
     ...(faults.disruption?.stall && { isStalled: true }),
@@ -113,9 +119,25 @@ function unresponsiveIn({ suspicion }: FaultsData): number[] {
 export function suspicionsIn(faults: FaultsData): FaultsData['suspicion'] {
   const unresponsive = unresponsiveIn(faults)
   return faults.suspicion.filter(
-    ({ signer, kind, isShared, isDismissed }) =>
-      !isDismissed && (!unresponsive.includes(signer) || (kind === 'flood' && isShared)),
+    ({ signer, kind, isShared, isDismissed, isDisputed }) =>
+      !isDismissed && !isDisputed && (!unresponsive.includes(signer) || (kind === 'flood' && isShared)),
   )
+}
+
+/** Returns each signer that too few others accuse to make it suspected, with these accusers. */
+export function disputesIn(faults: Pick<FaultsData, 'suspicion'>): Dispute[] {
+  const accusers = new Map<number, Set<number>>()
+  for (const { signer, observers } of faults.suspicion.filter(({ isDisputed }) => isDisputed))
+    for (const by of observers.flatMap((node) => signerNamed(node) ?? []))
+      getOrAdd(accusers, signer, () => new Set()).add(by)
+  return [...accusers].map(([signer, by]) => ({ signer, by: [...by].sort((a, b) => a - b) }))
+}
+
+/** Says who accuses whom, in words that take neither side. */
+export function disputeText(disputes: readonly Dispute[]): string {
+  const [accusers, accused] = [disputes.flatMap(({ by }) => by), disputes.map(({ signer }) => signer)]
+  const verb = new Set(accusers).size === 1 ? 'accuses' : 'accuse'
+  return `${capitalized(fewSigners(accusers))} ${verb} ${fewSigners(accused)}; either side may be the faulty one.`
 }
 
 /**
@@ -193,20 +215,34 @@ function verdictSentences(
   data: SignerFindings,
   { isBrief, since }: { isBrief: boolean; since?: number | undefined },
 ): Sentence[] {
-  const { findings, unresponsive = [], unexamined = [] } = data
+  const { findings, disputes = [], keys = [], unresponsive = [], unexamined = [] } = data
   const proofs = proofsIn(data)
   const suspicions = (findings ?? []).filter((finding) => finding.type === 'suspicion')
   const warnings = [
     ...suspicionTexts(suspicions, isBrief),
+    ...(disputes.length > 0 ? [disputeText(disputes)] : []),
     ...(unresponsive.length > 0 ? [`${subjectOf(unresponsive)} not responding.`] : []),
   ]
   const sentences = warnings.map((text): Sentence => ({ tone: 'warn', text: `? ${text}` }))
   if (proofs.length > 0) sentences.unshift({ tone: 'bad', text: proofText(proofs, isBrief) })
-  if (sentences.length > 0 || !findings) return sentences
+  if (sentences.length > 0 || !findings) return [...sentences, ...keySentences(keys)]
   if (data.isStalled) return [{ tone: 'warn', text: '? The cluster is stalled; cause unknown.' }]
   const nothing = `No evidence was found${since === undefined ? '' : ` since ${timeText(since)}`}, and nobody is suspected`
   if (unexamined.length === 0) return [{ tone: 'good', text: `✓ ${nothing}.` }]
   return [{ tone: 'ink', text: `${nothing}, but ${fewSigners(unexamined)} ${verbFor(unexamined)} unexamined.` }]
+}
+
+/** A name such as `signer-6` only repeats the number, and is left to JSON. */
+function keySentences(keys: readonly SignerKey[]): Sentence[] {
+  const named = keys.filter(({ signer, name }) => name !== `signer-${signer}`)
+  if (named.length === 0) return []
+  return [
+    { tone: 'ink', text: `${capitalized(named.map((key) => `signer ${key.signer} is ${keyText(key)}`).join('; '))}.` },
+  ]
+}
+
+function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
 function proofText(all: readonly ProofFinding[], isBrief: boolean): string {
@@ -229,7 +265,7 @@ function suspicionTexts(suspicions: readonly { signer: number; reason: string }[
 }
 
 function subjectOf(signers: readonly number[]): string {
-  return `S${signersText(signers).slice(1)} ${verbFor(signers)}`
+  return `${capitalized(signersText(signers))} ${verbFor(signers)}`
 }
 
 function verbFor(signers: readonly number[]): string {

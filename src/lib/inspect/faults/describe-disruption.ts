@@ -1,9 +1,10 @@
 /** Describes a stall, the ignored signers and costly root signers, for terminals and the explorer. */
 import { timeText } from '../../base/time.js'
 import type { HoldBackReason } from '../../core/shares/hold-back-reasons.js'
+import { type Margin, spareSigners } from '../../diagnostics/quorum-margin.js'
 import { signersText } from '../drawing/signer-numbers.js'
 import { shortId } from '../drawing/terminal-formatting.js'
-import { type Disruption, hasQuorumWithout, type Margin, provedIn, type RootCost } from './disruption.js'
+import { type Disruption, provedIn, type RootCost } from './disruption.js'
 
 /** `evidence` has been verified. */
 export interface DisruptionSource {
@@ -64,10 +65,12 @@ export function disruptionLines({ disruption, evidence, evicted = [] }: Disrupti
   return lines
 }
 
-/** Offers the command only if a quorum remains without all signers that are absent or `faulty`. */
+/** Offers the command only if a quorum remains without all signers that are absent, in doubt or `faulty`. */
 function shutOutAdvice(signer: number, faulty: readonly number[], margin: Margin | undefined, at: string): string {
-  if (!margin || hasQuorumWithout(margin, faulty)) return `To shut it out, run: musig cluster ignore ${signer}${at}`
-  const others = [...new Set([...margin.absent, ...faulty])].filter((one) => one !== signer).sort((a, b) => a - b)
+  if (!margin || spareSigners(margin, faulty) >= 0) return `To shut it out, run: musig cluster ignore ${signer}${at}`
+  const others = [...new Set([...margin.absent, ...margin.doubtful, ...faulty])]
+    .filter((one) => one !== signer)
+    .sort((a, b) => a - b)
   const also = others.length > 0 ? ` and ${signersText(others)}` : ''
   return `Do not shut it out: without it${also}, fewer than a quorum would vote.`
 }

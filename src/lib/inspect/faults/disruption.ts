@@ -7,6 +7,7 @@
 import { getOrAdd } from '../../base/collections.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { HOLD_BACK_REASONS, type HoldBackReason } from '../../core/shares/hold-back-reasons.js'
+import { type Margin, marginOf, type Voters } from '../../diagnostics/quorum-margin.js'
 
 /** The fields of a current signer's status, which may have any form. */
 export interface DisruptionReport {
@@ -35,18 +36,8 @@ export interface Disruption {
   readonly orders: readonly (Fact & { until: string; isSkipped: boolean })[]
   /** What each root signer's batches have cost. Clients can raise this for an honest signer. */
   readonly costs: readonly RootCost[]
-  /** The signers that are known not to vote, and how many the quorum can do without. */
+  /** The signers that do not vote or are in doubt, and how many the quorum can do without. */
   readonly margin?: Margin
-}
-
-export interface Margin {
-  readonly absent: readonly number[]
-  readonly tolerated: number
-}
-
-/** Whether a quorum remains without the absent signers and these. */
-export function hasQuorumWithout({ absent, tolerated }: Margin, signers: readonly number[]): boolean {
-  return new Set([...absent, ...signers]).size <= tolerated
 }
 
 /** Returns the current signers against which there is evidence. */
@@ -58,13 +49,9 @@ export function provedIn(faults: {
   return [...named].filter((signer) => !faults.evicted?.includes(signer))
 }
 
-/** The states in which a signer votes, or would if it reached a quorum. */
-const VOTING_STATES: readonly unknown[] = ['ready', 'behind', 'halted', 'diverged', 'no quorum']
-
-/** `states` has the state of each current signer that is known, by the signer's number. */
-export function voterMarginOf(states: Iterable<readonly [number, unknown]>, n: number, quorum: number): Margin {
-  const absent = [...states].flatMap(([signer, state]) => (VOTING_STATES.includes(state) ? [] : signer))
-  return { absent, tolerated: n - quorum }
+/** Returns the current signers on whose votes a quorum must not depend. */
+export function distrustedIn(faults: Parameters<typeof provedIn>[0] & { withholding?: readonly number[] }): number[] {
+  return [...provedIn(faults), ...(faults.withholding ?? [])]
 }
 
 export interface HoldBack {
@@ -94,7 +81,7 @@ interface Entry {
 export function mergeDisruption(
   reports: readonly DisruptionReport[],
   maxByzantine: number,
-  margin?: Margin,
+  voters?: Voters,
 ): Disruption {
   const isConfirmed = (entries: readonly Entry[]) => entries.length > maxByzantine
   /** At least one honest signer reports this much, or more. */
@@ -137,7 +124,7 @@ export function mergeDisruption(
         heldBack: mergeHoldBack(signer, entries, maxByzantine),
       }))
       .filter(({ workMs, storedBytes, holdUpMs, heldBack }) => heldBack || workMs + storedBytes + holdUpMs > 0),
-    ...(margin && { margin: { ...margin, absent: [...new Set([...margin.absent, ...shutOut])] } }),
+    ...(voters && { margin: marginOf({ ...voters, shutOut }) }),
   }
 }
 
