@@ -29,7 +29,7 @@ function firing(time: string, ...names: string[]): object {
   return { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
 }
 
-if (withoutPromtool) skipped(isLongRun ? 15 : 8, withoutPromtool, 'promtool')
+if (withoutPromtool) skipped(isLongRun ? 16 : 9, withoutPromtool, 'promtool')
 else {
   test('the rules are valid', () => promtool('check', RULES))
 
@@ -159,6 +159,14 @@ else {
     testRules({
       input_series: series({}, { musig_evidence_total: '1x9', musig_faulty_signers: '1x4 0x4' }),
       promql_expr_test: [firing('3m', 'MusigFaultySigner'), firing('6m')],
+    })
+  })
+
+  test('a used-up margin to the quorum is reported, but not on the word of one signer', () => {
+    const views = ['0x40', '1x19 0x20', '1x19 0x20', '1x40']
+    testRules({
+      input_series: views.flatMap((spare, i) => series({ instance: `s${i}` }, { musig_spare_signers: spare })),
+      promql_expr_test: [firing('19m'), firing('37m', 'MusigNoSpareSigner')],
     })
   })
 

@@ -158,6 +158,17 @@ const OTHER_ALERTS: Alert[] = [
     },
   },
   {
+    alert: 'MusigNoSpareSigner',
+    condition: 'Most signers see no [margin to the quorum](../operating/faults.md#the-margin-to-the-quorum).',
+    expr: 'quantile by (job) (0.5, max by (job, instance) (musig_spare_signers)) <= 0',
+    for: '15m',
+    labels: { severity: 'warning' },
+    annotations: {
+      summary: 'The cluster of the job {{ $labels.job }} cannot afford to lose another signer',
+      description: 'musig cluster status names the signers that are absent or in doubt; stop no other signer',
+    },
+  },
+  {
     alert: 'MusigRecentStall',
     condition: 'Enough signers have seen a stall in the last 30 minutes.',
     // The backstop ends most stalls before MusigStalled fires, but their cause remains.

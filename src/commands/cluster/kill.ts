@@ -3,6 +3,7 @@ import { Args } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
 import { type Killed, killNodes } from '../../lib/cluster/local/kill-pause-restart.js'
+import { quorumWarning } from '../../lib/cluster/status/poll-cluster.js'
 
 export default class ClusterKill extends MusigCommand {
   static override summary = 'Kill the processes of signers or peers (SIGKILL), as a crash would.'
@@ -26,6 +27,8 @@ export default class ClusterKill extends MusigCommand {
     const killed = await this.interruptible((signal) => killNodes(this.home(flags), flags.cluster, nodes, signal))
     const processes = killed.pids ? `processes ${killed.pids.join(', ')}` : `process ${killed.pid}`
     this.log(`${sentenceSubjectOf(nodes)} killed${othersText(nodes, killed.signers) || ` (${processes})`}.`)
+    const warning = await quorumWarning({ home: this.home(flags), cluster: flags.cluster })
+    if (warning !== undefined) this.warn(warning)
     return killed
   }
 }

@@ -3,6 +3,7 @@ import { Args } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
 import { type PauseResult, pauseNodes } from '../../lib/cluster/local/kill-pause-restart.js'
+import { quorumWarning } from '../../lib/cluster/status/poll-cluster.js'
 
 export default class ClusterPause extends MusigCommand {
   static override summary =
@@ -26,6 +27,8 @@ export default class ClusterPause extends MusigCommand {
     const nodes = parseNodes(argv)
     const pausing = await this.interruptible((signal) => pauseNodes(this.home(flags), flags.cluster, nodes, signal))
     this.log(`${sentenceSubjectOf(nodes)} paused${othersText(nodes, pausing.signers)}.`)
+    const warning = await quorumWarning({ home: this.home(flags), cluster: flags.cluster })
+    if (warning !== undefined) this.warn(warning)
     return pausing
   }
 }

@@ -39,10 +39,10 @@ export class FaultTracker {
     )
   }
 
-  /** The number of current signers against which this signer has evidence. */
-  get faultySigners(): number {
+  /** The indexes of the current signers against which this signer has evidence. */
+  get faultySigners(): number[] {
     const signers = this.#options.manifests().at(-1)?.signers ?? []
-    return signers.filter(({ publicKey }) => this.#faultyKeys.has(toHex(publicKey))).length
+    return signers.flatMap(({ publicKey }, index) => (this.#faultyKeys.has(toHex(publicKey)) ? index : []))
   }
 
   /** Loads the proofs that were stored before a restart. */

@@ -1,6 +1,8 @@
 /** Registers the signer's metrics whose values are read at each scrape. */
 
 import type { RootUsage } from '../../core/shares/root-shares.js'
+import { AGEING } from '../../diagnostics/ageing.js'
+import { marginOf, spareSigners } from '../../diagnostics/quorum-margin.js'
 import type { Replica } from '../../replica/replica.js'
 import type { Voting } from '../../replica/voting/voting.js'
 import { isOverdue, stallThresholdOf } from '../api/status/oldest-wait.js'
@@ -54,6 +56,20 @@ function registerDisruptionMetrics(metrics: Metrics, role: Voting, monitor: Back
   )
 }
 
+/** One signer's view, which may be wrong. The alert therefore takes the median of all signers. */
+function spareSignersOf(state: SignerStatusSource, faulty: readonly number[]): number {
+  const { n, quorum, signers } = state.manifest
+  if (n === quorum) return Number.NaN
+  const states = signers.map((_, signer) => {
+    const votes = state.connected.has(signer) && state.isVoting(signer)
+    return [signer, signer === state.self ? healthOf(state) : votes ? 'ready' : 'down'] as const
+  })
+  const silent = (state.duties?.report(performance.now()).missing ?? [])
+    .filter(({ duty, hasResumed, ageMs }) => duty === 'answer' && !hasResumed && ageMs <= AGEING.usualMs)
+    .map(({ signer }) => signer)
+  return spareSigners(marginOf({ n, quorum, states, distrusted: [...faulty, ...silent] }))
+}
+
 export function registerSignerMetrics(
   metrics: Metrics,
   state: SignerStatusSource,
@@ -92,7 +108,12 @@ export function registerSignerMetrics(
   metrics.gauge(
     'musig_faulty_signers',
     'Current signers against which this signer has evidence',
-    () => faults.faultySigners,
+    () => faults.faultySigners.length,
+  )
+  metrics.gauge(
+    'musig_spare_signers',
+    'How many more signers may fail, as this signer sees it, apart from those that are absent, provably faulty or do not answer it. The value is `NaN` if the quorum needs all signers',
+    () => spareSignersOf(state, faults.faultySigners),
   )
   metrics.gauge(
     'musig_timer_overdue_seconds',
