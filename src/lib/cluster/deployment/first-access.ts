@@ -12,7 +12,7 @@ import {
 } from '../../node/api/access/token-file.js'
 import { issueOperatorTokens, type OperatorTokens } from '../../node/keys/operator-tokens.js'
 
-/** The name of the token for web pages. */
+/** The name of the token for web pages and issuers. */
 export const PAGE_TOKEN = 'customers'
 const MAX_NAME_BYTES = 64
 
@@ -31,14 +31,14 @@ export function operatorTokenNames(signer: SignerEntry): string[] {
  * Returns the entry of a new token with the role `user` for pages of these origins. Throws
  * `BAD_INPUT` or `BAD_ENCODING` for an invalid origin.
  */
-export function newPageToken(origins: readonly string[]): { token: string; entry: KnownToken } {
+export function newPageToken(origins: readonly string[] | undefined): { token: string; entry: KnownToken } {
   const { token, sha256 } = newToken()
   const entry: KnownToken = {
     name: PAGE_TOKEN,
     role: 'user',
     sha256,
     perSecond: DEFAULT_PER_SECOND,
-    origins: [...origins],
+    ...(origins && { origins: [...origins] }),
   }
   checkNewToken(entry)
   return { token, entry }

@@ -1,0 +1,40 @@
+/** Decides whether a new cluster gets tokens with the role `user`, which pages and issuers need. */
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { issuerKey } from '../../app/keys.js'
+import { MusigError } from '../../base/errors.js'
+import type { KnownToken } from '../../node/api/access/token-file.js'
+import { verifyExportFile } from '../state-export/verify-export.js'
+import { newPageToken, PAGE_TOKEN } from './first-access.js'
+
+/** The token that the creator of a cluster keeps in `file`. Each operator derives one with the same rights. */
+export interface CustomersToken {
+  token: string
+  entry: KnownToken
+  file: string
+}
+
+/**
+ * Returns a token if the cluster has pages or starts with an issuer. A company's server cannot seal
+ * without one, even if no page exists. Throws `BAD_INPUT` if `folder` already has such a token.
+ */
+export async function newCustomersToken(
+  folder: string,
+  origins: readonly string[] | undefined,
+  genesisFile: string | undefined,
+): Promise<CustomersToken | undefined> {
+  if (!origins && !(genesisFile !== undefined && (await listsIssuer(genesisFile)))) return undefined
+  const file = resolve(folder, `${PAGE_TOKEN}.token`)
+  if (existsSync(file))
+    throw new MusigError('BAD_INPUT', `${file} already exists; remove it, or give another folder with --out`)
+  return { ...newPageToken(origins), file }
+}
+
+async function listsIssuer(genesisFile: string): Promise<boolean> {
+  const prefix = issuerKey('')
+  let hasIssuer = false
+  await verifyExportFile(genesisFile, undefined, undefined, (entries) => {
+    hasIssuer ||= entries.some(([key]) => key.startsWith(prefix))
+  })
+  return hasIssuer
+}
