@@ -139,6 +139,13 @@ test('a dependency key in place of an id is read as typed, with a warning', asyn
   assert.not.match((await cluster.good(['query', 'doc:1,2'])).stderr, /reads the id/)
 })
 
+test('a query fails instead of showing an earlier state, unless --no-fresh accepts one', async () => {
+  await cluster.good(['cluster', 'partition', '0/1/2/3'])
+  await cluster.refused(['query', 'doc:2'], 3, 'TIMED_OUT', /^cannot confirm that the value is current.* --no-fresh /)
+  assert.match((await cluster.good(['query', 'doc:2', '--no-fresh'])).stderr, /this value may be/)
+  await cluster.good(['cluster', 'heal'])
+})
+
 test('errors cover a missing document, an unknown signer, another state machine’s operation and a missing cluster', async () => {
   await cluster.refused(['query', 'acct:alice'], 2, 'NOT_FOUND', /nothing at “acct:alice”/)
   await cluster.refused(['query', 'doc:2', '--from', '9'], 2, 'BAD_INPUT', /no signer 9/)

@@ -97,7 +97,7 @@ async function rejectsForgeries(page: Page): Promise<void> {
           misled.close()
         }
         await attempt('submit ', async (misled) => (await misled.submit(opening('s' + verify), { ...patient, to: 0 })).receipt)
-        await attempt('read ', (misled) => misled.query('acct:alice', patient))
+        await attempt('read ', (misled) => misled.query('acct:alice', { ...patient, fresh: false }))
         await attempt('subscribe ', (misled) => new Promise((resolve, reject) =>
           misled.subscribe(({ receipt }) => resolve(receipt), { keys: ['acct:t' + verify] })
             .then(() => client.submit(opening('t' + verify), patient)).catch(reject)))

@@ -102,13 +102,10 @@ async function listen(server: Server): Promise<Endpoint> {
 }
 
 /** Starts a node that accepts every subscription and runs a script. It claims every capability. */
-export function scriptedNode(
-  script: (socket: WebSocket, query: URLSearchParams) => void,
-  isOld = false,
-): Promise<Endpoint> {
+export function scriptedNode(script: (socket: WebSocket, query: URLSearchParams) => void): Promise<Endpoint> {
   const server = createServer((_, response) => response.end('{}'))
   const webSockets = new WebSocketServer({ server })
-  const headers = Object.entries(isOld ? {} : capabilityHeaders('0')).map((header) => header.join(': '))
+  const headers = Object.entries(capabilityHeaders('0')).map((header) => header.join(': '))
   webSockets.on('headers', (lines) => lines.push(...headers))
   webSockets.on('connection', (socket, { url = '' }) => script(socket, new URLSearchParams(url.split('?')[1])))
   return listen(server)
