@@ -6,8 +6,8 @@ import { healthOf } from '../../src/lib/cluster/status/cluster-health.js'
 import { haltWarnings } from '../../src/lib/cluster/status/state-machine-warnings.js'
 import type { MachineStatus } from '../../src/lib/contract/machine-status.js'
 import type { Overview } from '../../src/lib/explorer/cluster-data-source.js'
-import { marginOf } from '../../src/lib/explorer/overview-page.js'
 import { LoadHistory } from '../../src/lib/explorer/throughput-history.js'
+import { marginText } from '../../src/lib/inspect/faults/describe-margin.js'
 import { sampleOverview } from './sample-cluster.js'
 
 function verdictOn(overview: Overview): string[] {
@@ -139,11 +139,12 @@ test('the load history keeps five minutes, however long the explorer runs', () =
 })
 
 test('a provably faulty signer is no part of the margin', () => {
-  const margin = (faults: Parameters<typeof sampleOverview>[1]) => marginOf(healthOf(sampleOverview(5, faults)), 4)
+  const margin = (faults: Parameters<typeof sampleOverview>[1]) =>
+    marginText(healthOf(sampleOverview(5, faults)).margin)
   assert.is(margin({}), 'can lose 1 more signer')
   assert.is(margin({ down: [0] }), 'stops if one more signer fails')
-  assert.is(margin({ proved: [2] }), 'depends on a faulty signer if one more fails')
-  assert.is(margin({ down: [0], proved: [2] }), 'depends on a faulty signer')
+  assert.is(margin({ proved: [2] }), 'depends on signer 2, which is faulty or may not vote, if one more fails')
+  assert.is(margin({ down: [0], proved: [2] }), 'depends on signer 2, which is faulty or may not vote')
 })
 
 test.run()

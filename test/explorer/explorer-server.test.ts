@@ -211,7 +211,7 @@ if (chromiumPath === undefined) {
         await able.getByRole('button', { name: 'Cancel' }).click()
         assert.equal(await act(formOf(able, 'Kill')), {
           consequence:
-            'Signer 3 will be down until you restart it. That leaves 3 voting, and a quorum is 4: the cluster will commit nothing.',
+            'Signer 3 will be down until you restart it. Without it, the cluster has no quorum, and commits nothing.',
           message: 'Signer 3 was killed.',
         })
         assert.equal(posts, [`${url}do/kill`], 'a cancelled action is not sent')

@@ -6,7 +6,15 @@ import { signersText } from '../inspect/drawing/signer-numbers.js'
 import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
 import { coverageTexts } from '../inspect/faults/describe-coverage.js'
 import { costText } from '../inspect/faults/describe-disruption.js'
-import { dismissalText, fewNodes, proofsByKind, summarizeReasons } from '../inspect/faults/fault-summary.js'
+import {
+  DISPUTED_TEXT,
+  dismissalText,
+  fewNodes,
+  proofsByKind,
+  reportsByWeight,
+  summarizeReasons,
+  undeliveredText,
+} from '../inspect/faults/fault-summary.js'
 import type { FaultsData, ProvedFault } from '../inspect/faults/merge-fault-reports.js'
 import type { SuspectedFault } from '../inspect/faults/weigh-suspicions.js'
 import { Verdict } from './batch-views.js'
@@ -18,8 +26,7 @@ import { encoded, Fold, PageLink } from './values.js'
  */
 export function FaultsCard({ faults, isOfOneSigner = false }: { faults: FaultsData; isOfOneSigner?: boolean }) {
   const { evidence, suspicion, asked: queried, silent: unresponsive, advice, evicted = [] } = faults
-  const suspected = suspicion.filter(({ isDismissed }) => !isDismissed)
-  const dismissed = suspicion.filter(({ isDismissed }) => isDismissed)
+  const { suspected, disputed, dismissed, expired } = reportsByWeight(suspicion)
   const suspects = suspected.map(({ signer }) => signer)
   // The first proof of each kind against each signer.
   const first = proofsByKind(evidence).flatMap((group) =>
@@ -51,6 +58,13 @@ export function FaultsCard({ faults, isOfOneSigner = false }: { faults: FaultsDa
           <Reasons of={suspected} />
         </>
       )}
+      {disputed.length > 0 && (
+        <>
+          <p>{`Disputed: ${DISPUTED_TEXT}.`}</p>
+          <Reasons of={disputed} />
+        </>
+      )}
+      {faults.undelivered && <p>{undeliveredText(faults.undelivered)}</p>}
       {dismissed.length > 0 && (
         <p class="faint">{`${count(dismissed.length, 'report')} dismissed: ${dismissalText(faults)}.`}</p>
       )}
@@ -62,7 +76,7 @@ export function FaultsCard({ faults, isOfOneSigner = false }: { faults: FaultsDa
       )}
       {suspicion.length > 0 && (
         <Fold title="Every report, with advice">
-          <Reports of={[...suspected, ...dismissed]} />
+          <Reports of={[...suspected, ...disputed, ...dismissed, ...expired]} />
         </Fold>
       )}
       {costs.length > 0 && (
@@ -117,7 +131,7 @@ function Reports({ of }: { of: readonly SuspectedFault[] }) {
     <time>{timeText(one.since)}</time>,
     <time>{timeText(one.last)}</time>,
     `${fewNodes(one.observers)}${one.isShared ? '' : ' (too few to rule out a false report)'}`,
-    one.isDismissed ? 'nothing' : one.advice,
+    one.isExpired ? 'nothing, because it has expired' : one.isDismissed ? 'nothing' : one.advice,
   ])
   const head = ['who', 'reason', 'batches', 'times', 'since', 'last', 'seen by', 'what to do']
   return <Table class="stacked" head={head} rows={rows} />

@@ -3,7 +3,7 @@
 import { networkLines } from '../cluster/local/inject-network-faults.js'
 import { type ClusterHealth, healthOf, rankOf } from '../cluster/status/cluster-health.js'
 import { Badge, Card, Icon, Notice, Table } from '../design/components.js'
-import { count } from '../inspect/drawing/terminal-formatting.js'
+import { marginText } from '../inspect/faults/describe-margin.js'
 import { stateName } from '../inspect/faults/state-names.js'
 import { boundsText } from '../inspect/manifest/format-fault-bounds.js'
 import { displayName } from '../machines/state-machine-versions.js'
@@ -64,20 +64,11 @@ export function overviewPage(overview: Overview, load: readonly LoadSample[]): s
   )
 }
 
-/** A faulty signer may stop voting whenever it likes, so it is no part of the margin. */
-export function marginOf({ voters, signers }: Pick<ClusterHealth, 'voters' | 'signers'>, quorum: number): string {
-  const reliable = signers.filter(({ index, condition }) => voters.includes(index) && condition !== 'provably faulty')
-  const spare = reliable.length - quorum
-  if (spare > 0) return `can lose ${count(spare, 'more signer')}`
-  if (reliable.length === voters.length) return 'stops if one more signer fails'
-  return `depends on a faulty signer${spare === 0 ? ' if one more fails' : ''}`
-}
-
 function HealthCard({ overview: { status, reports }, health }: { overview: Overview; health: ClusterHealth }) {
   const { verdict, tone, causes, warnings, voters } = health
   const { n, quorum, epoch, machine, ready, order } = status
   const failure = status.stalled ? 'Has a quorum, but accepted work waits too long' : 'Executes nothing'
-  const facts = [ready ? `Has a quorum, and ${marginOf(health, quorum)}` : failure, displayName(machine.name)]
+  const facts = [ready ? `Has a quorum, and ${marginText(health.margin)}` : failure, displayName(machine.name)]
   return (
     <Card id="health" class={tone}>
       <Icon name={tone} />

@@ -2,6 +2,7 @@
  * The actions on a cluster that the explorer's pages offer. Each action is equivalent to a command,
  * which its form displays.
  */
+
 import { utf8 } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { plain } from '../base/sanitize-output.js'
@@ -10,7 +11,9 @@ import { changeLink, healCluster, partitionCluster } from '../cluster/local/inje
 import { killNodes, pauseNodes, restartNodes, resumeNodes } from '../cluster/local/kill-pause-restart.js'
 import type { ClusterLocation } from '../cluster/open-cluster-client.js'
 import { admitSigner, evictSigner } from '../cluster/reconfiguration/reconfigure-local-cluster.js'
+import type { ClusterHealth } from '../cluster/status/cluster-health.js'
 import { type OpenInput, type SubmitResult, submitOne } from '../cluster/submission/submit-one.js'
+import { marginText } from '../inspect/faults/describe-margin.js'
 import { deletePayload, documentsDraft } from '../machines/json-document-store.js'
 import { openPayload, transferPayload } from '../machines/ledger.js'
 import { typedName } from '../machines/parse-operation-payloads.js'
@@ -31,7 +34,7 @@ type ActionHandler = (location: ClusterLocation, values: Values, signal: AbortSi
 /** The state of the cluster, and the signer to act on, from which a consequence follows. */
 export interface Situation {
   readonly quorum: number
-  readonly voters: readonly number[]
+  readonly margin: ClusterHealth['margin']
   readonly signer?: number
 }
 
@@ -104,9 +107,8 @@ const toOverview =
   }
 
 /** Says whether the cluster can commit without the signer. */
-function withoutSigner({ quorum, voters, signer }: Situation): string {
-  const left = voters.filter((voter) => voter !== signer).length
-  return `That leaves ${left} voting, and a quorum is ${quorum}: the cluster ${left < quorum ? 'will commit nothing' : 'keeps its quorum'}.`
+function withoutSigner({ margin, signer }: Situation): string {
+  return `Without it, the cluster ${marginText(margin, signer === undefined ? [] : [signer])}.`
 }
 
 /** Creates a handler that injects a fault into both directions of the link between two signers. */

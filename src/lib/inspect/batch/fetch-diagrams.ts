@@ -110,12 +110,10 @@ export function signerFindings(
  */
 function invalidShares(source: BatchSource, batch: BatchInEpoch): { signer: number; phase: string }[] {
   const numbers = numbersIn(source, batch.epoch)
-  const suspected = (source.faults ? suspicionsAbout(source.faults, batch.batchId) : []).flatMap(
-    ({ signer, reason }) => {
-      const [, phase] = /^invalid (\w+) share$/.exec(reason) ?? []
-      return phase === undefined ? [] : [{ signer: numbers.indexOf(signer), phase }]
-    },
-  )
+  const suspected = (source.faults ? suspicionsAbout(source.faults, batch.batchId) : []).flatMap(({ signer, code }) => {
+    const phase = ['vote', 'endorse', 'accept'].find((one) => code === `invalid-${one}-share`)
+    return phase === undefined ? [] : [{ signer: numbers.indexOf(signer), phase }]
+  })
   const described = batch.tree.nodes
     .filter(({ signer, state }) => state === 'invalid' && !suspected.some((one) => one.signer === signer))
     .map(({ signer }) => ({ signer, phase: 'vote' }))

@@ -4,7 +4,6 @@
  */
 import { toHex } from '../../base/bytes.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import type { Numbering } from './signer-numbers.js'
 
 /** The key of the signer with the number `signer`: its name in the manifest, and its public key in hex. */
 export interface SignerKey {
@@ -17,7 +16,10 @@ export interface SignerKey {
 const KEY_DIGITS = 8
 
 /** Returns the key of every signer of these manifests, by number. An earlier manifest adds the evicted signers. */
-export function signerKeysOf(manifests: readonly Manifest[], numberOf: Numbering['numberOf']): SignerKey[] {
+export function signerKeysOf(
+  manifests: readonly Manifest[],
+  numberOf: (manifest: Manifest, index: number) => number,
+): SignerKey[] {
   const keys = new Map<number, SignerKey>()
   for (const manifest of manifests) {
     for (const [index, { name, publicKey }] of manifest.signers.entries()) {
