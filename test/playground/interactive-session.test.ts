@@ -6,11 +6,13 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Session } from '../../src/lib/playground/interactive-session.js'
+import { LESSONS } from '../../src/lib/playground/lessons.js'
 import {
   DEFAULT_PLAY_SCENARIO,
   formatFragment,
   parseFragment,
 } from '../../src/lib/playground/shareable-simulation-url.js'
+import { describeSigner } from '../../src/lib/playground/signer-details.js'
 import { Player } from '../../src/lib/playground/simulation-player.js'
 import { type FinalOrder, finalOrder } from '../../src/lib/simulator/read-final-order.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
@@ -111,6 +113,27 @@ test('an invalid URL is rejected with the part that is wrong, and the current ru
   assert.throws(() => player.handle({ type: 'do', deed: { type: 'kill', signer: 4 } }))
   assert.is(player.handle({ type: 'go', position: 0 }).address, address)
   assert.is(formatFragment(parseFragment(address)), address)
+})
+
+test('the page says when too few signers run or reach each other', () => {
+  const lossAfter = (actions: string) =>
+    new Player().handle({ type: 'open', address: `#seed=1&do=${actions}` }).viewModel?.quorumLoss
+  assert.is(lossAfter('0/kill/1'), null)
+  assert.match(lossAfter('0/kill/1;0/kill/2') ?? '', 'No quorum: 3 of 5 signers are running, and a decision needs 4.')
+  assert.match(lossAfter('0/kill/1;0/part/2') ?? '', 'the largest connected group has 3 of 5 signers')
+  assert.is(lossAfter('0/part/0,1;0/heal'), null)
+})
+
+test('the panel of a caught liar begins with the two statements that contradict each other', () => {
+  const { scenario, acts } = parseFragment(LESSONS.find(({ name }) => name === 'liar')?.run ?? '')
+  const session = new Session(scenario, acts)
+  playedOut(session)
+  const [liar = -1] = session.watcher.provablyFaulty.keys()
+  const [verdict, first, second] = describeSigner(session, liar)
+  assert.is(verdict?.[0], 'Provably faulty')
+  const [one, other] = [first, second].map((fact) => /: (T.+) arrived before (T.+)$/.exec(fact?.[1] ?? '')?.slice(1))
+  assert.ok(one, String(first))
+  assert.equal(one, other?.toReversed())
 })
 
 test.run()

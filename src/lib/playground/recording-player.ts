@@ -143,6 +143,7 @@ export class RecordedRun {
       clients: [],
       marks: [...new Set(this.#flights.map(({ mark }) => mark))],
       cuts: [],
+      quorumLoss: null,
       batches: begun.map((scene) => this.#batchViewModel(scene)),
       meant: selected?.id ?? null,
       parents: Array.from(

@@ -14,7 +14,11 @@ export function describeSigner({ run, watcher }: Session, signer: number): Signe
   const keysOf = (batchId: string) => recorder.batches.get(batchId)?.keys ?? []
   const logs = longestLogs(recorder.signers.map((one) => keyLogsOf(recorder, one)))
   const accusers = [...(watcher.provablyFaulty.get(signer) ?? [])]
+  // A liar records one vote and sends others, so its own records do not show the contradiction.
+  const statements = (watcher.contradictions.get(signer) ?? []).map((text) => watcher.names.replaceIds(text))
   return [
+    ...(accusers.length > 0 ? [['Provably faulty', `evidence held by ${signerRanges(accusers)}`] as const] : []),
+    ...statements.map((text, i): SignerFact => [i === 0 ? '✗ It signed' : '✗ and also', text]),
     ['Received', arrivals.map(name).join(', ') || 'nothing'],
     ...votes.map(({ batchId, view }): SignerFact => {
       const earlier = [...predecessorsInView(logs, view)].filter((id) => conflictsWith(keysOf(batchId))(keysOf(id)))
@@ -28,7 +32,6 @@ export function describeSigner({ run, watcher }: Session, signer: number): Signe
         ? [['Promised', `to accept nothing for ${name(record.batchId)} below ballot ${record.ballot}`]]
         : [],
     ),
-    ...(accusers.length > 0 ? [['Provably faulty', `evidence held by ${signerRanges(accusers)}`] as const] : []),
     ...[...(watcher.suspected.get(signer) ?? [])].map((reason): SignerFact => ['Suspected', reason]),
   ]
 }

@@ -13,6 +13,7 @@ import { batchIdOf, type Message } from '../core/model/message.js'
 import { scoreOf } from '../core/model/ordering-score.js'
 import { type Batch, transactionId } from '../core/model/transaction.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
+import { signedStatements } from '../inspect/verification/signed-statements.js'
 import type { Accusation } from '../simulator/history-of-simulated-run.js'
 import { type Run, verifyAccusation } from '../simulator/set-up-simulation.js'
 import { type MessageInFlight, type RunObserver, START_UNIX_SECONDS } from '../simulator/simulated-cluster.js'
@@ -65,6 +66,8 @@ export class Watcher implements RunObserver {
   readonly lines: LogLine[] = []
   /** Maps each provably faulty signer to the signers that hold evidence against it. */
   readonly provablyFaulty = new Map<number, Set<number>>()
+  /** For each provably faulty signer, what it has signed according to the first evidence against it. */
+  readonly contradictions = new Map<number, string[]>()
   /** All reported evidence, each item verified against the manifest alone. */
   readonly accusations: Accusation[] = []
   /** Maps each suspected signer to the reasons that other nodes gave. */
@@ -331,16 +334,15 @@ export class Watcher implements RunObserver {
   #onEvidence(host: number, atMs: number, evidence: Evidence): void {
     const run = this.#run
     if (!run) return
-    const accusation = verifyAccusation(run, {
-      by: host,
-      evidence,
-      manifest: run.world.hosts[host]?.manifest ?? run.manifest,
-    })
+    const manifest = run.world.hosts[host]?.manifest ?? run.manifest
+    const accusation = verifyAccusation(run, { by: host, evidence, manifest })
     this.accusations.push(accusation)
     if (accusation.judgement.type === 'fault') return
     for (const signer of accusation.judgement.signers) {
       const holders = this.provablyFaulty.get(signer) ?? new Set()
       this.provablyFaulty.set(signer, holders.add(host))
+      if (!this.contradictions.has(signer))
+        this.contradictions.set(signer, signedStatements(evidence, run.world.signerIndexes.indexIn(manifest, signer)))
       this.#logOnce(
         `convicted ${signer}`,
         atMs,

@@ -80,6 +80,8 @@ export interface ViewModel {
   /** The styles of the messages that have been sent so far. */
   readonly marks: readonly number[]
   readonly cuts: readonly (readonly [number, number])[]
+  /** Says why nothing can be decided, if too few signers run and reach each other. */
+  readonly quorumLoss: string | null
   readonly batches: readonly BatchViewModel[]
   /** The selected batch. `parents` holds each signer's parent in that batch's tree. */
   readonly meant: Id | null
@@ -142,6 +144,7 @@ export function buildViewModel(session: Session, { batchId, signer, why = false 
     clients: clientsOf(session),
     marks: [...watcher.marks],
     cuts: world.faultInjector.cut,
+    quorumLoss: quorumLossOf(session),
     batches: [...watcher.batches.values()].map((one) => batchViewModel(session, one)),
     meant: selected ?? null,
     parents: selected === undefined ? [] : parentsIn(session, selected),
@@ -153,6 +156,27 @@ export function buildViewModel(session: Session, { batchId, signer, why = false 
     signerFacts: signer === undefined ? [] : describeSigner(session, signer),
     why: (why && selected !== undefined && drawOrderDiagram(session, selected)) || null,
   }
+}
+
+function quorumLossOf({ run: { world, manifest: genesis } }: Session): string | null {
+  const manifest = [...world.recorder.manifests.values()].at(-1) ?? genesis
+  const running = world.hosts.filter(({ index, isUp }) => isUp && world.signerIndexes.indexIn(manifest, index) >= 0)
+  const ungrouped = new Set(running.map(({ index }) => index))
+  let largest = 0
+  for (const first of ungrouped) {
+    const group = [first]
+    ungrouped.delete(first)
+    for (const member of group)
+      for (const other of ungrouped)
+        if (world.faultInjector.reaches(member, other) && ungrouped.delete(other)) group.push(other)
+    largest = Math.max(largest, group.length)
+  }
+  if (largest >= manifest.quorum) return null
+  const [cause, wayOut] =
+    running.length < manifest.quorum
+      ? [`${running.length} of ${manifest.n} signers are running`, 'more signers run']
+      : [`the largest connected group has ${largest} of ${manifest.n} signers`, 'links are restored']
+  return `No quorum: ${cause}, and a decision needs ${manifest.quorum}. Transactions wait until ${wayOut}.`
 }
 
 function selectedBatchId({ watcher }: Session, wanted: Id | undefined): Id | undefined {

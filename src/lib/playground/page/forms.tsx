@@ -1,9 +1,20 @@
 /**
  * The forms that submit a transaction, partition the network, and start a run with new settings.
  */
-import { useState } from 'preact/hooks'
-import { Card } from '../../design/components.js'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { Card, Notice } from '../../design/components.js'
 import type { DisplayState, Playback } from './playback.js'
+
+/** An error, which scrolls into view because the control that caused it may be far away. */
+export function ErrorNotice({ text }: { text: string }) {
+  const element = useRef<HTMLDivElement>(null)
+  useEffect(() => element.current?.scrollIntoView({ block: 'nearest' }), [text])
+  return (
+    <div role="alert" ref={element}>
+      <Notice tone="bad">{text}</Notice>
+    </div>
+  )
+}
 
 export function SubmitForm({ playback, shown }: { playback: Playback; shown: DisplayState }) {
   const [keys, setKeys] = useState('alice')
@@ -104,6 +115,7 @@ export function Settings({ playback, shown }: { playback: Playback; shown: Displ
             <option value="fair">fair</option>
           </select>
         </label>
+        {playback.error && playback.isErrorInSettings && <ErrorNotice text={playback.error} />}
         <div>
           <button type="submit">Start a new run</button>
         </div>

@@ -4,8 +4,8 @@
  */
 import { render } from 'preact'
 import { useEffect, useMemo, useReducer } from 'preact/hooks'
-import { Header, Notice } from '../../design/components.js'
-import { Settings, SubmitForm } from './forms.js'
+import { Header } from '../../design/components.js'
+import { ErrorNotice, Settings, SubmitForm } from './forms.js'
 import { LessonChoice, LessonPanel } from './lesson-panel.js'
 import { LogGrid } from './log-panel.js'
 import { NetworkPanel } from './network-panel.js'
@@ -56,11 +56,7 @@ function App() {
         {!isRecorded && <LessonChoice shown={shown} />}
       </Header>
       <main>
-        {error && (
-          <div role="alert">
-            <Notice tone="bad">{error}</Notice>
-          </div>
-        )}
+        {error && !playback.isErrorInSettings && <ErrorNotice text={error} />}
         <div class="stack">
           {!isRecorded && <LessonPanel playback={playback} shown={shown} />}
           {!isRecorded && <Checks viewModel={viewModel} />}

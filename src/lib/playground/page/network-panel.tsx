@@ -1,7 +1,7 @@
 /** The panel around the main view of the play page, with the choice of layout and the legend. */
 
 import { useEffect, useState } from 'preact/hooks'
-import { Badge, Card } from '../../design/components.js'
+import { Badge, Card, Notice } from '../../design/components.js'
 import { thresholdsText } from '../../inspect/batch/score.js'
 import { OUTLINES } from '../../inspect/drawing/svg-primitives.js'
 import { FAST_PATH_STYLES, MESSAGE_STYLES } from '../message-styles.js'
@@ -31,6 +31,11 @@ export function NetworkPanel({ playback, shown: { viewModel, lesson } }: { playb
   )
   return (
     <Card id="network" title={`${viewModel.n} signers, ${thresholdsText(viewModel)}`} aside={aside}>
+      {viewModel.quorumLoss && (
+        <div role="status">
+          <Notice tone="bad">{viewModel.quorumLoss}</Notice>
+        </div>
+      )}
       <Stage playback={playback} viewModel={viewModel} isTree={arrangement === 'tree'} />
       <Legend viewModel={viewModel} />
     </Card>

@@ -29,6 +29,8 @@ export interface DisplayState extends PlayerResponse {
 export class Playback {
   shown: DisplayState | undefined
   error: string | undefined
+  /** Whether the error is about the settings of a new run, and so belongs beside their form. */
+  isErrorInSettings = false
   isPlaying = false
   speed = DEFAULT_SPEED
   /** The virtual time that the animation currently shows. */
@@ -48,6 +50,7 @@ export class Playback {
     this.#changed = changed
     worker.onmessage = ({ data }: MessageEvent<Reply>) => this.#waiting.shift()?.(data)
     worker.onerror = ({ message }) => {
+      this.isErrorInSettings = false
       this.error = `The simulation worker stopped with an error: ${message}`
       changed()
     }
@@ -71,6 +74,7 @@ export class Playback {
     })
     if ('error' in reply) {
       this.error = reply.error
+      this.isErrorInSettings = request.type === 'set'
       this.isPlaying = false
       this.#changed()
       return false

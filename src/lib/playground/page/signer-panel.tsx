@@ -18,7 +18,9 @@ export function SignerPanel({ playback, viewModel }: { playback: Playback; viewM
   const model = viewModel.signers[signer ?? -1]
   if (signer === undefined || !model) return null
   const isUp = model.state === 'up'
-  const isCut = viewModel.cuts.some((link) => link.includes(signer))
+  // Cutting off another signer also cuts one link of this one.
+  const isCut =
+    viewModel.cuts.filter((link) => link.includes(signer)).length >= Math.max(1, viewModel.signers.length - 1)
   const close = (
     <button type="button" onClick={() => playback.select({ signer: undefined })}>
       Close
