@@ -1,5 +1,5 @@
 /** Draws several transactions on one time axis as SVG, with an arrow for each dependency. */
-import { wrap } from '../../base/terminal-width.js'
+import { cut, wrap } from '../../base/terminal-width.js'
 import { box, mark, polyline, svgDocument, text, textWidth } from '../drawing/svg-primitives.js'
 import { keysText, milliseconds } from '../drawing/terminal-formatting.js'
 import type { BatchTimes, ConcurrencyData } from './concurrency-data.js'
@@ -14,6 +14,8 @@ const ROW = 40
 const BAR = 14
 const SIZE = 12
 const LINE = 18
+/** The most columns of an arrow's label. */
+const MAX_LABEL = 64
 
 /** Draws the transactions as a self-contained SVG. */
 export function drawConcurrencySvg(data: ConcurrencyData): string {
@@ -108,7 +110,7 @@ function waiting(from: number, to: number, y: number): string {
 
 /**
  * Draws each dependency from the execution of the earlier transaction to that of the later one. The
- * keys stand above the end of the earlier one's row, where no bar can be.
+ * keys stand above the earlier one's bar.
  */
 function arrows({ transactions, dependencies }: ConcurrencyData, xOf: (ms: number) => number): string[] {
   const ends = new Map(
@@ -123,9 +125,9 @@ function arrows({ transactions, dependencies }: ConcurrencyData, xOf: (ms: numbe
     const side = Math.sign(to.y - from.y)
     const tip = to.y - side * 8
     // A row has room for one label, and the sentences name the keys of the other arrows.
-    const label = labelled.has(earlier) ? '' : `${later} follows on ${keysText(keys)}`
+    const label = labelled.has(earlier) ? '' : cut(`${later} follows ${earlier} on ${keysText(keys)}`, MAX_LABEL)
     labelled.add(earlier)
-    const fits = textWidth(label, 11) < to.x - MARGIN
+    const anchor = textWidth(label, 11) < from.x - xOf(0) ? 'end' : 'start'
     return [
       polyline(
         [
@@ -145,7 +147,7 @@ function arrows({ transactions, dependencies }: ConcurrencyData, xOf: (ms: numbe
         'ink',
         { 'stroke-width': 1.2 },
       ),
-      fits ? text(to.x - 6, from.y - BAR / 2 - 4, label, { size: 11, anchor: 'end', halo: true }) : '',
+      text(anchor === 'end' ? from.x - 6 : xOf(0) + 6, from.y - BAR / 2 - 4, label, { size: 11, anchor, halo: true }),
     ]
   })
 }
