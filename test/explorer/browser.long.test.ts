@@ -70,9 +70,9 @@ if (chromiumPath === undefined) {
       await page.getByText(/^✓ The batch was decided: .* does not cover positions or receipts/).waitFor()
       const slider = page.getByLabel('Votes over time')
       await slider.press('Home')
-      await page.getByText(/^0 ms: [0-3] of [45] votes cast$/).waitFor()
+      await page.getByText(/^0 ms: [0-3] of [45] signers had voted/).waitFor()
       await slider.press('End')
-      await page.getByText(/: ([45]) of \1 votes cast$/).waitFor()
+      await page.getByText(/: ([45]) of \1 signers had voted/).waitFor()
       // A certificate that was modified in transit must not verify.
       await page.route('**/certificate/*', async (route) => {
         const answer = await route.fetch()

@@ -88,6 +88,7 @@ test('a search leads to the matching page, or reports that nothing was found', a
     [txId.slice(0, 10), `/tx/${txId.slice(0, 10)}`],
     ['2', '/signer/2'],
     ['signer-3', '/signer/3'],
+    ['Signer 3', '/signer/3'],
     [KEY, `/key/${encodeURIComponent(KEY)}`],
     ['', '/'],
   ] as const)

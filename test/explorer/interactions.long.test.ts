@@ -83,7 +83,7 @@ test('every action that a page offers works, and matches the command shown besid
     await change('Kill', {}, 'not responding')
     await change('Restart', {}, 'ready')
     await page.goto(`${explorer.url}signer/0`)
-    await change('Evict', {}, 'it was evicted in epoch 1')
+    await change('Evict', {}, 'evicted in epoch 1')
     await overview()
     await change('Admit a new signer', {}, 'epoch 2')
     assert.equal(commands, [

@@ -5,6 +5,7 @@
 import { h } from 'preact'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { FENCE_KEYS } from '../../src/lib/core/model/dependency-keys.js'
 import { Diagram } from '../../src/lib/design/components.js'
 import { renderDocument } from '../../src/lib/design/render-document.js'
 import { overviewPage } from '../../src/lib/explorer/overview-page.js'
@@ -91,6 +92,22 @@ test('an object that imitates an element does not become one', () => {
 test('proofs can be downloaded where they are shown', () => {
   const [first = '', signer = ''] = pages('double vote.json')
   for (const html of [first, signer]) assert.ok(html.includes('href="/evidence/double%20vote.json"'))
+})
+
+test('a reconfiguration has the time of its own batch, and not that of the transaction before it', () => {
+  const earlierMs = Date.UTC(2026, 0, 1, 9)
+  const listed = (keys: readonly string[]) => {
+    const one = { ...sampleTransaction(), timeMs: earlierMs, position: Object.fromEntries(keys.map((key) => [key, 1])) }
+    return overviewPage({ ...sampleOverview(5), latest: [one] }, [])
+  }
+  assert.match(listed(FENCE_KEYS), '2026-01-02 12:00:00 UTC')
+  assert.match(listed(['acct:alice']), '2026-01-01 09:00:00 UTC')
+})
+
+test('long latencies are given in seconds', () => {
+  const html = overviewPage(sampleOverview(5), [{ at: 0, perSecond: 2620, p50Ms: 999.7, p99Ms: 2620, fastPercent: 1 }])
+  assert.match(html, /1 <small>s · p99 2\.62 s</)
+  assert.equal(html.match(/>[\d.]+K\b/g)?.includes('>2.62K'), true, 'throughput keeps its short form')
 })
 
 test('if no node responds, the page makes no claim about transactions and faults', () => {

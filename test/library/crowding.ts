@@ -8,9 +8,9 @@ const WIDTHS = [390, 1280, 2560]
  * Returns the problems with a page's text at each width. Scrollable content does not count as
  * clipped.
  */
-export async function crowding(page: Page): Promise<string[]> {
+export async function crowding(page: Page, widths: readonly number[] = WIDTHS): Promise<string[]> {
   const found: string[] = []
-  for (const width of WIDTHS) {
+  for (const width of widths) {
     await page.setViewportSize({ width, height: 800 })
     // Some parts are laid out again for the new size.
     await page.evaluate('new Promise(requestAnimationFrame).then(() => new Promise(requestAnimationFrame))')

@@ -31,6 +31,8 @@ const replay = (tree) => {
   const all = [...tree.querySelectorAll('[data-voted]')]
   const votes = all.filter((vote) => vote.dataset.voted !== '')
   const more = all.length - votes.length
+  const signers = tree.querySelectorAll('[data-state]').length
+  const uncounted = tree.querySelectorAll('[data-state=silent], [data-state=late]').length
   if (votes.length === 0) return
   const last = Math.ceil(Math.max(...votes.map((vote) => Number(vote.dataset.voted))))
   const label = document.createElement('label')
@@ -40,8 +42,9 @@ const replay = (tree) => {
   const show = () => {
     const isThere = (vote) => Number(vote.dataset.voted) <= Number(slider.value)
     for (const vote of votes) vote.classList.toggle('to-come', !isThere(vote))
-    output.textContent = slider.value + ' ms: ' + votes.filter(isThere).length + ' of ' + votes.length + ' votes cast' +
-      (more > 0 ? '; ' + more + ' more at unknown times' : '')
+    output.textContent = slider.value + ' ms: ' + votes.filter(isThere).length + ' of ' + signers + ' signers had voted' +
+      (more > 0 ? ', and ' + more + ' more at unknown times' : '') +
+      (uncounted > 0 ? '; the decision counted no vote of ' + uncounted + (uncounted > 1 ? ' signers' : ' signer') : '')
   }
   label.className = 'votes row'
   label.append('Votes over time', slider, output)

@@ -4,7 +4,7 @@
 export const PAGE_STYLE = `
 #content{display:grid;grid-template-columns:minmax(0,1fr);gap:var(--gap)}
 #stopped{position:sticky;top:.5rem;z-index:1}
-#stopped:empty,[hidden]{display:none!important}
+#stopped:empty,[hidden],main:has(#evicted) #actions{display:none!important}
 main:has(#stopped:not(:empty)) #content{filter:grayscale(1)}
 .cluster{padding-left:1.25rem;border-left:1px solid var(--rule);font-weight:500}
 search{flex:0 1 22rem;margin-left:auto}

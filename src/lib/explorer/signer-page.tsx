@@ -28,13 +28,22 @@ export function signerPage(overview: Overview, data: SignerData): string {
     const percentiles = latencyMs?.[step as keyof typeof STEPS]
     return percentiles ? [[label, ...[percentiles.p50, percentiles.p95, percentiles.p99].map(milliseconds)]] : []
   })
-  const actions = <ActionsCard cluster={cluster} groups={signerActions} at={{ quorum, ...health, signer: index }} />
+  // The cluster's record decides, because a Byzantine signer can report any state.
+  const evictedIn = overview.status.signers.find((one) => one.index === index)?.evictedIn ?? null
+  const isEvicted = evictedIn !== null
+  const at = { quorum, ...health, signer: index }
+  const actions = !isEvicted && <ActionsCard cluster={cluster} groups={signerActions} at={at} />
   const proofs = faults.evidence.length > 0 && <FaultsCard faults={faults} isOfOneSigner />
   return explorerPage(
     { cluster, title: `Signer ${index}`, isLive: true, actions },
     <>
       <div class="row title">
         <h1>Signer {index}</h1>
+        {isEvicted && (
+          <span id="evicted">
+            <Badge tone="faint">evicted in epoch {evictedIn}</Badge>
+          </span>
+        )}
         {signer && <Badge tone={signer.tone}>{signer.condition}</Badge>}
       </div>
       {signer && <Figures signer={signer} />}
@@ -55,17 +64,19 @@ export function signerPage(overview: Overview, data: SignerData): string {
             }}
           />
         </Card>
-        <Card
-          id="participation"
-          title="Participation"
-          aside={votes && <small>{`Recent votes: ${votes.given} cast, ${votes.missed} missed`}</small>}
-        >
-          {times.length > 0 && <Table head={['from arrival until', 'p50', 'p95', 'p99']} rows={times} />}
-          {seen.length > 0 && (
-            <Table head={['latest certificates of', 'include it', 'missing in a row']} rows={groupEqualRows(seen)} />
-          )}
-          <small>A certificate needs only a quorum, so a correct signer may be missing from some.</small>
-        </Card>
+        {!isEvicted && (
+          <Card
+            id="participation"
+            title="Participation"
+            aside={votes && <small>{`Recent votes: ${votes.given} cast, ${votes.missed} missed`}</small>}
+          >
+            {times.length > 0 && <Table head={['from arrival until', 'p50', 'p95', 'p99']} rows={times} />}
+            {seen.length > 0 && (
+              <Table head={['latest certificates of', 'include it', 'missing in a row']} rows={groupEqualRows(seen)} />
+            )}
+            <small>A certificate needs only a quorum, so a correct signer may be missing from some.</small>
+          </Card>
+        )}
       </div>
       {!proofs && <FaultsCard faults={faults} isOfOneSigner />}
     </>,

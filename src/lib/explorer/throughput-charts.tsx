@@ -35,7 +35,10 @@ function Chart(props: {
   const end = latest?.at ?? Date.now()
   const spanMs = Math.max(60_000, end - (samples[0]?.at ?? end))
   const top = props.max ?? roundUpToNiceNumber(Math.max(1, ...samples.map((sample) => sample[second ?? curve] ?? 0)))
-  const [now, high] = [curve, second].map((name) => (name && latest?.[name]) ?? undefined)
+  const [figure, highFigure] = [curve, second].map((name) => {
+    const value = name && latest?.[name]
+    return typeof value === 'number' ? figureOf(value, unit) : undefined
+  })
   const lines = (name: Curve) =>
     runsOf(samples, name).map((run) =>
       run.map(({ at, value }) => [round(100 - (100 * (end - at)) / spanMs), round(100 - (100 * value) / top)] as const),
@@ -47,10 +50,10 @@ function Chart(props: {
     <Card class="chart">
       <h2>{title}</h2>
       <p>
-        {now === undefined ? '–' : NUMBER.format(now)}{' '}
+        {figure?.number ?? '–'}{' '}
         <small>
-          {now !== undefined ? unit : latest ? 'no traffic' : 'measuring'}
-          {high !== undefined && ` · p99 ${NUMBER.format(high)} ${unit}`}
+          {figure?.unit ?? (latest ? 'no traffic' : 'measuring')}
+          {highFigure && ` · p99 ${highFigure.number} ${highFigure.unit}`}
         </small>
       </p>
       <svg role="img" aria-label={`${title} in ${unit}, from ${clock(0)} to ${clock(1)} UTC`}>
@@ -58,7 +61,7 @@ function Chart(props: {
           <>
             <line x2="100%" y1={`${y}%`} y2={`${y}%`} />
             <text x="-6" y={`${y}%`} dy="4" text-anchor="end">
-              {NUMBER.format(top * (1 - y / 100))}
+              {tickText(top * (1 - y / 100), unit)}
             </text>
           </>
         ))}
@@ -82,6 +85,17 @@ function Chart(props: {
       </svg>
     </Card>
   )
+}
+
+/** Gives long times in seconds, because the short form of their number would read “2.62K ms”. */
+function figureOf(value: number, unit: string): { number: string; unit: string } {
+  const isLong = unit === 'ms' && Math.round(value) >= 1000
+  return isLong ? { number: NUMBER.format(value / 1000), unit: 's' } : { number: NUMBER.format(value), unit }
+}
+
+function tickText(value: number, unit: string): string {
+  const figure = figureOf(value, unit)
+  return figure.unit === unit ? figure.number : `${figure.number} ${figure.unit}`
 }
 
 /** Splits a curve into its unbroken parts. */

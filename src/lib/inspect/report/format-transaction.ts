@@ -5,7 +5,7 @@
 
 import { type Painted, plain, reasonLines, reasonOnOneLine, type TextOptions } from '../../base/sanitize-output.js'
 import { wrapWhole } from '../../base/terminal-width.js'
-import { FENCE_KEYS } from '../../core/model/dependency-keys.js'
+import { EPOCH_KEY, FENCE_KEYS } from '../../core/model/dependency-keys.js'
 import { boundsOf, type Manifest } from '../../core/model/manifest.js'
 import { PHASES } from '../../diagnostics/phase-durations.js'
 import type { BatchScore } from '../batch/diagram-data.js'
@@ -186,15 +186,20 @@ function withinBatch({ index, position }: TransactionData): string {
 
 /**
  * Returns a transaction's time in Unix milliseconds, if the node still has its batch. The time 0
- * only means that no earlier batch had a time, as at the end of an empty first epoch.
+ * only means that no earlier batch had a time, as for a transaction without keys in the first epoch.
  */
-export function timeOf({ time = 0, timeMs }: TransactionData): number | undefined {
-  return (timeMs ?? 1000 * time) || undefined
+export function timeOf(data: TransactionData): number | undefined {
+  return (ownExecutionTimeOf(data) ?? 1000 * (data.time ?? 0)) || undefined
+}
+
+/** The execution time of a reconfiguration is that of the latest batch before it, which may be hours old. */
+function ownExecutionTimeOf({ timeMs, position }: TransactionData): number | undefined {
+  return Object.hasOwn(position, EPOCH_KEY) ? undefined : timeMs
 }
 
 /** No proof covers a time, so the text says so beside a verified result. */
 function timeText(data: TransactionData): string {
-  const { timeMs, verified } = data
+  const [timeMs, { verified }] = [ownExecutionTimeOf(data), data]
   const date = new Date(timeOf(data) ?? Number.NaN)
   if (Number.isNaN(date.getTime())) return ''
   const text = timeMs === undefined ? date.toISOString().replace('.000', '') : date.toISOString()

@@ -154,10 +154,10 @@ function signer(node: Placed, [x, y]: [number, number], regions: Regions, wordin
   const region = regions.get(data.region ?? '')
   const left = x + RADIUS + 4 + (regions.size > 0 ? BADGE + 3 : 0)
   // The explorer replays the votes from the `data-voted` times. An empty value marks a vote whose
-  // time is unknown.
+  // time is unknown. A signer may report a vote that was not counted, so `data-state` is given too.
   return element(
     'g',
-    { 'data-voted': data.timeMs ?? (data.state === 'voted' ? '' : undefined) },
+    { 'data-voted': data.timeMs ?? (data.state === 'voted' ? '' : undefined), 'data-state': data.state },
     finding ? findingFrame(finding.type, left - 3, y + raised - 12, textWidth(label, SIZE) + 7, 16) : '',
     shape,
     region ? badge(region, x + RADIUS + 4, y + raised) : '',
