@@ -2,10 +2,11 @@
  * `musig verify sig`, `pop` and `manifest`: verdicts, exit codes (0 valid, 1 invalid, 2 malformed),
  * JSON output, and all ways to pass the input.
  */
+import { bls12_381 } from '@noble/curves/bls12-381.js'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex, utf8 } from '../../src/lib/base/bytes.js'
-import { manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
+import { manifestToJson, proofDigest, signerEntry } from '../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { publicKeyFile, publicKeyJson } from '../../src/lib/node/keys/keyring.js'
 import { openSecret } from '../../src/lib/node/keys/keystore.js'
@@ -22,7 +23,8 @@ const messages = ['a', '0xdead', 'a', 'c']
 const signed = [utf8('a'), Uint8Array.of(0xde, 0xad), utf8('a'), utf8('c')]
 const shares = secrets.map((secret, i) => crypto.bls.sign(secret, signed[i] ?? new Uint8Array()))
 const sum = (signatures: Uint8Array[]) => toHex(crypto.bls.aggregate(signatures) ?? new Uint8Array())
-const whole = { publicKeys: keys, messages, signature: sum(shares) }
+const proofOf = (secret: Uint8Array) => toHex(crypto.bls.sign(secret, proofDigest(crypto.bls.publicKey(secret))))
+const whole = { publicKeys: keys, messages, signature: sum(shares), proofs: secrets.map(proofOf) }
 const flagsOf = (pubkeys: string[], texts: string[], signature: string) => [
   ...pubkeys.flatMap((key) => ['--pubkey', key]),
   ...texts.flatMap((text) => ['--message', text]),
@@ -49,11 +51,54 @@ test('flags: a single signature and a multi-signature, 0x messages and text', as
   assert.is(one.code, 0)
   assert.equal(jsonOf(one), { schema: 1, valid: true, signers: [0], distinctMessages: 1 })
   assert.is(one.stderr, '')
-  const all = await verify(flagsOf(keys, messages, whole.signature))
+  const all = await verify([
+    ...flagsOf(keys, messages, whole.signature),
+    ...whole.proofs.flatMap((proof) => ['--proof', proof]),
+  ])
   assert.is(all.code, 0)
   assert.match(all.stdout, /^Valid: 4 signers, 3 distinct messages\n/)
   for (const [i, key] of keys.entries()) assert.match(all.stdout, new RegExp(`^ *${i} +${key} `, 'm'))
-  assert.match(all.stderr, /^Warning: proofs of possession were not checked/)
+  assert.is(all.stderr, '')
+})
+
+test('a multi-signature that a rogue key has forged is not valid, whichever proof comes with it', async () => {
+  const [victim = '', known = ''] = keys
+  const [victimSecret = new Uint8Array(), secret = new Uint8Array()] = secrets
+  const { Point } = bls12_381.G1
+  const rogue = Point.fromHex(known).subtract(Point.fromHex(victim)).toHex()
+  const signature = toHex(crypto.bls.sign(secret, utf8('pay')))
+  const forged = { publicKeys: [victim, rogue], messages: ['pay'], signature }
+  for (const more of [
+    {},
+    { proofs: [proofOf(victimSecret), proofOf(secret)] },
+    { signatures: [signature, signature] },
+  ]) {
+    const outcome = await verify(['-', '--json'], JSON.stringify({ ...forged, ...more }))
+    assert.equal([outcome.code, jsonOf(outcome).valid], [1, false])
+  }
+  const flags = flagsOf(forged.publicKeys, ['pay'], signature)
+  assert.match((await verify(flags)).stdout, /^NOT PROVEN: .*--manifest, --proof or --trust-keys/)
+  assert.is((await verify([...flags, '--trust-keys'])).code, 0)
+})
+
+test('keys need no proof if each has its own message or gives its own signature', async () => {
+  const distinct = flagsOf(keys.slice(1), messages.slice(1), sum(shares.slice(1)))
+  assert.is((await verify(distinct)).code, 0)
+  const shared = flagsOf(keys, messages, whole.signature)
+  assert.equal(jsonOf(await verify([...shared, '--json'])).unproven, [0, 2])
+  assert.is((await verify([...shared, ...shares.flatMap((share) => ['--share', toHex(share)])])).code, 0)
+})
+
+test('a message may be bare hex or a file, as for sign', async () => {
+  const file = bench.file('message', 'a')
+  for (const [message, flag] of [
+    ['61', '--hex'],
+    [file, '--file'],
+  ] as const) {
+    const flags = flagsOf(keys.slice(0, 1), [message], sum(shares.slice(0, 1)))
+    assert.is((await verify([...flags, flag])).code, 0)
+    assert.match((await verify(flags)).stdout, /^INVALID.*was read as text.*--hex or --file/s)
+  }
 })
 
 test('a wrong signature exits 1, with JSON on stdout that says why', async () => {

@@ -5,12 +5,12 @@
 
 import { existsSync, fstatSync } from 'node:fs'
 import { Flags } from '@oclif/core'
-import { toHex } from '../../lib/base/bytes.js'
+import { fromHex, toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
 import { bareHex, idPrefix } from '../../lib/base/normalize-user-input.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
-import { nameOf, readJsonInput, readTextInput } from '../../lib/cli/read-input.js'
+import { fileArg, fileFlag, pathOf } from '../../lib/cli/path-flags.js'
+import { nameOf, readInput, readJsonInput, readTextInput } from '../../lib/cli/read-input.js'
 import { ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { judgeCertificate } from '../../lib/cluster/load-and-verify-manifests.js'
 import { type ClusterLocation, readNumbers, withCluster } from '../../lib/cluster/open-cluster-client.js'
@@ -40,11 +40,12 @@ const MAX_LISTED_SIGNERS = 64
 export default class VerifySig extends MusigCommand {
   static override summary = 'Verify a signature, or a multi-signature of several signers, offline.'
   static override description =
-    'Without arguments, verifies the aggregate signature of the latest transaction of the running cluster. Otherwise, give the public keys, messages and signature as flags, or give a file (- for stdin) with a JSON document {publicKeys, messages, signature, signatures?}, a list of such documents, or JSON lines. A message is text, or hex bytes if it begins with 0x; give one message for all keys or one for each key. If verification fails and each signer’s own signature is given (--share, signatures), the faulty signers are listed. The file may also be a certificate (tx show --certificate), and --tx fetches a certificate; both are verified against --manifest, or else against the cluster’s manifest. A multi-signature is secure only if every key has a proof of possession, which --manifest verifies.'
+    'Without arguments, verifies the aggregate signature of the latest transaction of the running cluster. Otherwise, give the public keys, messages and signature as flags, or give a file (- for stdin) with a JSON document {publicKeys, messages, signature, signatures?, proofs?}, a list of such documents, or JSON lines. As in “musig sign”, a message is text, or hex bytes if it begins with 0x, unless you add --hex or --file; give one message for all keys or one for each key. If verification fails and each signer’s own signature is given (--share, signatures), the faulty signers are listed. The file may also be a certificate (tx show --certificate), and --tx fetches a certificate; both are verified against --manifest, or else against the cluster’s manifest. Keys that share a message need their proofs of possession, from --manifest or --proof, or their own signatures, because a rogue key could otherwise sign for all of them.'
   static override examples = [
     '<%= config.bin %> verify sig',
     '<%= config.bin %> verify sig 3f2a91',
     '<%= config.bin %> verify sig --pubkey 0xb301803f8b… --message hello --signature 0x8f1c…',
+    '<%= config.bin %> verify sig --pubkey PK --message release.tar.gz --file --signature SIGNATURE',
     '<%= config.bin %> verify sig --pubkey PK1 --pubkey PK2 --message 0xdead --message 0xbeef --signature SUM',
     '<%= config.bin %> verify sig signature.json --manifest manifest.json --json',
     'cat signatures.jsonl | <%= config.bin %> verify sig -',
@@ -66,6 +67,11 @@ export default class VerifySig extends MusigCommand {
       multipleNonGreedy: true,
       helpValue: 'TEXT',
     }),
+    hex: Flags.boolean({ description: 'Each --message is hex.', dependsOn: ['message'], exclusive: ['file'] }),
+    file: Flags.boolean({
+      description: 'Each --message is the name of a file whose bytes were signed, or - for stdin.',
+      dependsOn: ['message'],
+    }),
     signature: Flags.string({
       description: 'The signature, or the aggregate of all signers’ signatures, in hex.',
       helpValue: 'HEX',
@@ -76,6 +82,16 @@ export default class VerifySig extends MusigCommand {
       multiple: true,
       multipleNonGreedy: true,
       helpValue: 'HEX',
+    }),
+    proof: Flags.string({
+      description: 'The proof of possession of one key, as in its NAME.pub.json. Repeat the flag for each --pubkey.',
+      multiple: true,
+      multipleNonGreedy: true,
+      dependsOn: ['pubkey'],
+      helpValue: 'HEX',
+    }),
+    'trust-keys': Flags.boolean({
+      description: 'Ask for no proofs of possession, because you have verified them in another way.',
     }),
     manifest: fileFlag({
       description: 'The cluster’s manifest. Every key must be in it; the output shows signer indexes and the quorum.',
@@ -103,23 +119,21 @@ export default class VerifySig extends MusigCommand {
     if (documents?.single && isCertificateFile(document))
       return this.certificate(readCertificateFile(document, documents.what), flags.manifest, location)
     const single = documents?.single ?? true
-    const claims = documents ? claimsOf(documents) : [claimOfFlags(pubkey, message, signature, share)]
+    const claims = documents ? claimsOf(documents) : [await claimOfFlags(flags)]
     const { bls } = loadCrypto()
     const manifest = flags.manifest === undefined ? undefined : loadManifest(await readJsonInput(flags.manifest), bls)
-    const verdicts = claims.map((claim) => verifyClaim(bls, claim, manifest))
+    const verdicts = claims.map((claim) => verifyClaim(bls, claim, { manifest, trustKeys: flags['trust-keys'] }))
     const valid = verdicts.every((verdict) => verdict.valid)
     if (!valid) this.markCheckFailed()
-    if (!manifest && claims.some((claim) => claim.publicKeys.length > 1)) {
-      this.warn(
-        'proofs of possession were not checked: without them a multi-signature can be forged with a rogue key; --manifest checks them',
-      )
-    }
     const numbers = manifest && readNumbers(location, manifest)
     const signerName: SignerName = (index) => (manifest ? listSigners([index], manifest, numbers) : String(index))
     const [verdict] = verdicts
     const [claim] = claims
     if (single && verdict && claim) {
       this.show(claim, verdict, signerName)
+      const isText = !flags.hex && !flags.file && message?.some((typed) => !/^0x/i.test(typed))
+      if (isText && !valid && !verdict.unproven)
+        this.log('The message was read as text. If it was signed with --hex or --file, add that flag here too.')
       return verdict
     }
     if (!this.jsonEnabled())
@@ -236,12 +250,18 @@ async function fetchCertificate(tx: string, location: ClusterLocation): Promise<
   )
 }
 
-function claimOfFlags(
-  pubkey: string[] | undefined,
-  message: string[] | undefined,
-  signature: string | undefined,
-  share: string[] | undefined,
-): SignatureClaim {
+interface ClaimFlags {
+  pubkey: string[] | undefined
+  message: string[] | undefined
+  hex: boolean | undefined
+  file: boolean | undefined
+  signature: string | undefined
+  share: string[] | undefined
+  proof: string[] | undefined
+}
+
+async function claimOfFlags(flags: ClaimFlags): Promise<SignatureClaim> {
+  const { pubkey, message, hex, file, signature, share, proof } = flags
   if (!pubkey || !message || signature === undefined) {
     const missing = [
       pubkey ? '' : '--pubkey',
@@ -250,7 +270,12 @@ function claimOfFlags(
     ].filter((flag) => flag !== '')
     throw new MusigError('BAD_INPUT', `nothing to verify: ${missing.join(', ')} missing; give all three, or a file`)
   }
-  return makeClaim(pubkey, message, signature, share)
+  const messages: (string | Uint8Array)[] = []
+  for (const typed of message) {
+    if (file) messages.push(await readInput(pathOf(typed)))
+    else messages.push(hex ? fromHex(typed, 'the message') : typed)
+  }
+  return makeClaim(pubkey, messages, signature, { shares: share, proofs: proof })
 }
 
 function shareOf(verdict: SignatureVerdict, location: number): string {
@@ -263,11 +288,12 @@ function short(message: Uint8Array | undefined): string {
 }
 
 function describeVerdict(
-  { valid, signers, distinctMessages, quorum, reachesQuorum, faulty, reason }: SignatureVerdict,
+  { valid, signers, distinctMessages, quorum, reachesQuorum, faulty, unproven, reason }: SignatureVerdict,
   signerName: SignerName,
 ): string {
   const who = `${signers.length} ${signers.length === 1 ? 'signer' : 'signers'}, ${distinctMessages} distinct ${distinctMessages === 1 ? 'message' : 'messages'}`
   const against = quorum === undefined ? '' : `, ${reachesQuorum ? 'a quorum' : 'no quorum'} (${quorum} needed)`
   const blame = faulty && faulty.length > 0 ? `; faulty signers: ${faulty.map(signerName).join(', ')}` : ''
+  if (unproven) return `NOT PROVEN: ${reason} (--manifest, --proof or --trust-keys)`
   return valid ? `Valid: ${who}${against}` : `INVALID: ${reason}${blame} (${who}${against})`
 }

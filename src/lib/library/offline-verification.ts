@@ -63,6 +63,8 @@ export interface CryptoOptions {
  */
 export interface SignatureOptions extends CryptoOptions {
   manifest?: ProvedManifestArgument | undefined
+  /** Asks for no proofs of possession, because you have verified them in another way. */
+  trustKeys?: boolean | undefined
 }
 
 /**
@@ -87,6 +89,8 @@ export interface SignatureClaim {
    * identify the signers responsible.
    */
   signatures?: readonly string[] | undefined
+  /** Each key’s proof of possession in hex, as in its `NAME.pub.json`. */
+  proofs?: readonly string[] | undefined
 }
 
 /**
@@ -219,20 +223,20 @@ export function verifyEvidence(
  * Verifies a BLS signature or multi-signature, using one pairing per distinct message plus one.
  *
  * With a manifest, every key must belong to one of its signers, and the verdict reports the signer
- * indexes and whether they form a quorum. Without a manifest, the caller must have verified a proof
- * of possession for each key, to prevent rogue-key attacks.
+ * indexes and whether they form a quorum. Without a manifest, keys that share a message need their
+ * `proofs` or their own `signatures`, because a rogue key could otherwise sign for all of them.
  *
  * Throws `BAD_INPUT` if a key, message or signature is malformed.
  *
  * @example
- * verifySignature({ publicKeys: [alice, bob], messages: ['hello'], signature }).valid
+ * verifySignature({ publicKeys: [alice, bob], messages: ['hello'], signature, proofs }).valid
  */
 export function verifySignature(
   claim: SignatureClaim,
-  { manifest, crypto = nobleCrypto }: SignatureOptions = {},
+  { manifest, trustKeys, crypto = nobleCrypto }: SignatureOptions = {},
 ): SignatureVerdict {
   const proved = manifest && copyProved(manifest)
-  return verifyClaim(crypto.bls, readClaim(claim, 'the claim'), proved)
+  return verifyClaim(crypto.bls, readClaim(claim, 'the claim'), { manifest: proved, trustKeys })
 }
 
 /**

@@ -27,7 +27,8 @@ const messages = ['a', 'b', 'a', 'c']
 const shares = secrets.map((secret, i) => bls.sign(secret, utf8(messages[i] ?? '')))
 const sum = (signatures: Uint8Array[]) => toHex(bls.aggregate(signatures) ?? new Uint8Array())
 const infinity = (length: number) => `c0${'00'.repeat(length - 1)}`
-const verdictOf = (document: object): SignatureVerdict => verifyClaim(bls, readClaim(document, 'f'))
+const verdictOf = (document: object): SignatureVerdict =>
+  verifyClaim(bls, readClaim(document, 'f'), { trustKeys: true })
 
 test('an aggregate of four signers over three distinct messages is valid, in any order of the signers', () => {
   const whole = { publicKeys: hexKeys, messages, signature: sum(shares) }
@@ -187,9 +188,9 @@ test('with a manifest, its signer numbers and quorum are used, and only its keys
   const crypto = { bls, ed25519: nobleEd25519 }
   const manifest = testManifest(secrets.map((secret, i) => signerEntry(crypto, secret, secret, `s${i}`)))
   const numbers = hexKeys.map((key) => manifest.signers.findIndex((signer) => toHex(signer.publicKey) === key))
-  const verdict = verifyClaim(bls, makeClaim(hexKeys, messages, sum(shares)), manifest)
+  const verdict = verifyClaim(bls, makeClaim(hexKeys, messages, sum(shares)), { manifest })
   assert.equal(verdict, { valid: true, signers: numbers, distinctMessages: 3, quorum: 4, reachesQuorum: true })
-  const three = verifyClaim(bls, makeClaim(hexKeys.slice(1), messages.slice(1), sum(shares.slice(1))), manifest)
+  const three = verifyClaim(bls, makeClaim(hexKeys.slice(1), messages.slice(1), sum(shares.slice(1))), { manifest })
   assert.equal(three, { valid: true, signers: numbers.slice(1), distinctMessages: 3, quorum: 4, reachesQuorum: false })
   const stranger = new Uint8Array(32).fill(9)
   const mixed = makeClaim(
@@ -197,8 +198,8 @@ test('with a manifest, its signer numbers and quorum are used, and only its keys
     ['a'],
     sum([bls.sign(stranger, utf8('a')), shares[0] ?? new Uint8Array()]),
   )
-  assert.is(verifyClaim(bls, mixed).valid, true)
-  assert.match(verifyClaim(bls, mixed, manifest).reason ?? '', /public key 0 is not in the manifest/)
+  assert.is(verifyClaim(bls, mixed, { trustKeys: true }).valid, true)
+  assert.match(verifyClaim(bls, mixed, { manifest }).reason ?? '', /public key 0 is not in the manifest/)
 })
 
 test.run()

@@ -8,7 +8,7 @@ import { readJsonDocuments } from '../../base/text-decoding.js'
 import type { Bls, SignedBy } from '../../bls/backend.js'
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '../../bls/input-validation.js'
 import { findBadShares } from '../../bls/multi-signature.js'
-import type { Manifest } from '../../core/model/manifest.js'
+import { type Manifest, proofDigest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 
 /** The maximum number of signatures to verify in one input. */
@@ -16,13 +16,27 @@ const MAX_CLAIMS = 100_000
 
 /**
  * The claim that these keys signed these messages. `messages` has one entry per key. `shares` holds
- * each signer's own signature, if known.
+ * each signer's own signature, and `proofs` each key's proof of possession, if known.
  */
 export interface SignatureClaim {
   publicKeys: Uint8Array[]
   messages: Uint8Array[]
   signature: Uint8Array
   shares?: Uint8Array[] | undefined
+  proofs?: Uint8Array[] | undefined
+}
+
+/** The parts of a claim that a user may leave out, with one entry per key. */
+interface OptionalParts {
+  shares?: readonly unknown[] | undefined
+  proofs?: readonly unknown[] | undefined
+}
+
+/** What is known about the keys of a claim. */
+interface KnownKeys {
+  manifest?: Manifest | undefined
+  /** Whether the caller has verified a proof of possession for every key. */
+  trustKeys?: boolean | undefined
 }
 
 /**
@@ -41,6 +55,8 @@ export interface SignatureVerdict {
    * given.
    */
   faulty?: number[]
+  /** The signers whose keys lack a proof of possession. Present only if that alone makes `valid` false. */
+  unproven?: number[]
   reason?: string
 }
 
@@ -83,7 +99,7 @@ export function makeClaim(
   publicKeys: readonly unknown[],
   messages: readonly unknown[],
   signature: unknown,
-  shares?: readonly unknown[],
+  { shares, proofs }: OptionalParts = {},
   what = '',
 ): SignatureClaim {
   const at = (part: string) => (what ? `${what}: ${part}` : part)
@@ -97,20 +113,24 @@ export function makeClaim(
     reject(`${messages.length} messages for ${n} public keys; give one for all, or one for each`)
   if (shares && shares.length !== n)
     reject(`${shares.length} shares for ${n} public keys; give one for each, in the same order`)
-  const read = messages.map((message, i) =>
-    parseMessage(typeof message === 'string' ? message : reject(`message ${i} is not text`)),
-  )
+  if (proofs && proofs.length !== n)
+    reject(`${proofs.length} proofs for ${n} public keys; give one for each, in the same order`)
+  const read = messages.map((message, i) => {
+    if (message instanceof Uint8Array) return message
+    return parseMessage(typeof message === 'string' ? message : reject(`message ${i} is not text`))
+  })
   return {
     publicKeys: publicKeys.map((key, i) => parsePublicKey(key, at(`public key ${i}`))),
     messages: publicKeys.map((_, i) => read[read.length === 1 ? 0 : i] as Uint8Array),
     signature: parseSignature(signature, at('signature')),
     shares: shares?.map((share, i) => parseSignature(share, at(`share ${i}`))),
+    proofs: proofs?.map((proof, i) => parseSignature(proof, at(`proof ${i}`))),
   }
 }
 
 /**
- * Reads a claim from `{publicKeys, messages, signature, signatures?}`. A single signer may use
- * `publicKey` and `message` instead. Throws `BAD_INPUT` if the document is malformed.
+ * Reads a claim from `{publicKeys, messages, signature, signatures?, proofs?}`. A single signer may
+ * use `publicKey` and `message` instead. Throws `BAD_INPUT` if the document is malformed.
  */
 export function readClaim(document: unknown, what: string): SignatureClaim {
   if (typeof document !== 'object' || document === null || Array.isArray(document)) {
@@ -129,13 +149,17 @@ export function readClaim(document: unknown, what: string): SignatureClaim {
     messages = [message],
     signature,
     signatures,
+    proofs,
   } = document as Record<string, unknown>
   const list = (value: unknown, name: string): unknown[] => {
     if (!Array.isArray(value)) throw new MusigError('BAD_INPUT', `${what}: ${name} is not a list`)
     return value
   }
-  const shares = signatures === undefined ? undefined : list(signatures, 'signatures')
-  return makeClaim(list(publicKeys, 'publicKeys'), list(messages, 'messages'), signature, shares, what)
+  const optional = {
+    shares: signatures === undefined ? undefined : list(signatures, 'signatures'),
+    proofs: proofs === undefined ? undefined : list(proofs, 'proofs'),
+  }
+  return makeClaim(list(publicKeys, 'publicKeys'), list(messages, 'messages'), signature, optional, what)
 }
 
 /**
@@ -143,12 +167,10 @@ export function readClaim(document: unknown, what: string): SignatureClaim {
  * the line number if the text is malformed.
  */
 export function readDocuments(text: string, what: string): { documents: unknown[]; single: boolean } {
-  const { documents: read, isSingle } = readJsonDocuments(text, what)
+  const { documents: read, isSingle } = readJsonDocuments(text, what, MAX_CLAIMS)
   const documents = read.map(({ json }) => json)
   if (isSingle) return { documents, single: true }
   if (documents.length === 0) throw new MusigError('BAD_INPUT', `${what} holds no signatures`)
-  if (documents.length > MAX_CLAIMS)
-    throw new MusigError('BAD_INPUT', `${what} holds ${documents.length} signatures; at most ${MAX_CLAIMS} are allowed`)
   return { documents, single: false }
 }
 
@@ -156,7 +178,11 @@ export function readDocuments(text: string, what: string): { documents: unknown[
  * Verifies a claim, at the cost of one pairing per distinct message plus one. If the signature is
  * invalid and shares are given, identifies the faulty signers.
  */
-export function verifyClaim(bls: Bls, claim: SignatureClaim, manifest?: Manifest): SignatureVerdict {
+export function verifyClaim(
+  bls: Bls,
+  claim: SignatureClaim,
+  { manifest, trustKeys }: KnownKeys = {},
+): SignatureVerdict {
   const { publicKeys, messages, signature } = claim
   const parts = partsOf(publicKeys, messages)
   const indexes = manifest ? manifestIndexes(manifest, publicKeys) : publicKeys.map((_, i) => i)
@@ -166,7 +192,12 @@ export function verifyClaim(bls: Bls, claim: SignatureClaim, manifest?: Manifest
   const error =
     validateClaim(bls, claim, indexes) ??
     (bls.verify(parts, signature) ? undefined : `the signature does not verify${otherForm(bls, parts, signature)}`)
-  if (!error) return { valid: true, ...summary }
+  if (!error) {
+    const unproven = manifest || trustKeys ? [] : findUnprovenKeys(bls, claim, parts)
+    if (unproven.length === 0) return { valid: true, ...summary }
+    const reason = `the signature verifies, but a rogue key could have forged it, because public key ${unproven[0]} shares its message and has no valid proof of possession; give a manifest or the proofs, or trust the keys`
+    return { valid: false, ...summary, unproven, reason }
+  }
   if (!claim.shares) return { valid: false, ...summary, reason: error }
   const shares = claim.shares.map((share, signer) => ({
     signer,
@@ -180,6 +211,20 @@ export function verifyClaim(bls: Bls, claim: SignatureClaim, manifest?: Manifest
       ? `${error}, although every signer’s own share does: it is not their aggregate`
       : `${error}: ${bad.length === 1 ? 'one share is' : `${bad.length} shares are`} wrong`
   return { valid: false, ...summary, faulty, reason }
+}
+
+/**
+ * Keys that share a message are added up. One of them may have been chosen to cancel the others, and
+ * its owner could then sign for all. Such a key can sign nothing alone, neither a proof nor a share.
+ */
+function findUnprovenKeys(bls: Bls, claim: SignatureClaim, parts: readonly SignedBy[]): number[] {
+  const added = new Set(parts.flatMap(({ publicKeys }) => (publicKeys.length > 1 ? publicKeys : [])))
+  return claim.publicKeys.flatMap((key, i) => {
+    const hasSigned = (message: Uint8Array | undefined, signature: Uint8Array | undefined): boolean =>
+      message !== undefined && signature !== undefined && bls.verify([{ message, publicKeys: [key] }], signature)
+    if (!added.has(key) || hasSigned(proofDigest(key), claim.proofs?.[i])) return []
+    return hasSigned(claim.messages[i], claim.shares?.[i]) ? [] : [i]
+  })
 }
 
 /** Common ways in which the signed text differs from the text that the user supplied. */
