@@ -138,6 +138,12 @@ test('gen: from a mnemonic, the keys of EIP-2334', async () => {
   const seed = await mnemonicSeed(MNEMONIC)
   for (const [i, key] of keys.entries())
     assert.is(key.publicKey, toHex(crypto.bls.publicKey(derivePath(seed, signerPath(5 + i)))))
+  await refused([
+    ['keys', 'gen', '-n', '2', '--mnemonic-file', words, '--index', '4', '--insecure'],
+    2,
+    'ALREADY_EXISTS',
+    /index 5 is already stored as “derived-0” .* give --index 7$/,
+  ])
   const lost = join(bench.folder, 'lost-words')
   await refused([
     ['keys', 'gen', '--insecure', '--name', 'far', '--region', 'x'.repeat(65)],

@@ -84,7 +84,8 @@ export default class KeysGen extends MusigCommand {
       description: 'Derive the keys from a new 24-word mnemonic, and write it to this file (mode 0600).',
     }),
     index: Flags.integer({
-      description: 'The account index of the first key in the derivation path m/12381/3600/INDEX/0/0.',
+      description:
+        'The account index of the first key in the derivation path m/12381/3600/INDEX/0/0. A key that the folder already has is refused.',
       default: 0,
       min: 0,
       max: 2 ** 32 - 1,
@@ -117,6 +118,7 @@ export default class KeysGen extends MusigCommand {
     try {
       const seed = fromMnemonic ? await this.seed(flags) : undefined
       if (flags['new-mnemonic'] !== undefined) newFiles.push(flags['new-mnemonic'])
+      if (seed) await refuseStoredKeys(ring, seed, flags.index, flags.count)
       const publicFiles = await this.make(ring, names, kind, seed, protection, flags)
       newFiles.length = 0
       const result = this.show(ring, publicFiles, protection)
@@ -218,6 +220,23 @@ export default class KeysGen extends MusigCommand {
       ...(passphraseFile !== undefined && { passphraseFile }),
     }
   }
+}
+
+/** Throws `ALREADY_EXISTS` if the mnemonic gives a key of the folder, which would then pass for another signer. */
+async function refuseStoredKeys(ring: Keyring, seed: Uint8Array, firstIndex: number, count: number): Promise<void> {
+  const { keys } = await ring.list()
+  if (keys.length === 0) return
+  const { bls } = loadCrypto()
+  const names = new Map(keys.map(({ publicKey, name }) => [toHex(publicKey), name]))
+  let clash: string | undefined
+  let unusedFrom = firstIndex
+  for (let index = firstIndex; index < unusedFrom + count; index++) {
+    const name = names.get(toHex(bls.publicKey(derivePath(seed, signerPath(index)))))
+    if (name === undefined) continue
+    clash ??= `the mnemonic’s key with the index ${index} is already stored as “${name}” in ${ring.folder}`
+    unusedFrom = index + 1
+  }
+  if (clash) throw new MusigError('ALREADY_EXISTS', `${clash}; for further keys, give --index ${unusedFrom}`)
 }
 
 /** The passphrase of new keys, and its file if musig chose it. */
