@@ -1,5 +1,6 @@
-/** Gives `-h` a help of one screen, and leaves `--help` to oclif. */
+/** Gives `-h` a help of one screen, and groups the commands in the `--help` of a topic. */
 import { type Command, Help, type Interfaces } from '@oclif/core'
+import { COMMAND_GROUPS } from '../lib/cli/command-groups.js'
 import { shortCommandHelp, shortRootHelp, shortTopicHelp } from '../lib/cli/short-help.js'
 import { printDocument } from '../lib/cli/terminal-output.js'
 
@@ -17,9 +18,16 @@ export default class MusigHelp extends Help {
   }
 
   protected override async showTopicHelp(topic: Interfaces.Topic): Promise<void> {
-    if (!this.#isShort) return super.showTopicHelp(topic)
     const commands = this.sortedCommands.filter(({ id }) => id.startsWith(`${topic.name}:`))
-    print(shortTopicHelp(topic.name, topic.description ?? '', commands))
+    if (this.#isShort) return print(shortTopicHelp(topic.name, topic.description ?? '', commands))
+    const groups = COMMAND_GROUPS[topic.name]
+    if (!groups) return super.showTopicHelp(topic)
+    const sections = Object.entries(groups).map(([heading, verbs]) => {
+      const listed = verbs.flatMap((verb) => commands.filter(({ id }) => id === `${topic.name}:${verb}`))
+      const rows = listed.map((command) => [command.id.replace(':', ' '), this.summary(command)])
+      return `${this.section(heading, this.renderList(rows, { indentation: 2, spacer: '\n' }))}\n`
+    })
+    print([this.formatTopic(topic), ...sections])
   }
 
   protected override async showRootHelp(): Promise<void> {

@@ -47,4 +47,16 @@ test('-h shows all everyday flags, and --help also has the others', async () => 
   assert.match((await bench.process(['cluster', 'up', '--help'])).stdout, '--fanout')
 })
 
+test('--help of a large topic lists each of its commands once, under several headings', async () => {
+  for (const topic of ['cluster', 'verify', 'manifest']) {
+    const { stdout } = await bench.here([topic, '--help'])
+    const listed = [...stdout.matchAll(new RegExp(`^ {2}${topic} (\\S+) {2}`, 'gm'))].map(
+      ([, verb]) => `${topic}:${verb}`,
+    )
+    const all = Object.keys(commands).filter((id) => id.startsWith(`${topic}:`))
+    assert.equal(listed.sort(), all.sort())
+    assert.ok(stdout.split(new RegExp(`^[A-Z ]+\\n {2}${topic} `, 'm')).length > 3, stdout)
+  }
+})
+
 test.run()
