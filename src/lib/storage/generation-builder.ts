@@ -6,8 +6,9 @@ import { KeyedStateDigest, valueHash } from '../machines/keyed-state-digest.js'
 import type { StoredEntry, StoredValue } from '../machines/keyed-state-machine.js'
 import { ENTRY_OVERHEAD_BYTES } from '../machines/keyed-state-snapshot.js'
 import type { BufferedDatabase } from './buffered-database.js'
+import type { StoredTimerIndex } from './stored-timer-index.js'
 import type { ValuePoint } from './value-store.js'
-import { textIn } from './value-store-format.js'
+import { textIn, valuePrefix } from './value-store-format.js'
 
 export type BuiltValues = Pick<ValuePoint, 'bytes' | 'sum'>
 
@@ -21,12 +22,16 @@ export class RepeatedKey extends MusigError {
 export class GenerationBuilder {
   readonly #digest = new KeyedStateDigest()
   #bytes = 0
+  readonly #prefix: string
   #highestKey = ''
 
   constructor(
     private readonly database: BufferedDatabase,
-    private readonly prefix: string,
-  ) {}
+    private readonly timers: StoredTimerIndex,
+    private readonly generation: number,
+  ) {
+    this.#prefix = valuePrefix(generation)
+  }
 
   get bytes(): number {
     return this.#bytes
@@ -44,7 +49,8 @@ export class GenerationBuilder {
       const hash = valueHash(key, value)
       this.#digest.add(hash)
       this.#bytes += entryBytes(key, value)
-      this.database.put(this.prefix + key, hash + value)
+      this.database.put(this.#prefix + key, hash + value)
+      this.timers.update(this.generation, key, undefined, value)
     }
     await this.#pause()
   }
@@ -54,7 +60,8 @@ export class GenerationBuilder {
       invariant(this.#get(key) === value, 'only an entry that was added is removed')
       this.#digest.remove(valueHash(key, value))
       this.#bytes -= entryBytes(key, value)
-      this.database.put(this.prefix + key, undefined)
+      this.database.put(this.#prefix + key, undefined)
+      this.timers.update(this.generation, key, value, undefined)
     }
     await this.#pause()
   }
@@ -65,7 +72,7 @@ export class GenerationBuilder {
 
   #get(key: string): StoredValue {
     // Exports and snapshots are sorted, so they hardly ever need the slow lookup.
-    const record = key > this.#highestKey ? undefined : this.database.get(this.prefix + key)
+    const record = key > this.#highestKey ? undefined : this.database.get(this.#prefix + key)
     return record && textIn(record)
   }
 

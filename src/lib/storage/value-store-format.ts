@@ -30,6 +30,11 @@ export interface Head extends Pick<ValuePoint, 'next' | 'chain'> {
   undoSegments: { length: number; next: number }[]
   /** The number of generations that were ever started. */
   generations: number
+  /**
+   * The generations whose timers are indexed, and the chain at which that was so. A release without
+   * the index keeps this field but not the index, so the chains differ once it has committed a batch.
+   */
+  timerIndex?: { generations: number[]; chain: Id }
 }
 
 /** What the log holds about one batch, apart from the values that it overwrote. */
@@ -85,6 +90,11 @@ export function generationPrefix(generation: number): string {
 /** The start of the keys of values. The dependency key follows it. */
 export function valuePrefix(generation: number): string {
   return `${hex(generation)}v`
+}
+
+/** The start of the keys that index the timers of a generation. A time and the timer's key follow it. */
+export function timerIndexPrefix(generation: number): string {
+  return `${hex(generation)}t`
 }
 
 /** The key of a batch in a log. */

@@ -1,12 +1,13 @@
 /**
- * The keys of the earliest timers, in the order in which a signer fires them. The state may have
- * more timers than fit in memory, so the index drops the latest ones, and is refilled from the store.
+ * The keys of the timers that are due or will soon be, in the order in which a signer fires them.
+ * The others stay in the store, from which the index is refilled as time passes.
  */
+import type { DurableValueStore, TimerTime as Entry } from '../../storage/value-store.js'
 
 /** The index keeps this many waiting timers when it has twice as many. Tests lower the number. */
 export const TIMER_INDEX = { kept: 50_000 }
-
-type Entry = [key: string, atMs: number]
+/** A refill reads the timers that are due within this time, and the next one follows after half of it. */
+const LOOKAHEAD_MS = 10_000
 
 export class TimerIndex {
   #waiting = new Map<string, number>()
@@ -16,34 +17,51 @@ export class TimerIndex {
   #nextMs = Number.POSITIVE_INFINITY
   /** Timers from this time on may be missing. */
   #horizonMs = Number.NEGATIVE_INFINITY
+  /** No missing timer is stored with an earlier time. The store is slow to skip those that have fired. */
+  #unreadFromMs = 0
 
   get size(): number {
     return this.#waiting.size + this.#due.size
   }
 
-  get needsRefill(): boolean {
-    return this.#horizonMs < Number.POSITIVE_INFINITY && this.size <= TIMER_INDEX.kept / 2
+  needsRefill(timeMs: number): boolean {
+    return this.#horizonMs < timeMs + LOOKAHEAD_MS / 2 && this.size <= TIMER_INDEX.kept / 2
   }
 
   /**
-   * Adds all stored timers. The store's view must be taken in the same tick as this call. A timer
-   * that is removed or postponed meanwhile can enter with its old time, so read it before firing it.
+   * Adds the next stored timers. A timer that is removed or postponed meanwhile can enter with its
+   * old time, so read it before firing it.
    */
-  async refill(stored: AsyncIterable<Entry[]>): Promise<void> {
-    this.#horizonMs = Number.POSITIVE_INFINITY
-    for await (const group of stored)
-      for (const [key, atMs] of group) if (!this.#waiting.has(key) && !this.#due.has(key)) this.set(key, atMs)
+  async refill(store: Pick<DurableValueStore, 'timersFrom'>, timeMs: number): Promise<void> {
+    const fromMs = this.#unreadFromMs
+    this.#horizonMs = timeMs + LOOKAHEAD_MS
+    this.#unreadFromMs = this.#horizonMs
+    let added = 0
+    for await (const group of store.timersFrom(fromMs))
+      for (const [key, atMs] of group) {
+        if (this.#waiting.has(key) || this.#due.has(key)) continue
+        if (added++ === TIMER_INDEX.kept) this.#horizonMs = Math.min(this.#horizonMs, atMs)
+        this.set(key, atMs)
+        if (atMs >= this.#horizonMs) return
+      }
   }
 
-  /** Gives a timer a new place, or removes it. */
-  set(key: string, atMs: number | undefined): void {
+  /** Gives a timer a new place, which is not before `earliestMs`, or removes it. */
+  set(key: string, storedMs: number | undefined, earliestMs = 0): void {
     this.#due.delete(key)
-    if (atMs === undefined || atMs >= this.#horizonMs) return void this.#waiting.delete(key)
+    if (storedMs === undefined) return void this.#waiting.delete(key)
+    const atMs = Math.max(storedMs, earliestMs)
+    if (atMs >= this.#horizonMs) {
+      this.#unreadFromMs = Math.min(this.#unreadFromMs, storedMs)
+      return void this.#waiting.delete(key)
+    }
     this.#waiting.set(key, atMs)
     this.#nextMs = Math.min(this.#nextMs, atMs)
     if (this.#waiting.size <= 2 * TIMER_INDEX.kept) return
     const entries = [...this.#waiting].sort(byTime)
-    this.#horizonMs = entries[TIMER_INDEX.kept]?.[1] ?? this.#horizonMs
+    this.#horizonMs = Math.min(this.#horizonMs, entries[TIMER_INDEX.kept]?.[1] ?? this.#horizonMs)
+    // A dropped timer may be stored with an earlier time than its place here.
+    this.#unreadFromMs = 0
     this.#waiting = new Map(entries.slice(0, TIMER_INDEX.kept))
   }
 
