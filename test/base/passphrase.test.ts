@@ -16,6 +16,8 @@ const SAVED: Record<string, [bytes: Uint8Array, earlier: string[]]> = {
   'a Windows line': [Buffer.from(`${TEXT}\r\n`), []],
   'a byte-order mark': [Buffer.from(`\ufeff${TEXT}\r\n`), [`\ufeff${TEXT}`]],
   'UTF-16': [utf16(`${TEXT}\r\n`), [Buffer.from(utf16(`${TEXT}\r`)).toString()]],
+  'UTF-16 without a mark': [utf16(TEXT).subarray(2), [utf16(TEXT).subarray(2).toString()]],
+  'big-endian UTF-16 without a mark': [utf16(TEXT).subarray(2).swap16(), [utf16(TEXT).subarray(2).toString()]],
   'several lines': [Buffer.from(`${TEXT}\nsecond line\n`), [`${TEXT}\nsecond line\n`]],
   'several lines behind a mark': [Buffer.from(`\ufeff${TEXT}\nsecond\n`), [`\ufeff${TEXT}`, `\ufeff${TEXT}\nsecond\n`]],
 }

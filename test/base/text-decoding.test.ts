@@ -21,8 +21,6 @@ const SAVED: Record<string, Uint8Array> = {
   'UTF-8 with a byte-order mark': Buffer.from(`\ufeff${TEXT}`),
   'UTF-16 as Windows saves it': Buffer.from(`\ufeff${TEXT}`, 'utf16le'),
   'big-endian UTF-16': bigEndian(`\ufeff${TEXT}`),
-  'UTF-16 without a mark': Buffer.from(TEXT, 'utf16le'),
-  'big-endian UTF-16 without a mark': bigEndian(TEXT),
   'Windows line ends': Buffer.from(TEXT.replaceAll('\n', '\r\n')),
   'line ends of old Macs': Buffer.from(TEXT.replaceAll('\n', '\r')),
 }
@@ -53,6 +51,27 @@ test('other encodings are rejected with the line number, without quoting the tex
     refusal(() => readText(Buffer.from('PK\x03\x04\x14\x00'), 'x.xlsx')),
     /^x.xlsx is a workbook or an archive, not text/,
   )
+})
+
+test('UTF-16 without a byte order mark is refused', () => {
+  for (const bytes of [Buffer.from('{}', 'utf16le'), bigEndian('{}')])
+    assert.match(
+      refusal(() => readText(bytes, 'x')),
+      /^x has zero bytes, like UTF-16 without a byte order mark/,
+    )
+})
+
+test('too many values or documents are refused before they are parsed', () => {
+  // Parsing would report the malformed end.
+  assert.match(
+    refusal(() => readJsonText(`{"signers":[${'{},'.repeat(2e6)}x]}`, 'f')),
+    /^f has more than 3000000 JSON values/,
+  )
+  assert.match(
+    refusal(() => readJsonDocuments('1\n2\n3\nx', 'f', 2)),
+    /^f holds more than 2 documents/,
+  )
+  assert.is(readJsonText('"a,b,c,d"', 'f', 1, 2), 'a,b,c,d')
 })
 
 const REFUSED: [json: string, reason: RegExp][] = [

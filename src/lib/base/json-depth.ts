@@ -6,7 +6,7 @@
 /** The limit for documents that wrap receipts or values, which have at most 500 levels. */
 export const MAX_DOCUMENT_DEPTH = 1000
 
-const [QUOTE, BACKSLASH] = [0x22, 0x5c]
+const [QUOTE, BACKSLASH, COMMA] = [0x22, 0x5c, 0x2c]
 const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d]
 
 /** Returns the offset at which a text, valid JSON or not, first exceeds `maxDepth` levels. */
@@ -19,6 +19,17 @@ export function findExcessiveNesting(text: string, maxDepth: number): number | u
     else if ((code === OPEN_LIST || code === OPEN_OBJECT) && ++depth > maxDepth) return at
   }
   return undefined
+}
+
+/** Whether a text, valid JSON or not, has more than about `maxValues` values in its lists and objects. */
+export function hasMoreValues(text: string, maxValues: number): boolean {
+  if (text.length <= maxValues) return false
+  for (let at = 0, count = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    if (code === QUOTE) at = endOfString(text, at)
+    else if ((code === COMMA || code === OPEN_LIST || code === OPEN_OBJECT) && ++count > maxValues) return true
+  }
+  return false
 }
 
 /** Like `JSON.parse`, but also throws a `SyntaxError` for a text that is nested too deeply. */

@@ -3,7 +3,7 @@
  * the passphrase file that it was encrypted with, even if earlier versions read that file
  * differently.
  */
-import { TextDecoder } from './bytes.js'
+import { concat, TextDecoder } from './bytes.js'
 import { MusigError, shellWord } from './errors.js'
 import { firstLine, readText } from './text-decoding.js'
 
@@ -74,9 +74,16 @@ function attempt(read: () => string): string | MusigError {
  * text.
  */
 export function passphraseIn(bytes: Uint8Array, file: string): string {
-  const text = firstLine(readText(bytes, file))
+  const text = firstLine(readText(withByteOrderMark(bytes), file))
   if (text === '') throw new MusigError('BAD_INPUT', `the first line of the passphrase file ${file} is empty`)
   return text
+}
+
+/** Stored keys are encrypted with passphrases that were read as UTF-16 because of a zero in their first character. */
+function withByteOrderMark(bytes: Uint8Array): Uint8Array {
+  const [first, second] = bytes
+  if (second === undefined || (first === 0) === (second === 0)) return bytes
+  return concat(first === 0 ? Uint8Array.of(0xfe, 0xff) : Uint8Array.of(0xff, 0xfe), bytes)
 }
 
 /** Throws `BAD_INPUT` if a new passphrase is too short or contains an undecodable character. */

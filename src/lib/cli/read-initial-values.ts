@@ -23,6 +23,9 @@ const STRING_TAG = 'tag:yaml.org,2002:str'
  * YAML would read `007` as 7, `1.10` as 1.1 and `12e3` as 12000, but the author may mean a text.
  */
 const PLAIN_NUMBER = /^(?!-0$)-?(0|[1-9]\d*)(\.\d*[1-9])?$/
+/** YAML reads these as text, although people mean a Boolean or a number. JavaScript takes “no” for true. */
+const LIKE_BOOLEAN = /^(yes|no|on|off)$/i
+const LIKE_NUMBER = /^[+-]?\d[\d.]*(,\d+)+(\.\d+)?$/
 const COMMA_ADVICE = 'write a number without commas, and put a text with a comma in quotes'
 
 /** Returns the document, and the file's name for errors. Throws `BAD_INPUT` or `NOT_FOUND`. */
@@ -30,7 +33,10 @@ export async function readInitialValues(path: string, findPublicKey: PublicKeyFi
   const [file, text] = [nameOf(path), await readTextInput(path)]
   const isJson = /\.json$/i.test(path) || (!/\.ya?ml$/i.test(path) && /^\s*[{[]/.test(text))
   const folder = path.startsWith('/dev/') ? '.' : dirname(path)
-  const json = isJson ? readJsonText(text, file) : await readYaml(text, file, (name) => findPublicKey(name, folder))
+  // A state may have any number of values.
+  const json = isJson
+    ? readJsonText(text, file, 1, Number.POSITIVE_INFINITY)
+    : await readYaml(text, file, (name) => findPublicKey(name, folder))
   return { file, json, isLarge: text.length > LARGE_LENGTH }
 }
 
@@ -79,7 +85,7 @@ async function readYaml(text: string, file: string, publicKeyOf: (name: string) 
       const cut = findNumberCutAtComma(list, text)
       if (cut) refuse(cut, 'a comma splits a number', `put a space after each comma between items, ${COMMA_ADVICE}`)
     },
-    Scalar(_, node) {
+    Scalar(place, node) {
       const { source = '', value } = node
       if (node.tag === PUBLIC_KEY_TAG) references.push(node)
       if (node.type === 'PLAIN' && source.includes(PUBLIC_KEY_TAG))
@@ -90,6 +96,10 @@ async function readYaml(text: string, file: string, publicKeyOf: (name: string) 
             ? `indent it on a line below “${GRANTS_PREFIX}”`
             : 'write the digits from: musig keys show NAME',
         )
+      const isBareValue = place !== 'key' && node.type === 'PLAIN' && node.tag === undefined
+      if (isBareValue && LIKE_BOOLEAN.test(source))
+        refuse(node, `${source} would become a text`, 'write true or false, or put the text in quotes')
+      if (isBareValue && LIKE_NUMBER.test(source)) refuse(node, `${excerpt(source)} would become a text`, COMMA_ADVICE)
       if (typeof value !== 'number' || source === String(value)) return
       if (PLAIN_NUMBER.test(source) && survivesParsing(source)) return
       const problem = `the number ${excerpt(source)} would become ${value}`

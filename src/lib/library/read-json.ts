@@ -5,7 +5,7 @@
 import { readJsonText, readText } from '../base/text-decoding.js'
 
 /**
- * Parses the bytes of a JSON file. Accepts UTF-8 and UTF-16, with or without a byte order mark, as
+ * Parses the bytes of a JSON file. Accepts UTF-8, and UTF-16 with a byte order mark, as
  * editors and Windows tools write them. `what` names the file in error messages. Throws `BAD_INPUT`
  * if the encoding is unsupported, the text is not JSON, or an object has a duplicate key.
  *

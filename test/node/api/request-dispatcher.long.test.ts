@@ -177,7 +177,7 @@ test('a body is read however its text was saved, and an ambiguous body is reject
     JSON.stringify({ transaction: toJson(transactionCodec, putDocument(alone.manifest, id, {})) })
   for (const body of [
     `\ufeff${bodyOf('marked')}`,
-    Buffer.from(bodyOf('wide'), 'utf16le'),
+    Buffer.from(`\ufeff${bodyOf('wide')}`, 'utf16le'),
     bodyOf('escaped').replace('doc:', 'doc\\u003a'),
   ])
     assert.is((await given(body)).status, 200)
