@@ -284,6 +284,16 @@ test('--batch: errors come first with their line numbers, however many lines suc
   assert.not.ok(existsSync(rest))
 })
 
+test('an operation that lacks a key is rejected before it is sent, so the rejection is definite', async () => {
+  const payload = '{"op":"transfer","from":"alice","to":"bob","amount":1}'
+  const single = await cluster.musig(['tx', 'submit', payload, '--deps', 'acct:alice'])
+  assert.match(single.stdout, /never ordered.*“acct:bob” is touched/s)
+  const input = `{"deps":["acct:alice"],"payload":${payload}}`
+  const batch = await cluster.musig(['tx', 'submit', '--batch', '-'], { input })
+  assert.match(batch.stdout, /“acct:bob” is touched.*1 rejected \(invalid, never ordered\)/s)
+  assert.equal([single.code, batch.code], [1, 1])
+})
+
 test('a rejection is not definite if the first signer may hold the transaction, and --rest keeps its id', async () => {
   const hangsUp = () => createServer((request) => request.resume().on('end', () => request.socket.destroy()))
   const end = await behindLosers(cluster.home, 'cut', (_, signer) => (signer === 0 ? hangsUp() : undefined))

@@ -12,6 +12,8 @@ import { encodingOf, tableFlags, tableOptionsOf } from '../../lib/cli/table-flag
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { explainChangingKeys } from '../../lib/client/submitting/changing-keys.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
+import type { EarlierProgress } from '../../lib/cluster/import/import-journal.js'
+import { ImportRecords } from '../../lib/cluster/import/import-records.js'
 import { ImportReport } from '../../lib/cluster/import/import-report.js'
 import { ImportSource, type SourceOptions } from '../../lib/cluster/import/import-source.js'
 import { openInputFile } from '../../lib/cluster/import/input-file.js'
@@ -53,6 +55,8 @@ With --batch, the command imports a file of JSON or a table (CSV). In JSON, each
 
 While nothing else writes, the result is that of applying the rows one by one in the order of the file. A row that was executed after a later one with a common key is reported as out of order, and has “overtakenBy” in JSON. --to any gives up that order for rows with known keys, and lets them race through all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first, with their whole reasons. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
 
+If the import of a file is interrupted or killed, repeat the command: it resumes, provided that the rows that were sent are unchanged and that none with an unknown outcome has expired. Repeating a finished import needs --again. A pipe can be resumed only through --rest.
+
 --rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved unsigned. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains. The first 100,000 transactions are checked before any is sent; a later one that is malformed stops the import.`
   static override examples = [
     `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":9}' --deps acct:alice`,
@@ -84,6 +88,11 @@ While nothing else writes, the result is that of applying the rows one by one in
     rest: fileFlag({
       description: 'With --batch, save the transactions that did not succeed in this file, to submit them again.',
       helpValue: 'FILE.jsonl',
+    }),
+    again: Flags.boolean({
+      description:
+        'With --batch, apply the rows of a file although it was imported before. An unfinished import still resumes if it can.',
+      dependsOn: ['batch'],
     }),
     'dry-run': Flags.boolean({
       description:
@@ -122,8 +131,9 @@ While nothing else writes, the result is that of applying the rows one by one in
     if (flags.batch !== undefined) {
       const { batch, rest } = flags
       const deps = flags.deps?.join() === 'auto' ? 'auto' : flags.deps
-      const options: SourceOptions = { deps, table: tableOptionsOf(flags), encoding: encodingOf(flags.encoding) }
-      const submit = () => this.submitFile(sending, batch, rest, options)
+      const table = tableOptionsOf(flags)
+      const encoding = await encodingFor(folder, batch, rest, encodingOf(flags.encoding))
+      const submit = () => this.submitFile(sending, batch, rest, { deps, table, encoding, again: flags.again })
       // The lock also covers the reading of the input, which may be the same file.
       return rest === undefined ? submit() : withFileLock(rest, submit)
     }
@@ -168,7 +178,7 @@ While nothing else writes, the result is that of applying the rows one by one in
     sending: SubmitSettings,
     file: string,
     restFile: string | undefined,
-    options: SourceOptions,
+    options: SourceOptions & { again: boolean },
   ): Promise<undefined> {
     const input = await openInputFile(file)
     try {
@@ -178,32 +188,45 @@ While nothing else writes, the result is that of applying the rows one by one in
       if (source.unit !== 'row' && options.table.booleans?.length)
         this.warn(`--boolean has no effect, because ${source.name} is JSON and not a table`)
       const rest = restFile === undefined ? undefined : await RetryFile.open(restFile, file)
-      await this.importFrom(sending, source, rest)
+      await this.importFrom(sending, source, rest, options.again)
     } finally {
       await input.close()
     }
   }
 
-  private async importFrom(sending: SubmitSettings, source: ImportSource, rest: RetryFile | undefined): Promise<void> {
+  private async importFrom(
+    sending: SubmitSettings,
+    source: ImportSource,
+    rest: RetryFile | undefined,
+    again: boolean,
+  ): Promise<void> {
     const { unit } = source
     const startedAt = performance.now()
     const tally = new Tally()
     const report = new ImportReport(unit, (line) => this.log(line))
     const trimmed = new LineRanges()
     let total: number | undefined
+    let earlier: EarlierProgress | undefined
+    let isUnfinished = false
     const send = (reportProgress: (detail: string) => void, signal: AbortSignal) => {
-      if (rest) signal.addEventListener('abort', () => reportProgress('waiting for the transactions in flight'))
+      if (rest || source.file.path)
+        signal.addEventListener('abort', () => reportProgress('waiting for the transactions in flight'))
       return runImport(
         { ...sending, signal },
         {
           source,
           rest,
+          again,
+          onUnfinished: () => {
+            isUnfinished = true
+          },
           onChecked: (item) => {
             if (hasTrimmedKey(item)) trimmed.add(item.line)
             if (item.line % CHECKED_PER_REPORT === 0) reportProgress(`checking ${unit} ${item.line}`)
           },
-          onStart: (rowCount) => {
+          onStart: (rowCount, resumed) => {
             total = rowCount
+            earlier = resumed
             if (trimmed.count > 0)
               this.warn(`white space around dependency keys was removed in ${trimmed.format(unit)}`)
           },
@@ -229,35 +252,73 @@ While nothing else writes, the result is that of applying the rows one by one in
       )
       return signal.aborted
     })
-    this.printResults(tally, report, { isStopped, durationMs: performance.now() - startedAt })
+    if (earlier) this.printEarlier(earlier, unit)
+    this.printResults(tally, report, { isStopped, earlier, durationMs: performance.now() - startedAt })
+    if (isUnfinished) this.log('The import is unfinished; repeat the command to resume it.')
     if (rest && rest.left > 0)
       this.log(`The remaining transactions are in ${rest.path}; submit them again with --batch and --rest`)
+    const sent = tally.count + (earlier?.ended ?? 0)
     if (failure) {
-      const advice = rest ? `go on with ${rest.path}` : 'leave them out next time'
-      const message = `${failure.message}; the first ${tally.count} transactions were submitted, so ${advice}`
+      const withoutRest = source.file.path
+        ? 'leave them as they are, and repeat the command'
+        : 'leave them out next time'
+      const advice = rest ? `go on with ${rest.path}` : withoutRest
+      const message = `${failure.message}; the first ${sent} transactions were submitted, so ${advice}`
       throw new MusigError(failure.code, message, { cause: failure })
     }
-    const unsent = total === undefined ? `all but the first ${tally.count}` : `${total - tally.count} of ${total}`
+    const unsent = total === undefined ? `all but the first ${sent}` : `${total - tally.count} of ${total}`
     if (isStopped) this.stopped(undefined, `${unsent} transactions were not sent`)
+  }
+
+  private printEarlier({ startedAt, ended, unsuccessful }: EarlierProgress, unit: string): void {
+    this.log(
+      `Resumed the import that began at ${startedAt}, after ${ended} ${ended === 1 ? 'transaction' : 'transactions'}.`,
+    )
+    if (unsuccessful.count === 0) return
+    this.markCheckFailed()
+    const lines = new LineRanges()
+    for (const line of unsuccessful.lines.toSorted((a, b) => a - b)) lines.add(line)
+    const unlisted = unsuccessful.count - lines.count
+    this.log(`Failed or rejected before: ${lines.format(unit)}${unlisted > 0 ? ` and ${unlisted} more` : ''}`)
   }
 
   private printResults(
     tally: Tally,
     report: ImportReport,
-    { isStopped, durationMs }: { isStopped: boolean; durationMs: number },
+    {
+      isStopped,
+      earlier,
+      durationMs,
+    }: { isStopped: boolean; earlier: EarlierProgress | undefined; durationMs: number },
   ): void {
     const summary = tally.summarize(durationMs)
     if (summary.failed > 0) process.exitCode = 3
     else if (summary.refused + summary.rejected > 0) this.markCheckFailed()
-    if (this.jsonEnabled()) return this.logJsonLine({ summary })
+    if (this.jsonEnabled()) return this.logJsonLine({ summary: { ...summary, ...(earlier && { earlier }) } })
     const { firstError } = tally
     if (firstError && tally.notSubmitted.count === tally.count && !isStopped)
       throw new MusigError(firstError.code, `nothing was sent: ${firstError.message}`)
     report.printProblems()
     const succeeded = report.successRows()
     if (succeeded.length > 0) this.table([report.title, 'via', ...TRANSACTION_COLUMNS], succeeded, NARROW)
-    report.printSummary(tally, durationMs)
+    if (tally.count > 0 || !earlier) report.printSummary(tally, durationMs)
   }
+}
+
+/**
+ * Returns the encoding in which the input is read. A retry file is always UTF-8, and a user who
+ * submits it with the flags of the first command would otherwise import garbled text.
+ */
+async function encodingFor(
+  folder: ClusterFolder,
+  batch: string,
+  rest: string | undefined,
+  named: string | undefined,
+): Promise<string | undefined> {
+  if (named === undefined || !folder.hasRecord()) return named
+  const records = new ImportRecords(folder)
+  if (rest !== undefined) await records.addRetryFile(rest)
+  return records.isRetryFile(batch) ? undefined : named
 }
 
 function documentOf({ line, to, txId, result, error, overtakenBy }: RowOutcome): object {

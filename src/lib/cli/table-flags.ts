@@ -32,7 +32,8 @@ export const tableFlags = {
     ...forTables,
   }),
   encoding: Flags.string({
-    description: 'The encoding of a file that is not UTF-8, such as windows-1252, iso-8859-2 or shift_jis.',
+    description:
+      'The encoding of a file that is not UTF-8, such as windows-1252, iso-8859-2 or shift_jis. A byte order mark overrides it, and a file of --rest is always UTF-8.',
     helpValue: 'NAME',
     ...forTables,
   }),
@@ -43,7 +44,7 @@ export const tableFlags = {
   })(),
   delimiter: Flags.string({
     description:
-      'The character between the cells of a table, or “tab”. Default: the comma, semicolon or tab that the first row has.',
+      'The character between the cells of a table, or “tab”. Default: the comma, semicolon, tab or “|” that the header has.',
     helpValue: 'C',
     ...forTables,
   }),
@@ -88,9 +89,6 @@ export function tableOptionsOf({ field = [], number = [], boolean = [], ...flags
   })
   const numbers = number.map((name) => name.trim().normalize())
   const booleans = boolean.map((name) => name.trim().normalize())
-  const both = booleans.find((name) => numbers.includes(name))
-  if (both !== undefined)
-    throw new MusigError('BAD_INPUT', `--number and --boolean both name “${excerpt(both)}”; remove it from one of them`)
   return {
     fields,
     numbers,

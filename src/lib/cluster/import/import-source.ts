@@ -32,6 +32,7 @@ interface Part extends SourceOptions {
 
 export class ImportSource {
   private constructor(
+    readonly file: InputFile,
     private readonly main: Part,
     /** The copy of an earlier input at the end of a retry file. */
     private readonly unread?: { part: Part; input: UnreadInput },
@@ -52,9 +53,13 @@ export class ImportSource {
       if (!warned.has(message)) onWarning?.(message)
       warned.add(message)
     }
-    const text = await applyNotes(await textOf(file, options.encoding, warn), name)
+    const written = await textOf(file, options.encoding)
+    const asWritten = await recognize(written, name, options, warn)
+    // Only lines of JSON can be a retry file, and it takes a pass over the whole input to tell.
+    if (asWritten.unit !== 'line') return new ImportSource(file, withSuitableKeys(asWritten))
+    const text = await applyNotes(written, name)
     const found = await findUnreadInput(text, name)
-    if (!found) return new ImportSource(await recognize(text, name, options, warn))
+    if (!found) return new ImportSource(file, withSuitableKeys(await recognize(text, name, options, warn)))
     const { before, input, copy } = found
     const part = await recognize(
       copy,
@@ -63,7 +68,7 @@ export class ImportSource {
       warn,
     )
     const records = () => readJsonLines(before(), name)
-    return new ImportSource({ ...options, name, text: before, unit: 'line', records }, { part, input })
+    return new ImportSource(file, { ...options, name, text: before, unit: 'line', records }, { part, input })
   }
 
   get name(): string {
@@ -118,13 +123,16 @@ async function recognize(
   const isList = first === '[' && (/^\s*\[\s*\{/.test(start) || !/\.[ct]sv$/i.test(name))
   if (!isList && first !== '{' && !/\.(jsonl?|ndjson)$/i.test(name))
     return { ...options, name, text, unit: 'row', records: () => readTable(text(), start, name, options.table, warn) }
-  if (options.deps !== undefined && options.deps !== 'auto')
-    throw new MusigError(
-      'BAD_INPUT',
-      'with --batch and JSON, --deps can only be “auto”; give other dependency keys on each line of the file',
-    )
   const read = isList ? readJsonList : readJsonLines
   return { ...options, name, text, unit: isList ? 'item' : 'line', records: () => read(text(), name) }
+}
+
+function withSuitableKeys(part: Part): Part {
+  if (part.unit === 'row' || part.deps === undefined || part.deps === 'auto') return part
+  throw new MusigError(
+    'BAD_INPUT',
+    'with --batch and JSON, --deps can only be “auto”; give other dependency keys on each line of the file',
+  )
 }
 
 async function* readPart(part: Part, machine: string, after: number): AsyncGenerator<Iterable<TransactionLine>> {

@@ -1,6 +1,6 @@
 /** The input of an import, which is read several times and is never held in memory as a whole. */
 import { randomBytes } from 'node:crypto'
-import { type FileHandle, open, rm } from 'node:fs/promises'
+import { type FileHandle, open, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { MusigError, reasonOf } from '../../base/errors.js'
@@ -13,6 +13,8 @@ const MAX_PIPE_BYTES = 4 * 1024 ** 3
 export interface InputFile {
   /** The name in messages. */
   name: string
+  /** The real path of a regular file. A pipe has none. */
+  path?: string | undefined
   /** Throws `BAD_INPUT` if the input cannot be read, or has changed since it was opened. */
   chunks(): AsyncIterable<Uint8Array>
   close(): Promise<void>
@@ -24,7 +26,9 @@ export async function openInputFile(path: string): Promise<InputFile> {
   try {
     if (path === '-') return await copyPipe(process.stdin, name)
     const file = await open(path)
-    return (await file.stat()).isFile() ? await inputOf(file, name) : await copyPipe(file.createReadStream(), name)
+    if (!(await file.stat()).isFile()) return await copyPipe(file.createReadStream(), name)
+    // A shell may pass a here-document as a file that has lost its name.
+    return { ...(await inputOf(file, name)), path: await realpath(path).catch(() => undefined) }
   } catch (error) {
     throw unreadable(name, error)
   }

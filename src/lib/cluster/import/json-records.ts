@@ -120,7 +120,7 @@ class Nesting {
   }
 }
 
-function tooLong(what: string, line: number, maxLength: number): MusigError {
+export function tooLong(what: string, line: number, maxLength: number): MusigError {
   return new MusigError(
     'BAD_INPUT',
     `${what}, line ${line}: the transaction has more than ${maxLength} characters; look for a missing quote or bracket`,

@@ -4,8 +4,8 @@
  */
 import { createHash } from 'node:crypto'
 import { MusigError } from '../../base/errors.js'
-import { readJsonText } from '../../base/text-decoding.js'
-import { splitLines } from './json-records.js'
+import { lineEnds, readJsonText } from '../../base/text-decoding.js'
+import { MAX_RECORD_LENGTH, splitLines, tooLong } from './json-records.js'
 
 const FIELD = 'musig:progress'
 const NOTE_START = `{"${FIELD}":`
@@ -45,7 +45,7 @@ export function formatNote(digest: string, replacements: readonly Replacement[])
 
 /** Returns the input with its notes applied, if it has any. Throws `BAD_INPUT`. */
 export async function applyNotes(text: Text, what: string): Promise<Text> {
-  if (!(await hasLineThatStarts(text, NOTE_START))) return text
+  if (!(await hasLineThatStarts(text, NOTE_START, what))) return text
   const digest = new LinesDigest()
   const notes: string[] = []
   for await (const lines of splitLines(text(), what, MAX_NOTE_LENGTH))
@@ -88,11 +88,18 @@ export async function* replaceLines(
   }
 }
 
-export async function hasLineThatStarts(text: Text, start: string): Promise<boolean> {
+/** Throws `BAD_INPUT` at an earlier line that is too long, without reading the rest of it. */
+export async function hasLineThatStarts(text: Text, start: string, what: string): Promise<boolean> {
   let tail = '\n'
+  let line = 1
+  let lineLength = 0
   for await (const chunk of text()) {
     if ((tail + chunk).includes(`\n${start}`)) return true
     tail = (tail + chunk.slice(-start.length)).slice(-start.length)
+    const lastEnd = chunk.lastIndexOf('\n')
+    line += lineEnds(chunk, chunk.length)
+    lineLength = lastEnd < 0 ? lineLength + chunk.length : chunk.length - lastEnd - 1
+    if (lineLength > MAX_RECORD_LENGTH) throw tooLong(what, line, MAX_RECORD_LENGTH)
   }
   return false
 }

@@ -137,7 +137,7 @@ export class RetryingSubmitter {
     })
     if (outcome instanceof MusigError) {
       // Later rows must not pass this one. A saved transaction that has expired can no longer follow them.
-      if (!isRepeat) this.#stopReason ??= notSent('an earlier transaction got no result')
+      if (!isRepeat) this.stopAfterMissingResult()
       const hidesEarlierAttempt = outcome.definite && again
       return { txId, to, error: hidesEarlierAttempt ? this.#asUnknown(outcome, txId) : outcome }
     }
@@ -145,6 +145,10 @@ export class RetryingSubmitter {
     if (!isRepeat && outcome.status === 'rejected' && outcome.reason?.includes(CLOCK_ADVICE)) this.#stopAfterExpiry()
     const { via = to, ...result } = outcome
     return { txId, to: via, result }
+  }
+
+  stopAfterMissingResult(): void {
+    this.#stopReason ??= notSent('an earlier transaction got no result')
   }
 
   #asUnknown(error: MusigError, txId: string): MusigError {

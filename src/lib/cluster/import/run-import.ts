@@ -2,7 +2,7 @@
  * Imports a file, with the result of applying its rows one by one (protocol/clients.md,
  * *Transactions in order*). The rows go in *runs*, and a run is sent when the one before it has
  * ended. `run-planner.ts` chooses a run and finds its keys. A row is signed shortly before it is
- * sent, so that it cannot expire while it waits, and is saved in the retry file before it is sent.
+ * sent, so that it cannot expire while it waits, and is saved before it is sent.
  */
 import { present } from '../../base/errors.js'
 import { defaultAttemptsOf } from '../../client/submitting/submit-new.js'
@@ -13,9 +13,11 @@ import type { TransactionLine } from '../../machines/transaction-file-parser.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from '../submission/find-current-machine.js'
 import type { SubmitSettings } from '../submission/submit-one.js'
+import type { EarlierProgress, ImportJournal } from './import-journal.js'
 import { ImportProgress } from './import-progress.js'
 import type { ImportSource } from './import-source.js'
 import { InputCheck } from './input-check.js'
+import { openJournal } from './open-journal.js'
 import { findOvertaken } from './overtaking.js'
 import type { RetryFile } from './retry-file.js'
 import { type Outcome, RetryingSubmitter, type Submittable } from './retrying-submitter.js'
@@ -33,12 +35,16 @@ export interface ImportOptions {
   source: ImportSource
   /** The file for rows that must be submitted again. */
   rest?: RetryFile | undefined
+  /** Whether to import a file although an earlier import may have applied its rows. */
+  again?: boolean | undefined
   /** How many rows are checked before the first one is sent. */
   checkedFirst?: number | undefined
   /** Called for each row that is checked ahead of its turn. */
   onChecked(item: TransactionLine): void
-  /** Called before the first row is sent. The number of rows is unknown unless all were checked. */
-  onStart(rowCount: number | undefined): void
+  /** Called before the first row is sent. The number of remaining rows is unknown unless all were checked. */
+  onStart(rowCount: number | undefined, earlier: EarlierProgress | undefined): void
+  /** Called at the end if repeating the import would resume it. */
+  onUnfinished?(): void
   /** Called when a row is finished. Rows that an interruption leaves unsent are left out. */
   onOutcome(outcome: RowOutcome): void
 }
@@ -54,25 +60,39 @@ const MAX_SIGNATURE_AGE = 2
  * malformed row, whose `BAD_INPUT` is thrown after the rows in flight have their outcomes.
  */
 export function runImport(settings: SubmitSettings, options: ImportOptions): Promise<void> {
-  const { source, rest, onChecked, onOutcome } = options
-  // With a retry file, the requests in flight may finish after an interruption. Otherwise their
+  const { source, rest, again = false, onChecked, onOutcome } = options
+  const { signal } = settings
+  // If the progress is saved, the requests in flight may finish after an interruption. Otherwise their
   // outcomes would be unknown permanently if the import is resumed after their receipts are pruned.
-  return withCluster({ ...settings, signal: rest ? undefined : settings.signal }, async (connection) => {
+  const isSaved = rest !== undefined || source.file.path !== undefined
+  return withCluster({ ...settings, signal: isSaved ? undefined : signal }, async (connection) => {
     const machine = await findCurrentMachine(connection)
     const senders = await Senders.open(connection, settings)
-    const progress = rest && new ImportProgress(rest, senders)
-    const check = new InputCheck({ source, machine, senders, progress, rest, signal: settings.signal, onChecked })
-    options.onStart(await check.begin(options.checkedFirst ?? CHECKED_FIRST))
-    const queue = new RowQueue(source.read(machine), senders)
-    await new Import(connection, settings, { queue, check, senders, progress, onOutcome }).run()
+    const senderKey = senders.given.publicKey
+    const journal = await openJournal({ connection, source, machine, senderKey, rest, again, signal })
+    try {
+      const progress = rest && new ImportProgress(rest, senders)
+      const check = new InputCheck({ source, machine, senders, progress, rest, signal, onChecked })
+      const rowCount = await check.begin(options.checkedFirst ?? CHECKED_FIRST)
+      options.onStart(rowCount && rowCount - (journal?.earlier?.ended ?? 0), journal?.earlier)
+      const rows = source.read(machine)
+      const queue = new RowQueue(journal?.remaining(rows) ?? rows, senders)
+      const parts = { machine, queue, check, senders, progress, journal, onOutcome }
+      await new Import(connection, settings, parts).run()
+    } finally {
+      const isResumable = await journal?.finish().finally(() => journal.release())
+      if (isResumable) options.onUnfinished?.()
+    }
   })
 }
 
 interface ImportParts extends Pick<ImportOptions, 'onOutcome'> {
+  machine: string
   queue: RowQueue
   check: InputCheck
   senders: Senders
   progress: ImportProgress | undefined
+  journal: ImportJournal | undefined
 }
 
 /** A step whose transaction, if it has one, has been submitted. */
@@ -93,7 +113,7 @@ class Import {
     private readonly parts: ImportParts,
   ) {
     this.#submitter = new RetryingSubmitter(connection, settings)
-    this.#planner = new RunPlanner(this.#submitter, parts.senders)
+    this.#planner = new RunPlanner(this.#submitter, parts.senders, parts.machine)
   }
 
   async run(): Promise<void> {
@@ -108,7 +128,7 @@ class Import {
   }
 
   async #sendRuns(): Promise<void> {
-    const { queue, check } = this.parts
+    const { queue, check, journal } = this.parts
     let next: Step[] = []
     while (!this.settings.signal?.aborted) {
       const run = next.length > 0 ? next : await this.#plan([])
@@ -128,12 +148,17 @@ class Import {
       if (ended.status === 'rejected') throw ended.reason
       await this.#finishRun(ended.value)
       if (planned.status === 'rejected') throw planned.reason
+      if (run.some(({ row }) => journal?.isOpen(row.item))) this.#submitter.stopAfterMissingResult()
       next = ended.value.some(({ lacksKey }) => lacksKey) ? [] : planned.value
     }
   }
 
   async #plan(inFlight: readonly Step[]): Promise<Step[]> {
-    const rows = await this.parts.queue.peek(this.#planner.window)
+    const { queue, journal } = this.parts
+    const offered = await queue.peek(this.#planner.window)
+    // A signer may still hold what a killed command has sent, so no new row may travel with that.
+    const resumed = offered.filter(({ item }) => journal?.isResumed(item))
+    const rows = resumed.length > 0 ? resumed : offered
     const run = rows.length === 0 ? [] : await this.#planner.plan(rows, inFlight)
     return run.map((step) =>
       step.transaction ? { ...step, transaction: this.#sign(step.row, step.transaction) } : step,
@@ -143,9 +168,7 @@ class Import {
   async #send(run: readonly Step[]): Promise<EndedStep[]> {
     const { client } = this.connection
     const { to, wait } = this.settings
-    const items = await Promise.all(
-      run.flatMap((step) => (step.transaction ? [this.#save(step.row, step.transaction)] : [])),
-    )
+    const items = await this.#signAndSave(run)
     // `--to any` asks for a race. Keys that were found in order, however, hold only in that order.
     const isRace = to === 'any' && !run.some(({ row }) => row.item.findsDeps)
     // A later run could overtake one that is not executed yet.
@@ -160,6 +183,7 @@ class Import {
         const { result } = outcome
         const lacksKey =
           row.item.findsDeps === true && result !== undefined && (await client.lackedKey(result, this.settings))
+        this.parts.journal?.noteOutcome(row.item, outcome, lacksKey)
         return { row, keys: keysOf(step), outcome, lacksKey }
       }),
     )
@@ -175,12 +199,20 @@ class Import {
     return signTransaction(nodeEd25519, manifest.clusterId, secretKey, { ...draft, expiry })
   }
 
-  /** Resolves when the row may be sent. */
-  async #save(row: Row, draft: Transaction): Promise<Submittable> {
-    const transaction = this.#sign(row, draft)
-    const isRepeat = isSigned(row)
-    if (!isRepeat && !this.#submitter.isStopped) await this.parts.progress?.saveSigned(row.item, transaction)
-    return { transaction, turn: row.turn, isRepeat }
+  /** Resolves when the transactions of the run may be sent. */
+  async #signAndSave(run: readonly Step[]): Promise<Submittable[]> {
+    const { progress, journal } = this.parts
+    const steps = run.map((step) =>
+      step.transaction ? { ...step, transaction: this.#sign(step.row, step.transaction) } : step,
+    )
+    const signed = steps.flatMap(({ row, transaction }) => (transaction ? [{ row, transaction }] : []))
+    if (!this.#submitter.isStopped) {
+      await journal?.saveRun(steps)
+      await Promise.all(
+        signed.map(({ row, transaction }) => (isSigned(row) ? undefined : progress?.saveSigned(row.item, transaction))),
+      )
+    }
+    return signed.map(({ row, transaction }) => ({ transaction, turn: row.turn, isRepeat: isSigned(row) }))
   }
 
   /** Reports the outcomes of a run, and tries the rows that lacked a key again. */
@@ -217,6 +249,8 @@ class Import {
   }
 
   async #report({ row: { item }, outcome, lacksKey }: EndedStep, overtakenBy: number | undefined): Promise<void> {
+    // A row that has used up its attempts has failed, whereas one that was cut short gets more.
+    this.parts.journal?.noteOutcome(item, outcome, lacksKey && this.#submitter.isStopped)
     const saving = this.parts.progress?.saveOutcome(item, outcome, lacksKey)
     if (!(outcome.error?.definite && this.settings.signal?.aborted))
       this.parts.onOutcome({ line: item.line, ...outcome, overtakenBy })

@@ -9,6 +9,7 @@ import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import type { JsonDocument } from '../../base/text-decoding.js'
 import type { Records } from './json-records.js'
+import { DELIMITERS, findLayout } from './table-layout.js'
 import { type Row, splitRows } from './table-rows.js'
 
 export interface TableOptions {
@@ -23,7 +24,6 @@ export interface TableOptions {
   decimalMark?: '.' | ',' | undefined
 }
 
-const DELIMITERS = [',', ';', '\t']
 /** A first line that names the delimiter. Spreadsheets do not show it as a row. */
 const DELIMITER_LINE = /^"?sep=(.)"?[,;\t]*\n/i
 const TOTAL_LABEL = /^((grand |sub)?totals?|sum|summe|gesamt):?$/i
@@ -41,10 +41,13 @@ export async function* readTable(
   warn: (message: string) => void,
 ): Records {
   const [hiddenLine = '', named] = DELIMITER_LINE.exec(start) ?? []
-  // A quotation mark within a word, as in 12", does not begin a quoted cell.
-  const unquoted = start.slice(hiddenLine.length).replace(/(?<![\p{L}\p{N}(])"[^"]*(""[^"]*)*"/gu, 'x')
-  const [headerLine = ''] = /^.*\S.*$/m.exec(unquoted) ?? []
-  const delimiter = options.delimiter ?? named ?? findDelimiter(headerLine, what)
+  const fieldNames = options.fields.map(([name]) => name.toLowerCase())
+  const declared = [...options.numbers, ...(options.booleans ?? [])].map((name) => name.toLowerCase())
+  const { titleRows, headerLine, delimiter } = findLayout(start.slice(hiddenLine.length), what, {
+    delimiter: options.delimiter ?? named,
+    columns: declared.filter((name) => !fieldNames.includes(name)),
+  })
+  if (titleRows > 0) warn(`row ${titleRows + 1} of ${what} is its header, and the title above it is left out`)
   const [, ...laterNames] = delimiter === undefined ? [] : headerLine.split(delimiter)
   const dialect = {
     // With a single column, a cell with any of these must be quoted. A title could otherwise pass
@@ -61,7 +64,7 @@ export async function* readTable(
     for (const row of rows) {
       number++
       if ('problem' in row) throw refuse(row.problem)
-      if (row.cells.every((cell) => cell.trim() === '')) continue
+      if (number <= titleRows || row.cells.every((cell) => cell.trim() === '')) continue
       if (!header) {
         header = new Header(row.cells, { ...options, delimiter }, refuse)
         continue
@@ -97,20 +100,14 @@ function isTotal(cells: readonly string[]): boolean {
   return /\d/.test(others) || !/\p{L}/u.test(others)
 }
 
-function findDelimiter(header: string, what: string): string | undefined {
-  const used = DELIMITERS.filter((delimiter) => header.includes(delimiter))
-  if (used.length <= 1) return used[0]
-  const names = used.map((delimiter) => (delimiter === '\t' ? 'tabs' : `“${delimiter}”`))
-  throw new MusigError(
-    'BAD_INPUT',
-    `the header of ${what} has ${names.join(' and ')}; say with --delimiter which of them separates the columns`,
-  )
-}
-
 /** Turns the cells of a row into an object. */
 class Header {
   readonly #names: string[]
   readonly #fixed: [string, Json][]
+  readonly #numbers: string[]
+  readonly #booleans: string[]
+  /** Once a row has fitted, the header is no title. */
+  #hasFitted = false
 
   constructor(
     cells: readonly string[],
@@ -125,16 +122,20 @@ class Header {
         throw refuse(`the header and --field have the name “${excerpt(name)}” twice; rename or remove one`)
       all.add(name)
     }
-    for (const [flag, declared = []] of Object.entries({
-      '--number': options.numbers,
-      '--boolean': options.booleans,
-    })) {
-      const unknown = declared.find((name) => !all.has(name))
-      if (unknown !== undefined)
-        throw refuse(
-          `${flag} names “${excerpt(unknown)}”, but the header has only ${columns.map((name) => `“${excerpt(name)}”`).join(', ')}; the first row must name the columns`,
-        )
+    const find = (flag: string, declared: string): string => {
+      const [name, other] = all.has(declared)
+        ? [declared]
+        : [...all].filter((one) => one.toLowerCase() === declared.toLowerCase())
+      if (name !== undefined && other === undefined) return name
+      throw refuse(
+        `${flag} names “${excerpt(declared)}”, but the header has only ${columns.map((name) => `“${excerpt(name)}”`).join(', ')}; the first row must name the columns, so remove any title above them`,
+      )
     }
+    this.#numbers = options.numbers.map((name) => find('--number', name))
+    this.#booleans = (options.booleans ?? []).map((name) => find('--boolean', name))
+    const both = this.#booleans.find((name) => this.#numbers.includes(name))
+    if (both !== undefined)
+      throw refuse(`--number and --boolean both name “${excerpt(both)}”; remove it from one of them`)
     this.#fixed = options.fields.flatMap(([name, value]) => this.#fieldOf(name, value))
   }
 
@@ -145,9 +146,12 @@ class Header {
 
   objectOf(cells: readonly string[]): Json {
     const names = this.#names
+    const doubt = this.#hasFitted
+      ? ''
+      : '; if the first row is a title, remove it, and if the delimiter is another, give --delimiter'
     if (cells.length < names.findLastIndex((name) => name !== '') + 1)
       throw this.refuse(
-        `it has ${cells.length} of the header’s ${names.length} cells; add the missing ones, or remove the row`,
+        `it has ${cells.length} of the header’s ${names.length} cells; add the missing ones, or remove the row${doubt}`,
       )
     if (cells.every((cell, column) => cell.trim() === (names[column] ?? '')) && names.length > 1)
       throw this.refuse('it repeats the header; remove the row')
@@ -157,16 +161,17 @@ class Header {
       if (name) fields.push(...this.#fieldOf(name, cell))
       else if (cell.trim() !== '')
         throw this.refuse(
-          `column ${column + 1} has “${excerpt(cell)}”, but no name in the header; the first row must name all columns, and a cell that contains the delimiter needs quotation marks`,
+          `column ${column + 1} has “${excerpt(cell)}”, but no name in the header; the first row must name all columns, and a cell that contains the delimiter needs quotation marks${doubt}`,
         )
     }
+    this.#hasFitted = true
     return Object.fromEntries(fields)
   }
 
   /** An empty cell is neither a number nor a Boolean, so its field is left out. */
   #fieldOf(name: string, cell: string): [string, Json][] {
-    const isNumber = this.options.numbers.includes(name)
-    if (!isNumber && !this.options.booleans?.includes(name)) return [[name, cell]]
+    const isNumber = this.#numbers.includes(name)
+    if (!isNumber && !this.#booleans.includes(name)) return [[name, cell]]
     const trimmed = cell.trim()
     if (trimmed === '') return []
     return [[name, isNumber ? this.#numberOf(name, trimmed) : this.#booleanOf(name, trimmed)]]

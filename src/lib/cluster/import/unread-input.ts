@@ -34,7 +34,7 @@ export async function findUnreadInput(
   text: Text,
   what: string,
 ): Promise<{ before: Text; input: UnreadInput; copy: Text } | undefined> {
-  if (!(await hasLineThatStarts(text, START))) return undefined
+  if (!(await hasLineThatStarts(text, START, what))) return undefined
   let start = 0
   let input: UnreadInput | undefined
   for await (const lines of splitLines(text(), what, MAX_RECORD_LENGTH)) {

@@ -30,6 +30,7 @@ import {
 import { isRemoteCluster } from '../remote-cluster.js'
 import { findCurrentMachine } from './find-current-machine.js'
 import { findException, readDryRun } from './find-exception.js'
+import { findMissingKey } from './find-missing-key.js'
 import { exampleSubmitCommand } from './suggest-command-for-first-transaction.js'
 
 /** The user-supplied part of a transaction: dependency keys and payload. */
@@ -91,8 +92,11 @@ async function submitContent(
   content: OpenInput,
 ): Promise<SubmitResult & Found & { transaction: Transaction }> {
   const submission = await submissionOf(connection, settings, content)
-  if ('nonce' in submission)
-    return { ...(await submitSigned(connection, submission, settings)), transaction: submission }
+  if ('nonce' in submission) {
+    const result =
+      (await rejectMissingKey(connection, submission)) ?? (await submitSigned(connection, submission, settings))
+    return { ...result, transaction: submission }
+  }
   const { to, wait, timeoutMs } = settings
   try {
     const result = await connection.client.submitNew(submission, { to, wait, timeoutMs })
@@ -101,6 +105,16 @@ async function submitContent(
     if (!(error instanceof SubmissionError)) throw error
     return { ...rejectionOrThrow(connection, error.transaction, error), transaction: error.transaction }
   }
+}
+
+async function rejectMissingKey(
+  connection: ClusterConnection,
+  transaction: Transaction,
+): Promise<SubmitResult | undefined> {
+  const { manifest } = connection
+  const reason = findMissingKey(manifest.machine, transaction)
+  if (reason === undefined || isMachineFile(await findCurrentMachine(connection))) return undefined
+  return { ...rejectedResult(transactionId(manifest.clusterId, transaction), reason, true), definite: true }
 }
 
 /**
