@@ -127,7 +127,7 @@ test('an import resumes under another name, or with other rows after those that 
 })
 
 test('an import whose uncertain rows have expired is refused', async () => {
-  const command = commandOf('expired', cluster.file('expired.csv', tableOf(rowsUpTo(ROWS))))
+  const command = commandOf('expired', cluster.file('expired.csv', tableOf(rowsUpTo(ROWS + 1))))
   const record = await killMidway(command, 'expired.csv')
   writeFileSync(record, readFileSync(record, 'utf8').replace(/"expiry":\d+/g, '"expiry":1'))
   await cluster.refused(command, 2, 'ALREADY_EXISTS', /rows 2–\d+, which it sent last, expired .*musig tx show/)

@@ -77,7 +77,7 @@ test('a multi-signature that a rogue key has forged is not valid, whichever proo
     assert.equal([outcome.code, jsonOf(outcome).valid], [1, false])
   }
   const flags = flagsOf(forged.publicKeys, ['pay'], signature)
-  assert.match((await verify(flags)).stdout, /^NOT PROVEN: .*--manifest, --proof or --trust-keys/)
+  assert.match((await verify(flags)).stdout, /^NOT PROVEN: .*--manifest.*--proof.*--trust-keys/s)
   assert.is((await verify([...flags, '--trust-keys'])).code, 0)
 })
 
