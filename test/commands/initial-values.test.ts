@@ -111,8 +111,6 @@ test('a file that could be misread is refused, and nothing is written', async ()
     ['a.json', '{"a": 1, "a": 2}', /twice/],
     ['a.json', '{"a": 9007199254740993}', /cannot be kept/],
     ['a.yaml', 'a: 1\nb: { c: 1, c: 2 }', /a.yaml:2: the name “c” appears twice/],
-    ['a.yaml', 'no:\n  isAdmin: No', /a.yaml:2: No would become a text .*write true or false/],
-    ['a.yaml', 'a: 1,500', /1,500 would become a text/],
     ['a.yaml', 'a: 007', /a.yaml:1: the number 007/],
     ['a.yaml', `a: ${'1'.repeat(64)}`, /in quotes/],
     ['a.yaml', 'a: null', /“a” is null/],

@@ -6,6 +6,7 @@
 import type { StoredValue } from '../machines/keyed-state-machine.js'
 import { isTimerKey, TIMER_PREFIX, timerIn } from '../machines/timers.js'
 import type { BufferedDatabase, DatabaseView } from './buffered-database.js'
+import { storeError } from './store-errors.js'
 import type { TimerTime } from './value-store.js'
 import { type Head, recordOf, textIn, timerIndexPrefix, valuePrefix } from './value-store-format.js'
 
@@ -68,7 +69,9 @@ export class StoredTimerIndex {
     const prefix = valuePrefix(generation)
     await database.flush()
     // The letter g follows all hex digits.
-    await database.clear(timerIndexPrefix(generation), `${timerIndexPrefix(generation)}g`)
+    await database.clear(timerIndexPrefix(generation), `${timerIndexPrefix(generation)}g`).catch((error: unknown) => {
+      throw storeError('the index of the timers cannot be built', error)
+    })
     const changed = new Set<string>()
     this.#changedDuringBuild = changed
     const view = database.view(prefix + TIMER_PREFIX)
