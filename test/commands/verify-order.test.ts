@@ -27,7 +27,7 @@ test('a valid file exits with 0, and shows the order, gaps, evidence and what is
   for (const line of [
     /^Valid +2 transactions in 2 batches/m,
     /^gap +between/m,
-    /^EVIDENCE +signer 3 gave two reports one sequence number in epoch 0/m,
+    /^EVIDENCE +signer 3 \(.*key [0-9a-f]{8}\) gave two reports one\s+sequence\s+number\s+in\s+epoch\s+0/m,
     /^not proved +that the file omits no batch/m,
   ])
     assert.match(stdout, line)

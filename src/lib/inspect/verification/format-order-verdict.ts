@@ -5,6 +5,7 @@ import { wrap } from '../../base/terminal-width.js'
 import { timeText } from '../../base/time.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { DecodedOrderFile } from '../../core/model/order-file.js'
+import { signerWithKey } from '../drawing/signer-keys.js'
 import { numbersAfter, signerRanges, toNumber } from '../drawing/signer-numbers.js'
 import { count, type Line, printLines, shortId, type Tone } from '../drawing/terminal-formatting.js'
 import type { OrderedBatch, OrderVerdict, ProvedOrder } from './verify-order.js'
@@ -96,10 +97,10 @@ function summaryRows({ clusterId, batches, doubts, evidence }: ProvedOrder): Row
       ],
     ),
     ...evidence.map(
-      ({ signer, epoch }): Row => [
+      (one): Row => [
         'bad',
         'EVIDENCE',
-        `signer ${signer} gave two reports one sequence number in epoch ${epoch}; --json has the proof, for musig verify evidence`,
+        `${signerWithKey(one.signer, [one])} gave two reports one sequence number in epoch ${one.epoch}; --json has the proof, for musig verify evidence`,
       ],
     ),
     ...unchecked,

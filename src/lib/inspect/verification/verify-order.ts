@@ -2,9 +2,9 @@
  * Verifies an order file against the genesis manifest, and derives the order of its transactions
  * from the signed arrival reports (reference/files.md, *Order files*).
  */
-import type { Id } from '../../base/bytes.js'
+import { type Id, toHex } from '../../base/bytes.js'
 import { toJson } from '../../base/codec.js'
-import { MusigError } from '../../base/errors.js'
+import { MusigError, present } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
 import { SeenReports } from '../../core/evidence/seen-reports.js'
 import type { ReportObserver } from '../../core/model/arrival-report.js'
@@ -56,6 +56,9 @@ export interface OrderedBatch {
 /** Two reports of one signer with one number. `document` is an evidence file. */
 export interface ReportEvidence {
   signer: number
+  /** The signer's name in the manifest, and its public key in hex. */
+  name: string
+  publicKey: string
   epoch: number
   document: object
 }
@@ -167,7 +170,7 @@ function verifyBatch(
  * Returns an observer of one epoch's reports that adds the contradictions among them to `found`.
  */
 function evidenceCollector(
-  { clusterId, epoch }: Manifest,
+  { clusterId, epoch, signers }: Manifest,
   reconfigurations: unknown[],
   found: ReportEvidence[],
 ): ReportObserver {
@@ -182,7 +185,8 @@ function evidenceCollector(
       ...(epoch > 0 && { reconfigurations }),
       evidence: toJson(evidenceCodec(clusterId), evidence),
     }
-    found.push({ signer: evidence.signer, epoch, document })
+    const { name, publicKey } = present(signers[evidence.signer], 'the signer of a report')
+    found.push({ signer: evidence.signer, name, publicKey: toHex(publicKey), epoch, document })
   }
 }
 
