@@ -63,6 +63,14 @@ test('the order of a batch has its predecessor on each key, however much history
   for (const letter of [first, second]) assert.match(text, new RegExp(`${letter} before \\w: 4 of 4 saw it first`))
 })
 
+test('with many signers, a predecessor for which the diagram has no room is still named', () => {
+  const cluster = new SmallCluster({ n: DIAGRAM_LIMITS.signersWithGroups + 1 })
+  const predecessors = [settled(cluster, ['a']), settled(cluster, ['b'])]
+  const text = orderText(cluster, settled(cluster, ['a', 'b']))
+  assert.match(text, /directly follows (A|batch \w{8}) on a and (A|batch \w{8}) on b\./)
+  for (const id of predecessors) assert.match(text, id.slice(0, 8))
+})
+
 function subject(batchId: string, position: Record<string, number>, more: Partial<Subject> = {}): Subject {
   const keys = Object.keys(position)
   const place = { index: 0, position: new Map(Object.entries(position)) }

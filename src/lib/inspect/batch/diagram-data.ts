@@ -396,6 +396,8 @@ export const DIAGRAM_LIMITS = {
   batches: 40,
   /** The maximum number of batches that fit on a screen together with their tables. */
   batchesOnScreen: 6,
+  /** The maximum number of signers that fit into 80 columns if each has a group such as `{A B C}`. */
+  signersWithGroups: 9,
   /** The maximum number of direct predecessors that are named, and of keys that are named for each. */
   predecessors: 5,
   sharedKeys: 3,

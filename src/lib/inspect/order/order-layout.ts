@@ -130,7 +130,7 @@ function columnOf(
  * one whose order with it was disputed, its predecessor on each key, and then its neighbours in the
  * order. No vote compares two batches without a common key, so they would form an unordered group in
  * every column. A neighbour is therefore kept only if it conflicts with all kept batches, or was
- * disputed too.
+ * disputed too. A predecessor is kept regardless if the signers are few enough to leave room for groups.
  */
 export function nearestBatches(data: OrderData, limit: number): OrderData {
   const requested = data.asked?.batchId
@@ -140,9 +140,11 @@ export function nearestBatches(data: OrderData, limit: number): OrderData {
   const nearest = ids.toSorted((a, b) => distance(a) - distance(b))
   const proved = proofsIn(data).flatMap((proof) => (proof.isAboutBatch ? batchesIn(proof) : []))
   const disputed = nearest.filter((id) => isDisputed(pairOf(data, id, requested)))
-  const needed = new Set([requested, ...proved, ...disputed.slice(0, 1), ...latestOnEachKey(data, requested)])
+  const predecessors = latestOnEachKey(data, requested)
+  const hasRoom = data.n <= DIAGRAM_LIMITS.signersWithGroups
+  const needed = new Set([requested, ...proved, ...disputed.slice(0, 1), ...(hasRoom ? predecessors : [])])
   const kept = new Set([...needed].filter((id) => ids.includes(id)).slice(0, limit))
-  for (const id of nearest)
+  for (const id of [...predecessors, ...nearest])
     if (kept.size < limit && (disputed.includes(id) || [...kept].every((other) => pairOf(data, id, other))))
       kept.add(id)
   return {
