@@ -16,6 +16,10 @@ const N = 31
 const WIDTHS = [1280, 390]
 const PICTURES = process.env['MUSIG_TEST_PICTURES']
 
+/** Runs in the page, and counts the diagrams and tables that scroll sideways. */
+const SCROLLING_PARTS = `[...document.querySelectorAll('.wide')]
+  .filter((part) => part.checkVisibility() && part.scrollWidth > part.clientWidth + 1).length`
+
 const explorer = new OpenedExplorer()
 const { cluster } = explorer
 test.after(() => explorer.end())
@@ -43,6 +47,8 @@ test('the overview, a transaction and a batch are complete and legible', async (
         await page.screenshot({ path: join(PICTURES ?? '', `${name}-${width}.png`), fullPage: true })
       }
       assert.equal(await crowding(page, WIDTHS), [], name)
+      await page.setViewportSize({ width: 1280, height: 800 })
+      assert.is(await page.evaluate(SCROLLING_PARTS), 0, `on a laptop, the ${name} shows all signers without scrolling`)
     }
   })
 })

@@ -14,6 +14,7 @@ import { signerPage } from '../../src/lib/explorer/signer-page.js'
 import { keyPage, listPage } from '../../src/lib/explorer/transaction-list-pages.js'
 import { transactionPage } from '../../src/lib/explorer/transaction-page.js'
 import { svgDocument, text } from '../../src/lib/inspect/drawing/svg-primitives.js'
+import { mergeFaultReports } from '../../src/lib/inspect/faults/merge-fault-reports.js'
 import { HARMFUL, HOSTILE } from '../inspect/hostile.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
 import { complaints } from '../library/complaints.js'
@@ -102,6 +103,13 @@ test('a reconfiguration has the time of its own batch, and not that of the trans
   }
   assert.match(listed(FENCE_KEYS), '2026-01-02 12:00:00 UTC')
   assert.match(listed(['acct:alice']), '2026-01-01 09:00:00 UTC')
+})
+
+test('the explorer names itself as the observer of a signer that does not respond', () => {
+  const faults = mergeFaultReports([], [], { maxByzantine: 1, silent: ['signer 1'] })
+  const html = overviewPage({ ...sampleOverview(5, { down: [1] }), faults }, [])
+  assert.match(html, />the explorer</)
+  assert.not.match(html, 'this command')
 })
 
 test('long latencies are given in seconds', () => {

@@ -41,7 +41,14 @@ export function nearest(order: OrderData): OrderData {
 
 /** The order view, which is the first of a page. It has the findings and the score. */
 export function OrderView({ of }: { of: OrderData }) {
-  return <View of={orderDrawing(nearest(of))} />
+  // The notes say why the batch has its position. Inside the picture, they would not wrap on a phone.
+  const { notes = [], ...drawing } = orderDrawing(nearest(of))
+  return (
+    <>
+      <View of={drawing} />
+      <small class="lines">{notes.join('\n')}</small>
+    </>
+  )
 }
 
 /** The tree view with its omissions, but without the findings and the score, which the order view has given. */

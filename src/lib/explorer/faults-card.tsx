@@ -1,4 +1,5 @@
 /** Shows the proven and suspected faults, on the explorer's pages and in reports. */
+import { useContext } from 'preact/hooks'
 import { timeText } from '../base/time.js'
 import { Badge, Card, Table } from '../design/components.js'
 import { faultsVerdict, plainReason } from '../inspect/batch/verdict.js'
@@ -16,9 +17,10 @@ import {
   undeliveredText,
 } from '../inspect/faults/fault-summary.js'
 import type { FaultsData, ProvedFault } from '../inspect/faults/merge-fault-reports.js'
+import { THIS_COMMAND } from '../inspect/faults/observations.js'
 import type { SuspectedFault } from '../inspect/faults/weigh-suspicions.js'
 import { Verdict } from './batch-views.js'
-import { encoded, Fold, PageLink } from './values.js'
+import { encoded, Fold, IsReport, PageLink } from './values.js'
 
 /**
  * The card of faults: one row for each kind, and every proof and report in a fold. The faults of one
@@ -26,7 +28,12 @@ import { encoded, Fold, PageLink } from './values.js'
  */
 export function FaultsCard({ faults, isOfOneSigner = false }: { faults: FaultsData; isOfOneSigner?: boolean }) {
   const { evidence, suspicion, asked: queried, silent: unresponsive, advice, evicted = [] } = faults
-  const { suspected, disputed, dismissed, expired } = reportsByWeight(suspicion)
+  const self = useContext(IsReport) ? 'this report' : 'the explorer'
+  const withObserver = (one: SuspectedFault): SuspectedFault => ({
+    ...one,
+    observers: one.observers.map((name) => (name === THIS_COMMAND ? self : name)),
+  })
+  const { suspected, disputed, dismissed, expired } = reportsByWeight(suspicion.map(withObserver))
   const suspects = suspected.map(({ signer }) => signer)
   // The first proof of each kind against each signer.
   const first = proofsByKind(evidence).flatMap((group) =>
