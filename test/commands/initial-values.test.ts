@@ -44,7 +44,7 @@ test.before(async () => {
 test.after(() => bench.remove())
 
 test('JSON and YAML give the same cluster, whose id covers the values', async () => {
-  const yaml = `\ufeff007: yes\r\nb: &b { z: 1.5, a: [!publicKey ann] }\r\nc: { <<: *b, z: 2 }\r\n__proto__: !publicKey home/keys/ann.pub.json\r\n`
+  const yaml = `\ufeff007: "yes"\r\nb: &b { z: 1.5, a: [!publicKey ann] }\r\nc: { <<: *b, z: 2 }\r\n__proto__: !publicKey home/keys/ann.pub.json\r\n`
   const json = `{"c": {"z": 2, "a": ["${ann}"]}, "b": {"a": ["${ann}"], "z": 1.5}, "__proto__": "${ann}", "007": "yes"}`
   const { manifest, entries, folder } = await create('v.yaml', yaml, '--machine', machine)
   assert.equal(entries, [
@@ -111,6 +111,8 @@ test('a file that could be misread is refused, and nothing is written', async ()
     ['a.json', '{"a": 1, "a": 2}', /twice/],
     ['a.json', '{"a": 9007199254740993}', /cannot be kept/],
     ['a.yaml', 'a: 1\nb: { c: 1, c: 2 }', /a.yaml:2: the name “c” appears twice/],
+    ['a.yaml', 'no:\n  isAdmin: No', /a.yaml:2: No would become a text .*write true or false/],
+    ['a.yaml', 'a: 1,500', /1,500 would become a text/],
     ['a.yaml', 'a: 007', /a.yaml:1: the number 007/],
     ['a.yaml', `a: ${'1'.repeat(64)}`, /in quotes/],
     ['a.yaml', 'a: null', /“a” is null/],
