@@ -137,6 +137,8 @@ test('an ORDER that a signer cannot evaluate does not get it blamed', () => {
     value,
     proof: { type: 'votes', votes },
   })
+  // A quick recovery would end the wait, but the liar can keep the recoveries busy with other batches.
+  cluster.delay = ({ from, message }) => (from === LIAR || message.type === 'timeout' ? undefined : HOP_MS)
   cluster.inject(LIAR, first, { type: 'order', order })
   assert.equal(blamed(cluster), [])
   assert.ok(cluster.sentOf('order', id).some(({ from }) => from === first))
