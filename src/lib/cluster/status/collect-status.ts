@@ -9,6 +9,7 @@ import { Client } from '../../client/client.js'
 import { Unauthorized } from '../../client/connections/http-call.js'
 import type { BackstopStatus } from '../../contract/backstop.js'
 import type { MachineStatus } from '../../contract/machine-status.js'
+import type { LinkFault } from '../../contract/signer-set.js'
 import type {
   Brief,
   ClockStatus,
@@ -243,6 +244,7 @@ async function collectStatus(
   )
   const clocks: { epoch: number; clock: ClockStatus }[] = []
   const roundTrips: RoundTripReport[] = []
+  const injected: { index: number; epoch: number; faults: readonly LinkFault[] }[] = []
   const reported = await Promise.all(
     record.signers.map(async (signer): Promise<Omit<SignerStatus, 'seat' | 'clockSkewMs'>> => {
       const pid = running.get(processName(signer.index, record)) ?? null
@@ -250,6 +252,12 @@ async function collectStatus(
       const runs = pid !== null || isRemote
       const { status, health, unreachable = null } = !runs || paused ? {} : await querySigner(client, signer)
       if (status) onReport?.(signer.index, status)
+      if (status)
+        injected.push({
+          index: signer.index,
+          epoch: status.epoch,
+          faults: status.faults.slice(0, record.signers.length),
+        })
       if (status?.clock) clocks.push({ epoch: status.epoch, clock: status.clock })
       if (signer.evictedIn === null) roundTrips.push({ index: signer.index, slowRoundTripMs: status?.slowRoundTripMs })
       return {
@@ -294,6 +302,18 @@ async function collectStatus(
   const indexes = new Map(reported.map(({ index, publicKey }) => [manifestIndexes.get(publicKey), index]))
   // The measurements of another epoch may refer to other signer indexes.
   const measured = clocks.flatMap(({ epoch, clock }) => (epoch === manifest.epoch ? clock : []))
+  // Only a test cluster has injected faults, so elsewhere a signer that reports some is lying.
+  const applied = new Map(
+    injected
+      .filter(({ epoch }) => manifest.test && epoch === manifest.epoch)
+      .map(({ index, faults }) => [
+        index,
+        faults.flatMap((fault) => {
+          const signer = indexes.get(fault.signer)
+          return signer === undefined ? [] : { ...fault, signer }
+        }),
+      ]),
+  )
   const briefSigners = reported.map((signer): SignerStatus => {
     const { returning, publicKey, overdueBatch } = signer
     const awaits = returning?.awaits.flatMap((manifestIndex) => indexes.get(manifestIndex) ?? []) ?? []
@@ -356,7 +376,7 @@ async function collectStatus(
     ),
     machine: { name: machine, ...agreement },
     ...(cancelCommands.length > 0 && { cancelCommands }),
-    network: networkOf(folder),
+    network: networkOf(folder, applied),
     limitWarnings: findLimitWarnings(signers, peers, Date.now()),
   }
 }

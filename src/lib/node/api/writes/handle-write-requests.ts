@@ -5,12 +5,12 @@
  */
 
 import type { Id } from '../../../base/bytes.js'
-import { fromJson, rejectValue } from '../../../base/codec.js'
+import { fromJson, rejectValue, uint } from '../../../base/codec.js'
 import { getOrAdd } from '../../../base/collections.js'
 import { invariant, MusigError, present } from '../../../base/errors.js'
 import { packResults } from '../../../contract/packed-results.js'
 import { kindOfReason, Rejection } from '../../../contract/rejection.js'
-import type { LinkFault } from '../../../contract/signer-set.js'
+import { type LinkFault, MAX_FAULT_DURATION_MS } from '../../../contract/signer-set.js'
 import { decodeTransactions, type Transaction } from '../../../core/model/transaction.js'
 import type { Reply } from '../../../replica/driver.js'
 import { checkFaults, linkFaultsCodec, requireTestCluster } from '../../links/link-fault-injection.js'
@@ -42,8 +42,8 @@ export interface SignerWriteHandlerOptions {
   withdraw: (txIds: readonly Id[]) => readonly Id[]
   /** Resolves with the indexes of the other signers that currently respond. */
   respondingSigners: () => Promise<number[]>
-  /** Replaces the faults that are injected into the signer's links. */
-  setFaults: (faults: readonly LinkFault[]) => void
+  /** Replaces the faults that are injected into the signer's links, for `durationMs` if that is given. */
+  setFaults: (faults: readonly LinkFault[], durationMs: number | undefined) => void
   /** Authorizes and carries out an order to ignore a signer. */
   ignoreSigner: (request: ApiRequest) => Promise<object>
   /** Called with internal errors, which the client did not cause. */
@@ -320,8 +320,10 @@ export class SignerWriteHandler implements WriteHandler {
     if (typeof body !== 'object' || body === null || !('faults' in body)) rejectValue('body', '“faults” is missing')
     const faults = fromJson(linkFaultsCodec, body.faults, 'faults')
     checkFaults(faults, self, manifest.n)
-    this.#options.setFaults(faults)
-    return { status: 200, document: { faults } }
+    const durationMs =
+      'durationMs' in body ? fromJson(uint(MAX_FAULT_DURATION_MS), body.durationMs, 'durationMs') : undefined
+    this.#options.setFaults(faults, durationMs)
+    return { status: 200, document: { faults, durationMs } }
   }
 
   /**
