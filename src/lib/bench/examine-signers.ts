@@ -28,10 +28,27 @@ const EVEN_CONFLICTS = 4
  */
 const FOLLOW_UP = { turns: 10, laps: 3 }
 
+/** What each signer still lacks. An examination updates it, so it is also right after an early stop. */
+export class Shortfall {
+  /** The signers that have not had to report an accept in a promise. */
+  readonly recovery: Set<number>
+  /** The signers that have not had to order a batch on the slow path. */
+  readonly conflict: Set<number>
+  /** A signer is listed once for each turn that it lacks. */
+  readonly turns: number[]
+
+  constructor(signers: readonly number[]) {
+    // A lone signer has neither a rival nor anybody to send a promise to.
+    this.recovery = new Set(signers.length > 1 ? signers : [])
+    this.conflict = new Set(this.recovery)
+    this.turns = repeated(signers, TURNS)
+  }
+}
+
 export interface Examination {
-  load: Pick<ConflictingLoad, 'takeTurns' | 'conflict' | 'forceRecovery' | 'sparedBy'>
+  shortfall: Shortfall
+  load: Pick<ConflictingLoad, 'takeTurns' | 'conflict' | 'forceRecovery' | 'outcomesOf'>
   signers: readonly number[]
-  /** A signer is suspected of lateness if more signers than these report it. */
   maxByzantine: number
   hasLockRound: boolean
   /** Waits until the messages that are missing now are overdue. */
@@ -45,11 +62,15 @@ export interface Examination {
 /** The recoveries come first, because each clears what is known about its interrupted signer. */
 export async function examineSigners(examination: Examination): Promise<void> {
   await forceRecoveries(examination)
-  const { signers } = examination
+  const { signers, shortfall } = examination
+  // The signers report no lateness just after a forced recovery.
+  await examination.settle()
   await giveTurns(examination, 'turns as the root signer', repeated(signers, TURNS))
   const before = await examination.findFaults()
   // The turns of a signer that is found already would only wait for their timeouts.
   const open = signers.filter((signer) => !isFound(before, signer))
+  const failed = shortfall.turns.filter((signer) => open.includes(signer))
+  await giveTurns(examination, 'turns that have failed', failed, true)
   await giveConflicts(examination, open)
   for (let lap = 0; lap <= FOLLOW_UP.laps && !examination.signal.aborted; lap++) {
     await examination.settle()
@@ -62,9 +83,9 @@ export async function examineSigners(examination: Examination): Promise<void> {
 
 /** Forces recoveries until every signer has had to report an accept in a promise. */
 async function forceRecoveries(examination: Examination): Promise<void> {
-  const { load, signers, maxByzantine, hasLockRound, onProgress, signal } = examination
+  const { load, signers, shortfall, maxByzantine, hasLockRound, onProgress, signal } = examination
   const maxAttempts = hasLockRound ? MAX_RECOVERY_ATTEMPTS_WITH_LOCK_ROUND : MAX_RECOVERY_ATTEMPTS
-  // Each rival reports the interrupted signer as late, which must not be enough to get it suspected.
+  // A rival of 0.10.0 reports the interrupted signer as late, which must not be enough to get it suspected.
   const rivals = Math.max(2, Math.min(RIVALS.recovery, maxByzantine))
   let spared = signers
   for (let attempt = 1; attempt <= maxAttempts && signers.length > 1 && !signal.aborted; attempt++) {
@@ -74,22 +95,41 @@ async function forceRecoveries(examination: Examination): Promise<void> {
       shuffled(signers).slice(0, rivals),
       ({ root, coordinator }) => signers.length === 2 || isUseful(root, coordinator),
     )
-    if (recovery) spared = await load.sparedBy(recovery, spared)
-    if (spared.length === 0 || (recovery && signers.length === 2 && attempt > 1)) return
+    if (!recovery) continue
+    const outcomes = await load.outcomesOf(recovery, spared)
+    for (const signer of spared.filter((_, i) => outcomes[i] === 'reached')) shortfall.recovery.delete(signer)
+    spared = spared.filter((_, i) => outcomes[i] === 'spared')
+    if (spared.length === 0 || (signers.length === 2 && attempt > 1)) return
   }
 }
 
-async function giveTurns({ load, onProgress }: Examination, stage: string, roots: readonly number[]): Promise<void> {
+async function giveTurns(
+  examination: Examination,
+  stage: string,
+  roots: readonly number[],
+  isPatient = false,
+): Promise<void> {
+  const { load, shortfall, onProgress } = examination
   let done = 0
-  await load.takeTurns(roots, () => onProgress(`${stage}: ${++done} of ${roots.length}`))
+  const onTurn = (root: number): void => {
+    if (shortfall.turns.includes(root)) shortfall.turns.splice(shortfall.turns.indexOf(root), 1)
+    onProgress(`${stage}: ${++done} of ${roots.length}`)
+  }
+  await load.takeTurns(roots, onTurn, isPatient)
 }
 
-async function giveConflicts({ load, onProgress, signal }: Examination, signers: readonly number[]): Promise<void> {
+async function giveConflicts(examination: Examination, signers: readonly number[]): Promise<void> {
+  const { load, shortfall, onProgress, signal } = examination
+  const conflict = async (roots: readonly number[], isEven = false): Promise<number[]> => {
+    const ordering = await load.conflict(roots, isEven)
+    for (const root of ordering) shortfall.conflict.delete(root)
+    return ordering
+  }
   const left = new Map(shuffled(signers).map((signer) => [signer, MAX_CONFLICTS]))
   while (left.size > 0 && !signal.aborted) {
     onProgress(`conflicts: ${signers.length - left.size} of ${signers.length} signers`)
     const roots = [...new Set([...left.keys(), ...shuffled(signers)])].slice(0, RIVALS.conflict)
-    const ordering = await load.conflict(roots)
+    const ordering = await conflict(roots)
     for (const root of roots) {
       const conflicts = (left.get(root) ?? 0) - 1
       left.delete(root)
@@ -97,7 +137,7 @@ async function giveConflicts({ load, onProgress, signal }: Examination, signers:
     }
   }
   for (let i = 0; i < EVEN_CONFLICTS && signers.length <= MAX_SIGNERS_IN_FLAT_TREE && !signal.aborted; i++)
-    await load.conflict(shuffled(signers), true)
+    await conflict(shuffled(signers), true)
 }
 
 function isFound(faults: FaultsData | undefined, signer: number): boolean {
