@@ -2,12 +2,16 @@
 import { encode as encodeCbor } from 'cborg'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { toHex } from '../../src/lib/base/bytes.js'
 import { decodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { present } from '../../src/lib/base/errors.js'
+import { mergeMultiSignatures, singleSignature } from '../../src/lib/bls/multi-signature.js'
 import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
 import { emptyView } from '../../src/lib/core/model/arrival-view.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
+import { voteDigest } from '../../src/lib/core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch, makeBatch } from '../../src/lib/core/model/transaction.js'
+import { voteSetOf } from '../../src/lib/core/model/vote-set.js'
 import { DutyLedger, LEDGER_LIMITS } from '../../src/lib/diagnostics/duty-ledger.js'
 import { coverageOf, findOmissions, isLedger } from '../../src/lib/inspect/faults/find-omissions.js'
 import { FAKE, HOP_MS, type Sent, SmallCluster, START_MS } from '../core/small-cluster.js'
@@ -61,6 +65,26 @@ test('a withheld certificate is blamed on the signer that had it, and not on tho
   delayIf(({ from, to, message }) => from === inner && to === lower && message.type === 'certificate')
   cluster.run(2 * SETTLE_MS)
   assert.equal(omissions(), [[inner, 'certificate', lower]])
+})
+
+test('a root signer is not blamed if it got the certificate of a recovery, and the others a fast one', () => {
+  const { cluster, omissions, propose, delayIf } = clusterWithLedgers(7)
+  const { id: batchId } = propose()
+  delayIf(({ to, message }) => (to === 0 ? message.type === 'vote' : message.type === 'certificate'))
+  assert.ok(cluster.runUntil(() => cluster.recordsOf(0, 'certificate').length > 0))
+  const digest = voteDigest(cluster.manifest, batchId, emptyView())
+  const shares = cluster.keys.map(({ bls }, signer) => singleSignature(7, signer, digest, FAKE.bls.sign(bls, digest)))
+  const sum = present(mergeMultiSignatures(FAKE.bls, shares), 'a sum')
+  const votes = voteSetOf(sum, new Map([[toHex(digest), emptyView()]]))
+  const from = present(cluster.sentOf('prepare')[0], 'a PREPARE').from
+  assert.is.not(from, 0)
+  for (const to of [1, 2, 3, 4, 5, 6])
+    cluster.inject(from, to, { type: 'certificate', certificate: { type: 'fast', epoch: 0, batchId, votes } })
+  cluster.run(2 * SETTLE_MS)
+  assert.equal(
+    omissions().filter(([, duty]) => duty === 'certificate'),
+    [],
+  )
 })
 
 test('a signer that got only a forged certificate from its parent need not pass one on', () => {
