@@ -49,7 +49,7 @@ test('the first report accuses no signer, a later one names the Byzantine signer
   const states = pictures.map(({ evidence, suspicion, silent, contention }) =>
     JSON.stringify([
       evidence.map(({ kind, batchIds }) => [kind, batchIds]),
-      suspicion.map(({ signer, reason, count }) => [signer, reason, count]),
+      suspicion.map(({ signer, reason, count, isDismissed }) => [signer, reason, count, isDismissed]),
       silent,
       contention?.contested === 0,
     ]),

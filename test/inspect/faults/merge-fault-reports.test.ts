@@ -279,6 +279,7 @@ test('the text separates proofs from suspicions, and its details say what to do'
   assert.not.ok(text.includes('\u001b'))
   for (const line of text.split('\n')) assert.ok([...line].length <= 80, line)
   const nothing = faultsText(await live([report(0)]).faults.collect(), { color: false, width: 80 })
+  assert.match(nothing, /^ +no report from signers 1–\d+, which may not know your token$/m)
   assert.match(nothing, /Proved: nothing\n\nSuspected: nobody\n$/)
 })
 
