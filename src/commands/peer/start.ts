@@ -60,8 +60,7 @@ export default class PeerStart extends MusigCommand {
     }),
     confirm: Flags.integer({
       description:
-        'Execute a batch only after K signers have confirmed it by reporting the same log up to that batch. With 0, the batch’s certificate is enough. If K exceeds the number of Byzantine signers that the cluster tolerates while messages arrive within Δ (the synchrony guard), the peer is as safe as a signer.',
-      default: 0,
+        'Execute a batch only after K signers have confirmed it by reporting the same log up to that batch. With 0, the batch’s certificate is enough. K must not exceed the quorum of the first or of the current signers (default: one more than may be Byzantine among the signers in the addresses file, but at most the first quorum).',
       min: 0,
       max: LIMITS.signers,
       helpValue: 'K',

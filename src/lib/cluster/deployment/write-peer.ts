@@ -129,11 +129,6 @@ function keyPathOf({ engine, name }: Pick<PeerOptions, 'engine' | 'name'>): stri
   return { systemd: `${name}/key.json`, compose: `keys/${name}.json`, kubernetes: `keys/${name}-0.json` }[engine]
 }
 
-/** Under the synchrony guard, a certificate alone does not make a peer as safe as a signer. */
-function confirmFlags({ deltaMs, syncByzantineBound, quorum }: Manifest): string[] {
-  return deltaMs > 0 ? [`--confirm=${Math.min(quorum, syncByzantineBound + 1)}`] : []
-}
-
 /** Writes the peer's key, its token, and the certificate with which programs recognize its API. */
 async function writeIdentity(work: PeerWork, tokenPath: string): Promise<void> {
   const { draft, api, crypto } = work
@@ -161,7 +156,6 @@ async function writePeerUnit(work: PeerWork): Promise<void> {
     `--token-file=${installed}/token`,
     ...(api.protocol === 'https:' ? [`--access=${installed}/access.json`] : []),
     ...(webCertificate === undefined ? [] : [`--web-certificate=${installed}/${WEB_CERTIFICATE}`]),
-    ...confirmFlags(work.manifest),
     ...sinks.map((sink) => `--sink=${sink}`),
     ...(await writeMachineFiles(folder, work, installed)),
   ]
@@ -197,7 +191,6 @@ async function writePeerContainer(work: PeerWork): Promise<void> {
     ...['peer', 'start', '--manifest=/etc/musig/manifest.json', '--addresses=/etc/musig/addresses.json'],
     ...['--access=/etc/musig/access.json', '--key=/run/musig/key.json', '--token-file=/run/secrets/token'],
     ...['--store=/var/lib/musig/store', `--api=${api.origin}`, '--api-listen=:7443'],
-    ...confirmFlags(work.manifest),
     ...sinks.map((sink) => `--sink=${sink}`),
   ]
   const secretFiles = ['token', ...secrets.keys()].map((file) => `secrets/${file}`)

@@ -16,8 +16,15 @@ import { readSinks, type SinkSpec, sinksCodec } from '../../replica/sinks/sink-f
 import { apiUrl } from '../../system/address-validation.js'
 import { makePrivateFolder } from '../../system/private-files.js'
 import { loadOrCreatePeerKey, type PeerKey, readPeerKey } from '../keys/peer-key.js'
-import { type AddressBook, followAddressBook, readAddresses, readJsonFile } from '../process/config-files.js'
+import {
+  type AddressBook,
+  followAddressBook,
+  readAddressBook,
+  readAddresses,
+  readJsonFile,
+} from '../process/config-files.js'
 import { ManifestCache } from '../process/manifest-cache.js'
+import { defaultConfirm } from './default-confirm.js'
 import { loadPeerToken, loadRemoteApi, type RemoteApi, type RemoteApiConfig } from './remote-api.js'
 
 const PATH_CHARACTERS = 4096
@@ -62,8 +69,10 @@ const configCodec = (source: unknown) => objectWith(fields, { tokenFile: path },
 /** The configuration of a peer, with the paths of its files and of its store folder. */
 export type PeerConfig = Omit<
   Decoded<ReturnType<typeof configCodec>>,
-  'tokenFile' | 'archive' | 'genesis' | 'machineFiles' | 'machineWorkers'
+  'confirm' | 'tokenFile' | 'archive' | 'genesis' | 'machineFiles' | 'machineWorkers'
 > & {
+  /** Undefined for the default, which follows from the addresses file. */
+  confirm?: number | undefined
   machineWorkers?: number | null
   machineFiles?: string[]
   archive?: boolean
@@ -133,7 +142,9 @@ export async function loadPeer(
   if (unknown !== undefined)
     throw new MusigError('BAD_INPUT', `there is no signer ${unknown} to follow; they are numbered 0 to ${n - 1}`)
   if (follow.length === 0) throw new MusigError('BAD_INPUT', 'a peer needs at least one signer to follow')
-  const { confirm } = config
+  const book = await readAddressBook(config.addresses, manifest)
+  // A replacement at the address of the signer that it has replaced does not enlarge the cluster.
+  const confirm = config.confirm ?? defaultConfirm(manifest, Math.max(n, new Set(book.values()).size))
   // A healthy cluster may have only a quorum of signers running, so more confirmations might never
   // arrive.
   if (confirm > quorum)
@@ -144,7 +155,7 @@ export async function loadPeer(
   if (confirm > follow.length)
     throw new MusigError(
       'BAD_INPUT',
-      `--confirm ${confirm} needs ${confirm} signers to follow, not ${follow.length}; lower --confirm or follow more signers`,
+      `--confirm ${confirm}${config.confirm === undefined ? ', the default,' : ''} needs ${confirm} signers to follow, not ${follow.length}; lower --confirm or follow more signers`,
     )
   const { fromSnapshot } = config
   const byzantineBound = manifest.deltaMs > 0 ? manifest.syncByzantineBound : manifest.asyncByzantineBound
