@@ -21,7 +21,7 @@ export async function buildImage(operator: Operator): Promise<void> {
 
 export async function operateCompose(operator: Operator): Promise<void> {
   await operator.createCluster()
-  const deploy = `musig deploy compose bank.cluster.tar --keys keys --image ${IMAGE} --keep-history --out bank`
+  const deploy = `musig deploy compose bank.cluster.tar --keys keys --image ${IMAGE} --out bank`
   await operator.followPrinted(await operator.type(deploy), /^(docker build|musig cluster status)/)
   await operator.awaitHealthy()
   await operator.writeFirstVisit()

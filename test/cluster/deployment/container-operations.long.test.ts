@@ -190,9 +190,7 @@ for (const target of ['kubernetes', 'compose'] as const)
     const connect = () => new Client({ clusterFile: new ClusterFolder(app.bench.home, 'bank').file })
     let writer: Writer | undefined
     try {
-      await containers.run(
-        ...(await app.create('--keep-history')).filter((command) => !command.startsWith('musig cluster connect')),
-      )
+      await containers.run(...(await app.create()).filter((command) => !command.startsWith('musig cluster connect')))
       await containers.allReady()
       await app.connect(app.at('manifest.json'))
       writer = new Writer(connect())

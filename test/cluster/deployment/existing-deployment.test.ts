@@ -24,7 +24,7 @@ test.after(() => {
 })
 
 test('an upgrade and a replacement keep the pod template, the tokens and the other keys', async () => {
-  await app.create('--namespace=on', '--image=registry.example/musig:1', '--keep-history')
+  await app.create('--namespace=on', '--image=registry.example/musig:1')
   app.edit('signers.yaml', '20Gi', '99Gi')
   const access = join(app.folder, 'config/access.json')
   await app.musig('access', 'add', 'alice', `--file=${access}`, `--out=${app.at('alice.token')}`)
@@ -107,7 +107,7 @@ test('a folder that cannot be updated is refused with the reason', async () => {
 })
 
 test('Compose gives a replacement its own service, and every service all versions', async () => {
-  await compose.create('--image=own:1', '--keep-history')
+  await compose.create('--image=own:1')
   compose.edit('compose.yaml', '10m', '77m')
   await compose.listKey('successor', compose.signerIn(1).address)
   const steps = await compose.deploy('--update', `--machine-file=${compose.versions[1]}`)
@@ -120,11 +120,11 @@ test('Compose gives a replacement its own service, and every service all version
   for (const { args } of compose.mount()) assert.is(args.filter((arg) => arg.startsWith('--machine-file')).length, 2)
 })
 
-test('every target keeps a history on request, also after an update, and otherwise warns', async () => {
+test('every target keeps a history, also after an update, unless it is told not to', async () => {
   assert.match(compose.read('compose.yaml'), /bank-4:.*--sink=history:\/var\/lib\/musig\/epochs/s)
   const fresh = new DeployedApplication('kubernetes')
   try {
-    await fresh.create('--keep-history')
+    await fresh.create()
     for (const { args } of fresh.mount()) assert.match(String(args), `--sink=history:${fresh.at('containers')}`)
     assert.is(fresh.statefulSet.volumeClaimTemplates[2].metadata.name, 'epochs')
     const systemd = (out: string, ...flags: string[]) =>
@@ -133,8 +133,9 @@ test('every target keeps a history on request, also after an update, and otherwi
         `--machine-file=${fresh.versions[0]}`,
         ...flags,
       ])
-    assert.match((await systemd('without')).stderr, 'none of these signers keeps a history')
-    assert.not.match((await systemd('with', '--keep-history')).stderr, 'history')
+    assert.not.match((await systemd('without', '--no-keep-history')).stdout, 'History:')
+    assert.not.match(readFileSync(fresh.at('without/bank-0/environment'), 'utf8'), 'history:')
+    assert.match((await systemd('with')).stdout, /History: .*payloads are permanent.* days/s)
     assert.match(
       readFileSync(fresh.at('with/bank-0/environment'), 'utf8'),
       '--sink history:/var/lib/musig/bank-0/epochs',
@@ -143,6 +144,19 @@ test('every target keeps a history on request, also after an update, and otherwi
     fresh.bench.remove()
   }
 })
+
+for (const target of ['compose', 'kubernetes'] as const)
+  test(`an update adds no history to a ${target} folder that has none`, async () => {
+    const earlier = new DeployedApplication(target)
+    try {
+      await earlier.create('--no-keep-history')
+      await earlier.listKey('successor', earlier.signerIn(1).address)
+      await earlier.deploy('--update')
+      for (const { args } of earlier.mount()) assert.not.match(String(args), '--sink')
+    } finally {
+      earlier.bench.remove()
+    }
+  })
 
 test('Compose is updated after the operator has created a lost signer’s folder again', async () => {
   const data = join(compose.folder, 'data/bank-2')

@@ -27,7 +27,7 @@ async function refused(words: string, reason: string): Promise<void> {
 }
 
 test.before(async () => {
-  await app.create('--namespace=on', '--keep-history')
+  await app.create('--namespace=on')
   app.mount()
 })
 test.after(() => app.bench.remove())

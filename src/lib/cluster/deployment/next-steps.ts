@@ -97,14 +97,22 @@ export function accessCommand(target: Target, folder: string, name: string, word
   }[target]
 }
 
-/** Where the signers of a deployment with `--keep-history` write it. */
-export function historyLocation(target: Target, { folder }: Deployment): string {
-  return {
+/** Says where the signers of a new deployment write their history, what it keeps, and how long its disk lasts. */
+export function historyNotes(target: Target, { folder }: Deployment): string[] {
+  const location = {
     systemd: '/var/lib/musig/SIGNER/epochs',
     compose: join(folder, 'data/SERVICE/epochs'),
-    kubernetes:
-      '/var/lib/musig-epochs, on the volume “epochs” of its pod. Its 20Gi last about 17 days at 100 transactions a second. Set the size before you apply the files, because Kubernetes does not let a claim template change.',
+    kubernetes: '/var/lib/musig-epochs, on the volume “epochs” of its pod',
   }[target]
+  const space =
+    target === 'kubernetes'
+      ? 'The volume’s 20Gi last about 17 days at 100 transactions a second. Set its size before you apply the files, because Kubernetes does not let a claim template change.'
+      : 'It shares the disk of the store, where each free 20 GiB last about 17 days at 100 transactions a second.'
+  return [
+    `History: each signer writes it to ${location}`,
+    '  Its payloads are permanent, so seal whatever you may have to erase, or deploy with --no-keep-history.',
+    `  ${space}`,
+  ]
 }
 
 /** The commands that bring an updated folder to the running signers, without restarting them. */
