@@ -82,9 +82,10 @@ test('a full or hanging disk holds back pruning, and the writer goes on voting',
     assert.match(`${sinkOf(s).state} ${sinkOf(s).lastError}`, /^failing .*has not responded/)
     assert.ok(s.replica(0).journal.pruned > 0)
     assert.equal(s.replica(WRITER).journal.pruned, 0)
-    Object.assign(fs, { open, statfs: async () => ({ bsize: 4096, bavail: 1000 }) })
+    Object.assign(fs, { open, statfs: async () => ({ bsize: 4096, blocks: 9000, bfree: 1000, bavail: 1000 }) })
     endHang?.(new Error('EIO'))
     await s.expectLog(WRITER, /left to the store/)
+    assert.equal(s.replica(WRITER).sinks.disks[0]?.free, 4096 * 1000, 'a failing sink still measures its disk')
     fs.statfs = statfs
     await s.expect('the writer prunes', () => s.replica(WRITER).journal.pruned > 0)
   }))

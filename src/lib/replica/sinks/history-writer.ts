@@ -112,6 +112,8 @@ export class HistoryWriter {
       )
     if (found !== 'found') await this.#adoptFolder(found === 'blank')
     await folder.removeUnfinished()
+    // A writer whose steps fail reviews nothing, and would go on reporting the space before the failure.
+    this.space = await folder.measure()
     // A folder that was restored from a backup lacks the later epochs. If it has none at all, its
     // history would otherwise seem to begin late.
     if (marker.content.next === 0 && position.next > 0) await this.#inventory.addGap(0, position.next - 1)
