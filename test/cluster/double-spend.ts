@@ -43,6 +43,8 @@ export class DoubleSpend extends LiveCluster {
       'up',
       '-n',
       String(n),
+      '--tolerance',
+      '1/2',
       '--delta',
       String(deltaMs),
       '--byzantine',
