@@ -1,7 +1,7 @@
 // Bundles and serves the page for a local cluster. Requires: npm install musig-paxos esbuild
 //
 //   musig cluster up
-//   musig access add page --origin http://localhost:8080 --file CLUSTER_FOLDER/access.json
+//   musig access add page --role submit --origin http://localhost:8080 --file CLUSTER_FOLDER/access.json
 //   node serve.mjs CLUSTER_FOLDER page.token [PORT] [PAGE_FOLDER]
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'

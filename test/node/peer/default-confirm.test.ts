@@ -30,7 +30,10 @@ test('a peer asks f + 1 of the signers in its addresses file, as far as the firs
     assert.is(await confirmWith(hosts(6)), 3)
     assert.is(await confirmWith(first.slice(1).map(({ url }) => url)), 2, 'replacements at the same addresses')
     assert.is(await confirmWith([], { confirm: 0 }), 0)
-    assert.match(await confirmWith([], { follow: [0] }).catch(String), '--confirm 2, the default, needs 2 signers')
+    assert.match(
+      await confirmWith([], { follow: [0] }).then(String, String),
+      '--confirm 2, the default, needs 2 signers',
+    )
   } finally {
     files.remove()
   }
