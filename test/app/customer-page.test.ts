@@ -85,12 +85,14 @@ async function editContactAndLeave(page: Page): Promise<void> {
     await page.getByText(feedback).waitFor()
   }
   for (const content of ['', '%PDF-1.7']) await saveWith(Buffer.from(content), 'Choose a photo in the format')
-  await saveWith(await page.locator('.brand').screenshot(), 'Your contact is saved.')
+  const buffer = await page.locator('.brand').screenshot()
+  await saveWith(buffer, 'Your contact is saved.')
   await page.getByAltText('Portrait').waitFor()
   const heightOf = async (name: string) => (await page.getByRole('button', { name }).boundingBox())?.height
   assert.is(await heightOf('Remove photo'), await heightOf('Save'))
 
   await page.getByLabel('Address').fill('2 Mill Lane')
+  await page.getByLabel('Photo').setInputFiles({ name: 'new.png', mimeType: 'image/png', buffer })
   const uploads: Route[] = []
   await page.route('**/musig/sealed', (route) => void uploads.push(route), { times: 1 })
   await click(page, 'Save')
