@@ -26,6 +26,7 @@ test('a new cluster and its peer serve only the holder of the token', async () =
   try {
     await cluster.good(['cluster', 'up', '-n', '1', '--peers', '1'])
     assert.equal(await statusCodes(cluster.home), PRIVATE)
+    assert.is(new ClusterFolder(cluster.home, 'default').read().peers[0]?.confirm, 1, 'the peer asks f + 1 signers')
     assert.not.match((await cluster.good(['cluster', 'status'])).stdout, '--require-token')
   } finally {
     await cluster.end()
