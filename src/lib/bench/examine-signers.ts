@@ -143,7 +143,7 @@ async function giveConflicts(examination: Examination, signers: readonly number[
 function isFound(faults: FaultsData | undefined, signer: number): boolean {
   const reports = faults?.suspicion.filter((report) => report.signer === signer && !report.isDismissed) ?? []
   // A busy signer can miss one request, so that is no reason to spare it.
-  return reports.some(({ kind }) => kind === 'omits')
+  return reports.some(({ kind, isDisputed }) => kind === 'omits' && !isDisputed)
 }
 
 function isDoubtful(faults: FaultsData | undefined, signer: number): boolean {
