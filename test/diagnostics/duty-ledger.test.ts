@@ -224,6 +224,18 @@ test('a signer is examined once it has proposed a batch, unless it claims to hav
   assert.equal(coverageOf(excused, [0])?.unexamined, [0])
 })
 
+test('a healed partition leaves a signer examined, unless it excuses messages that never arrived', () => {
+  const { cluster, reports, delayIf } = clusterWithLedgers(4)
+  cluster.settle(cluster.propose(0, ['a']).id)
+  delayIf(({ from, message }) => from === 1 && message.type === 'certificate')
+  cluster.propose(1, ['b'])
+  cluster.run(SETTLE_MS)
+  for (const a of [0, 1]) for (const b of [2, 3]) cluster.cut(a, b)
+  for (const a of [0, 1]) for (const b of [2, 3]) cluster.join(a, b)
+  cluster.run(SETTLE_MS)
+  assert.equal(coverageOf(reports(), [0, 1])?.unexamined, [1])
+})
+
 test('the ledger is bounded, and one root signer cannot displace the batches of another', () => {
   const { cluster, ledgers, reports, propose } = clusterWithLedgers(4)
   const { batchesPerRoot, earlyMessages, keepMs } = LEDGER_LIMITS

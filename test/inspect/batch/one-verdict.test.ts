@@ -6,7 +6,7 @@ import { batchPage } from '../../../src/lib/explorer/batch-views.js'
 import { overviewPage } from '../../../src/lib/explorer/overview-page.js'
 import type { BatchOmission, TreeData } from '../../../src/lib/inspect/batch/diagram-data.js'
 import type { BatchDiagrams } from '../../../src/lib/inspect/batch/fetch-diagrams.js'
-import { clusterFindings } from '../../../src/lib/inspect/batch/verdict.js'
+import { clusterFindings, proofsAbout, verdictOf } from '../../../src/lib/inspect/batch/verdict.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
 import { type FaultsData, mergeFaultReports } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
 import type { FaultKind } from '../../../src/lib/inspect/faults/observations.js'
@@ -179,6 +179,22 @@ test('the tree of 31 signers fits a laptop whoever is faulty, and the explorer l
     const [, outline = ''] = viewsOf(faults).batchPage.split('<div class="outline">')
     assert.is(outline.match(/<\/b> signer \d+/g)?.length, N)
   }
+})
+
+test('the proofs about a pruned batch name the key of the faulty signer', () => {
+  const batchId = 'ab'.repeat(32)
+  const proof = {
+    kind: 'double-vote',
+    signers: [6],
+    batchIds: [batchId],
+    reason: '',
+    since: '',
+    heldBy: [],
+    file: '',
+  } as const
+  const keys = [{ signer: 6, name: 'team-2', publicKey: 'cd'.repeat(48) }]
+  const sentences = verdictOf(proofsAbout({ ...CLEAN, evidence: [proof], keys }, batchId) ?? {})
+  assert.match(sentences.map(({ text }) => text).join(' '), 'Signer 6 is team-2, key cdcdcdcd.')
 })
 
 test.run()

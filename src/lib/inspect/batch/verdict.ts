@@ -179,7 +179,8 @@ export function proofsAbout(faults: FaultsData | undefined, prefix: string): Sig
   const batchId = faults?.evidence.flatMap(({ batchIds }) => batchIds).find((id) => id.startsWith(prefix))
   if (!faults || batchId === undefined) return undefined
   const accused = faults.evidence.flatMap(({ signers, batchIds }) => (batchIds.includes(batchId) ? signers : []))
-  return { findings: findingsOf(faults, batchId, [...new Set(accused)]) }
+  const keys = faults.keys?.filter(({ signer }) => accused.includes(signer))
+  return { findings: findingsOf(faults, batchId, [...new Set(accused)]), ...(keys && { keys }) }
 }
 
 /** Returns the finding against the signer with this number. */

@@ -16,7 +16,7 @@ export function coverageTexts({ coverage }: FaultsData, since?: number): string[
   const roots =
     unexamined.length === 0
       ? `Every signer proposed at least one${period}.`
-      : `Unexamined: ${fewSigners(unexamined)}, which proposed none of them${period}, did not report in full, or may still owe messages.`
+      : `Unexamined: ${fewSigners(unexamined)}, which proposed none of them${period || ' since starting'}, did not report in full, or may still owe messages.`
   const examined = `Examined: the proposals, votes and certificates of ${batches} batch${batches === 1 ? '' : 'es'}. ${roots}`
   return [examined, UNOBSERVABLE]
 }
