@@ -187,7 +187,7 @@ async function play(stage, n) {
   const race = await latest(stage, 2)
   await stage.musig(['inspect', 'timeline', ...race.map(shortId)])
   say(
-    'The later of Dave’s two transfers failed, the same one at every signer. No money was created or lost, as the balances at signer 2 show:',
+    'The transfer that was ordered second failed, the same one at every signer. No money was created or lost, as the balances at signer 2 show:',
   )
   await stage.musig(['query', 'accounts', '--from', '2'])
 

@@ -47,6 +47,7 @@ test('the order of a batch has its predecessor on each key, however much history
   const keys = ['a', 'b', 'c', 'd', 'e', 'f', 'g']
   let latest: string[] = []
   for (let round = 0; round < 6; round++) latest = keys.map((key) => settled(cluster, [key]))
+  cluster.run(10_000)
   const all = settled(cluster, keys)
   const { journal } = present(cluster.signers[0], 'a signer')
   const group = neighboursOf(journal, present(journal.get(all), 'the batch'))
