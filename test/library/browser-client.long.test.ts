@@ -161,6 +161,7 @@ else
       'access',
       'add',
       'page',
+      '--role=submit',
       '--origin',
       origin,
       '--file',
