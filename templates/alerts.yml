@@ -266,6 +266,14 @@ groups:
         annotations:
           summary: "The cluster of the job {{ $labels.job }} is stalled: accepted work has waited too long at {{ $value }} signers"
           description: musig cluster status shows what waits for whom, and what to do
+      - alert: MusigNoSpareSigner
+        expr: quantile by (job) (0.5, max by (job, instance) (musig_spare_signers)) <= 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster of the job {{ $labels.job }} cannot afford to lose another signer
+          description: musig cluster status names the signers that are absent or in doubt; stop no other signer
       - alert: MusigRecentStall
         expr: count by (job) (max by (job, instance) (increase(musig_stalls_total[30m])) > 0) >= quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))
         labels:
