@@ -14,7 +14,7 @@ import type { RetryFile } from './retry-file.js'
 import { RowDigests } from './row-digests.js'
 import { LineRanges } from './tally.js'
 
-export interface JournalRequest {
+interface JournalRequest {
   connection: Pick<ClusterConnection, 'folder' | 'manifest'>
   source: ImportSource
   machine: string

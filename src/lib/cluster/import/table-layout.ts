@@ -12,9 +12,12 @@ const RARE_DELIMITERS = /[:~^¦\p{Cc}]| {2,}/u
 const MAX_TITLE_ROWS = 4
 /** How many rows below a header must fit it. */
 const COMPARED_ROWS = 4
+/** As in “# Exported: 2024-03-01”. A column may well be named “#” or “# of items”. */
+const EXPORT_NOTE = /^# .*: /
+const COMMON_NAME = /^\s*(id|name|key|e-?mail)\s*$/i
 const FIGURE = /^[^\p{L}]*\d[^\p{L}]*$/u
 
-export interface Layout {
+interface Layout {
   /** The number of rows above the header. */
   titleRows: number
   /** The header, without quotation marks and the signs between them. */
@@ -42,13 +45,15 @@ interface Line {
 /** `start` is the start of the table. Throws `BAD_INPUT` if the header or the delimiter is in doubt. */
 export function findLayout(start: string, what: string, known: Known): Layout {
   const lines = firstLinesOf(start, known.delimiter)
+  if (lines[0]?.text.startsWith('```'))
+    throw new MusigError('BAD_INPUT', `${what} begins with a mark of Markdown; remove the lines with “\`\`\`”`)
   const headerAt = findHeader(lines, known)
   const [header, below] = lines.slice(headerAt)
   if (!header) return { titleRows: 0, headerLine: '', delimiter: known.delimiter }
   if (headerAt === 0 && mayBeTitle(lines, known))
     throw new MusigError(
       'BAD_INPUT',
-      `${what}, row ${header.index + 1}, could be a title or the header; remove it if it is a title, and otherwise the empty row below it`,
+      `${what}, row ${header.index + 1}, could be a title or the header; remove it if it is a title, and otherwise any empty row below it and any spaces after its commas`,
     )
   if (known.delimiter === undefined) refuseUnclearDelimiter(header, below, what)
   return { titleRows: headerAt === 0 ? 0 : header.index, headerLine: header.text, delimiter: header.delimiter }
@@ -80,6 +85,8 @@ function cellsOf(text: string, delimiter: string | undefined): string[] {
 function findHeader(lines: readonly Line[], { columns }: Known): number {
   const [first] = lines
   if (!first) return 0
+  const afterNotes = lines.findIndex(({ text }) => !EXPORT_NOTE.test(text))
+  if (afterNotes > 0 && first.cells.length === 1) return afterNotes
   const lacksColumns = columns.length > 0 && !hasColumns(first, columns)
   if (!lacksColumns && fitsRowsBelow(lines, 0)) return 0
   const found = lines.slice(0, MAX_TITLE_ROWS + 1).findIndex((line, at) => {
@@ -121,14 +128,16 @@ function hasColumns({ cells }: Line, columns: readonly string[]): boolean {
 }
 
 /**
- * Whether the first line stands above an empty row, and the next one could be the header as well.
+ * Whether the first line is set apart like a title, and the next one could be the header as well.
  * Some programs write an empty row after every row, and their first one is no title.
  */
 function mayBeTitle([first, second, third]: readonly Line[], { columns }: Known): boolean {
-  if (!first || !second || !third || columns.length > 0) return false
-  if (second.index === first.index + 1 || third.index > second.index + 1 || !looksLikeNames(second)) return false
-  if (first.cells.length === 1) return /\S\s+\S/.test(first.text)
-  return third.cells.some((cell) => FIGURE.test(cell))
+  if (!first || !second || !third || columns.length > 0 || !looksLikeNames(second)) return false
+  const isAboveEmptyRow = second.index > first.index + 1 && third.index === second.index + 1
+  const isSentence = first.delimiter === ',' && first.text.includes(', ') && !second.text.includes(', ')
+  if (!isAboveEmptyRow && !isSentence) return false
+  if (first.cells.length === 1 && /\S\s+\S/.test(first.text)) return true
+  return second.cells.some((cell) => COMMON_NAME.test(cell)) || third.cells.some((cell) => FIGURE.test(cell))
 }
 
 function refuseUnclearDelimiter({ text, delimiter }: Line, below: Line | undefined, what: string): void {
