@@ -17,6 +17,7 @@ import { OWN_WORK } from '../../../system/caller.js'
 import { FairSeats } from '../../../system/fair-seats.js'
 import { unlessAborted } from '../../../system/unless-aborted.js'
 import { askIsDefaultPath, knownDefaultPaths } from '../default-paths.js'
+import { ReadGatherer } from './read-gatherer.js'
 
 /**
  * A read barrier. Resolves with true once this node has every batch that was decided before the
@@ -56,6 +57,8 @@ export class ReadConsistency {
   #ageRefresh: Promise<void> | undefined
   /** A seat for each key in users' barriers, so that nobody waits behind more than one round of them. */
   readonly #barriers = new FairSeats(LIMITS.keysPerBatch, SLOW_BARRIER_MS)
+  /** Only for users, who each have their own client. A service's client groups its reads itself. */
+  readonly #gatherer = new ReadGatherer()
 
   constructor(
     executor: Pick<Executor, 'runtime' | 'queue'>,
@@ -87,7 +90,8 @@ export class ReadConsistency {
     const { name } = this.#executor.runtime
     const read = await this.#keysOf(target, limitMs, caller)
     const keys = read && read.length + furtherKeys.length <= MAX_KEYS ? [...new Set([...read, ...furtherKeys])] : null
-    if (await this.#awaitKeys(keys, name, limitMs, caller.signal)) return
+    const awaitBarrier = () => this.#awaitKeys(keys, name, limitMs, caller.signal)
+    if (await (caller.signal.caller.type === 'user' ? this.#gatherer.run(awaitBarrier) : awaitBarrier())) return
     this.#throwIfHalted()
     throw new MusigError(
       'TIMED_OUT',
