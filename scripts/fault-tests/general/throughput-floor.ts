@@ -12,6 +12,8 @@ import { ATTACKED_KEY } from './stayer.js'
 /** The part of the throughput that must remain. A test may require more of a single seed. */
 export const FLOOR = { share: 0.1 }
 const HEALTHY_MS = 3000
+/** Only finished writes count, so a measurement of just a few would be too low by up to a fifth. */
+const MIN_HEALTHY_HOPS = 66
 /**
  * In a tree with two levels, the fast path and the certificate's way to a majority take six hops.
  * A much slower healthy write would lower the floor. With hops of 45 ms, this is three writes a second.
@@ -47,7 +49,7 @@ export class ThroughputFloor implements Observer {
   }
 
   *measureHealthy(hopMs: number): Script {
-    this.#healthyPerSecond = yield* this.#measure(0, HEALTHY_MS)
+    this.#healthyPerSecond = yield* this.#measure(0, Math.max(HEALTHY_MS, MIN_HEALTHY_HOPS * hopMs))
     if (this.#healthyPerSecond >= 1000 / (MAX_HEALTHY_HOPS * hopMs)) return
     const text = `${this.#healthyPerSecond.toFixed(1)} writes a second before the attack are too few for a floor`
     this.cluster.report({ id: 'BUG', text })
