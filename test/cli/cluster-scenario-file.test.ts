@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { type Command, Flags } from '@oclif/core'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { defaultSize } from '../../src/commands/cluster/up.js'
 import { type Plan, readPlan } from '../../src/lib/cli/cluster-scenario-file.js'
 import { sinkFlag } from '../../src/lib/cli/transaction-sink-flag.js'
 
@@ -26,7 +27,7 @@ function plan(yaml: string, warn: (line: string) => void = assert.unreachable): 
   const file = join(folder, 'cluster.yaml')
   writeFileSync(file, yaml)
   const command = async () => ({ flags, args: {} }) as unknown as Command.Class
-  return readPlan(file, { command, measured: ['errors'], warn })
+  return readPlan(file, { command, defaultSize, measured: ['errors'], warn })
 }
 
 test('each item of a list of sinks is one sink, and relative paths start at the file', async () => {

@@ -9,7 +9,6 @@ import { type Command, Parser } from '@oclif/core'
 import { MusigError } from '../base/errors.js'
 import { excerpt, listOf, normalized } from '../base/normalize-user-input.js'
 import { readDurationSeconds } from '../base/time.js'
-import { localConsensusSettings } from '../cluster/new-cluster-defaults.js'
 import { MACHINE_NAMES } from '../machines/built-in-machines.js'
 import { isBuiltInVersion } from '../machines/state-machine-versions.js'
 import { parseNodes } from './parse-node-names.js'
@@ -17,7 +16,6 @@ import { throwAt } from './parse-yaml.js'
 import { pathOf } from './path-flags.js'
 import { type Field, fieldsToArguments, isEmpty, parseFields, withErrorLocation } from './read-flags-from-yaml.js'
 import { nameOf, readTextInput } from './read-input.js'
-import { machineOf } from './state-machine-flag.js'
 import { sinkRelativeTo } from './transaction-sink-flag.js'
 
 /** A timed `musig cluster` command of the scenario. */
@@ -51,6 +49,8 @@ export interface Plan {
 export interface PlanRules {
   /** Loads a command by its name, such as `cluster up`. */
   command: (name: string) => Promise<Command.Class | undefined>
+  /** Returns the number of signers that a new cluster with these flags gets. */
+  defaultSize: (flags: ClusterFlags) => number
   /** The names of the measurements that can have limits. */
   measured: readonly string[]
   /** Called with a line about each part of the file that is valid but probably not intended. */
@@ -58,7 +58,7 @@ export interface PlanRules {
 }
 
 /** The flags of `cluster up` that the other parts of a scenario depend on. */
-interface ClusterFlags {
+export interface ClusterFlags {
   count?: number
   regions?: string
   tolerance?: string
@@ -110,7 +110,7 @@ export async function readPlan(file: string, rules: PlanRules): Promise<Plan> {
     for (const word of await fieldsToArguments([field], flags, more)) up.push(relativeTo(folderOf(file), word, field))
   const given = (await Parser.parse(up, { flags })).flags as ClusterFlags
   const { regions = '' } = given
-  const events = await eventsIn(own('at'), rules, signerCount(given))
+  const events = await eventsIn(own('at'), rules, given.count ?? rules.defaultSize(given))
   // Unlike other empty sections, `load: {}` has a meaning: the default load.
   const load = fields.find(({ name, value }) => name === 'load' && value !== null)
   return {
@@ -128,11 +128,6 @@ export async function readPlan(file: string, rules: PlanRules): Promise<Plan> {
         }),
     ),
   }
-}
-
-function signerCount(given: ClusterFlags): number {
-  const { count, tolerance, delta, machine, genesis = given['initial-values'] } = given
-  return count ?? localConsensusSettings({ tolerance, deltaMs: delta, genesisFile: genesis, ...machineOf(machine) }).n
 }
 
 /** The folder that paths in the file are relative to. For a pipe it is the working directory. */
