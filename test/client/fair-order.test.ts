@@ -46,7 +46,7 @@ test('a client with a manifest sends to all signers, and verifies the result', a
 })
 
 test('a client without a manifest learns the order from any response', async () => {
-  const { client } = cluster.connect({ manifest: undefined })
+  const { client } = cluster.connect({ manifest: undefined, verify: false })
   assert.is((await client.briefStatus()).order, 'fair')
   await client.submit(put('b'), PATIENT)
   assert.equal(await submissions(), ['copy', 'copy', 'sentToAll'])
