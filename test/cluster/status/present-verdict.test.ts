@@ -47,6 +47,31 @@ test('omissions degrade the cluster for a minute once the signer answers again, 
   assert.equal(verdicts(true, [50, 70, 90], [61, 70, 90]), ['Degraded', 'Healthy'])
 })
 
+test('a signer that keeps omitting some messages does not shed its earlier witnesses', () => {
+  const isSuspected = (current: number[]) => {
+    const reports = [0, 1, 2, 3, 4, 5, 6].map((by) => {
+      const ageMs = (current.includes(by) ? 0.5 : 2) * MINUTE
+      const missing = [{ signer: 3, duty: 'answer', batchId: BATCH, isCertain: true, hasResumed: true, ageMs }] as const
+      const ledger = {
+        epoch: 0,
+        readyForMs: 9 * MINUTE,
+        batches: 9,
+        roots: [],
+        held: { proposal: [], certificate: [] },
+      }
+      return {
+        by: `signer ${by}`,
+        suspicion: [],
+        decisions: 0,
+        missing: [],
+        duties: { ...ledger, missing: [...missing] },
+      }
+    })
+    return mergeFaultReports([], reports, { maxByzantine: 2, silent: [] }).suspicion.some((one) => !one.isDismissed)
+  }
+  assert.equal([isSuspected([0, 1]), isSuspected([0])], [true, false])
+})
+
 test('a silent signer is no part of the margin, and stays in doubt for as long as the cluster is idle', () => {
   const { margin } = judged({ minutesAgo: [1] })
   assert.is(marginText(margin), 'depends on signer 3, which is faulty or may not vote, if one more fails')

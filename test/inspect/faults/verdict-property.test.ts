@@ -139,8 +139,10 @@ class World {
     for (const signer of this.#some(this.all, 1 + this.random.upTo(this.all.length - 1))) {
       for (const witness of this.signers.filter((_, index) => index !== signer && this.#chance(0.8))) {
         const hasResumed = !witness.isOldRelease && this.#chance(0.5)
+        // Two liars, or a new fault, keep a missing message current for the usual time.
+        const isBrief = hasResumed && this.byzantine.length < 2 && this.fault !== 'omits'
         witness.suspect(signer, 'late-vote', briefMs)
-        witness.miss(signer, hasResumed ? briefMs : usualMs, hasResumed)
+        witness.miss(signer, isBrief ? briefMs : usualMs, hasResumed)
         witness.suspect(signer, this.random.pick(['unknown-history', 'stalled-batches']), usualMs)
       }
     }

@@ -3,7 +3,7 @@ import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { SKEW_WARNING_MS } from '../../base/time.js'
 import { KIND_OF_SUSPICION, type SuspicionCode, type SuspicionKind } from '../../core/model/suspicion.js'
-import { episodesAfter } from '../../diagnostics/ageing.js'
+import { episodesAfter, hasExpired } from '../../diagnostics/ageing.js'
 import type { Duties } from '../../diagnostics/duties.js'
 import { signerNamed } from '../drawing/signer-numbers.js'
 import { OMISSION_REASONS, type Omission } from './find-omissions.js'
@@ -129,7 +129,7 @@ export function ownObservation(nodeName: string, kind: FaultKind, reason: string
 /** Returns an observation for each omission. The episodes are counted on each link. */
 export function omissionObservations(omissions: readonly Omission[], now: number): Observation[] {
   const links = new Map<string, { ageMs: number; episodes: number }>()
-  return omissions
+  const observations = omissions
     .map((omission) => ({ ...omission, ageMs: now - Date.parse(omission.time) }))
     .sort((a, b) => b.ageMs - a.ageMs)
     .map(({ signer, to, duty, batchId, time, ageMs, hasResumed }): Observation => {
@@ -141,4 +141,10 @@ export function omissionObservations(omissions: readonly Omission[], now: number
         ...{ since: time, last: time, batchIds: [batchId], ...link, isBrief: hasResumed === true },
       }
     })
+  const witnesses = new Map<number, Set<string>>()
+  for (const one of observations)
+    if (!hasExpired(one.ageMs, one)) getOrAdd(witnesses, one.signer, () => new Set()).add(one.by)
+  // A signer that omits only some messages resumes all the time, and would lose its witnesses faster
+  // than it gains them. It has not recovered while more than one signer still complains.
+  return observations.map((one) => ((witnesses.get(one.signer)?.size ?? 0) > 1 ? { ...one, isBrief: false } : one))
 }
