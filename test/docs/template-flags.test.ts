@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { packageFolder } from '../../src/lib/system/package-folder.js'
+import { BookingProject } from '../app/booking-project.js'
 
 /** A token without an origin has to name its role. */
 const NEEDLESS_FLAG = /--tolerance|--fanout|--listed-peers-only|--role.*--origin|--origin.*--role/
@@ -16,6 +17,25 @@ test('no flag gives the tolerance, the fanout, the role of a page’s token or l
     [...templates, ...others].filter((file) => NEEDLESS_FLAG.test(readFileSync(file, 'utf8'))),
     [],
   )
+})
+
+test('git ignores the secrets that the production checklist leaves in a project', async () => {
+  const secrets = [
+    'customers.token',
+    'web.pem',
+    'bank/operator.token',
+    ...['key.json', 'passphrase', 'token', 'web.pem'].map((file) => `bank/alice/${file}`),
+  ]
+  const shared = ['values.yaml', 'north.pub.json', 'package-lock.json']
+  for (const template of ['app', 'service'] as const) {
+    const project = await BookingProject.create(packageFolder, template)
+    try {
+      const ignored = await project.run(`git init -q && git check-ignore ${[...secrets, ...shared].join(' ')} || true`)
+      assert.equal(ignored.trim().split('\n'), secrets, template)
+    } finally {
+      project.remove()
+    }
+  }
 })
 
 test.run()
