@@ -1,6 +1,6 @@
 // runs in CI
 /** Companies without a page give no origin, and their servers still need a token with the role `user`. */
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -42,6 +42,14 @@ test('with an issuer, each operator gets a token with the role user, which no pa
   const { tokens } = readAccess(at('register/deployed/firm-0/access.json'))
   const listed = tokens.find(({ sha256 }) => equalBytes(sha256, digest))
   assert.equal([listed?.name, listed?.role, listed?.origins], ['customers-firm-0', 'user', undefined])
+})
+
+test('a token that the user has made by hand stays, and does not stop the command', async () => {
+  mkdirSync(at('own'))
+  const own = bench.file('own/customers.token', 'made by hand')
+  assert.is((await createAndDeploy('own', { north: 'ab'.repeat(32) })).customersToken, null)
+  assert.is(readFileSync(own, 'utf8'), 'made by hand')
+  assert.match(bench.printed, /customers\.token already exists/)
 })
 
 test('without an issuer or an origin, nobody gets one', async () => {

@@ -16,18 +16,23 @@ export interface CustomersToken {
 
 /**
  * Returns a token if the cluster has pages or starts with an issuer. A company's server cannot seal
- * without one, even if no page exists. Throws `BAD_INPUT` if `folder` already has such a token.
+ * without one, even if no page exists. If `folder` already has such a token, this throws `BAD_INPUT`
+ * for pages, and otherwise warns and returns none, because the user has made that token by hand.
  */
 export async function newCustomersToken(
   folder: string,
   origins: readonly string[] | undefined,
   genesisFile: string | undefined,
+  warn: (line: string) => void,
 ): Promise<CustomersToken | undefined> {
   if (!origins && !(genesisFile !== undefined && (await listsIssuer(genesisFile)))) return undefined
   const file = resolve(folder, `${PAGE_TOKEN}.token`)
-  if (existsSync(file))
-    throw new MusigError('BAD_INPUT', `${file} already exists; remove it, or give another folder with --out`)
-  return { ...newPageToken(origins), file }
+  if (!existsSync(file)) return { ...newPageToken(origins), file }
+  if (origins) throw new MusigError('BAD_INPUT', `${file} already exists; remove it, or give another folder with --out`)
+  warn(
+    `${file} already exists, so the archive has no tokens for the issuers’ servers; add that token to each signer’s access file, or create the cluster in another folder with --out`,
+  )
+  return undefined
 }
 
 async function listsIssuer(genesisFile: string): Promise<boolean> {
