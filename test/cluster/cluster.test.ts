@@ -95,7 +95,7 @@ async function assertUnchanged({ signers }: ClusterStatus, moved?: number): Prom
 
 test('up, twice, kill, submit and restart', async () => {
   const up = done(
-    await bench.process(['cluster', 'up', '--machine', 'documents', '--json']),
+    await bench.process(['cluster', 'up', '-n', '5', '--tolerance', '1/2', '--machine', 'documents', '--json']),
   ) as unknown as ClusterStatus & {
     created: boolean
     started: number

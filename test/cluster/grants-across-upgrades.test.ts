@@ -27,11 +27,16 @@ test('a forged grant is removed with a warning, and real ones survive a crash an
     const store = (...entry: unknown[]) => cluster.client.submitJson(entry, { deps: 'auto', timeoutMs: 60_000 })
     async function upgrade(name: string, source: string): Promise<string> {
       const file = bench.file(name, `import 'musig:sandbox'\n${source}`)
-      const { rehearsal, stderr } = await cluster.musig<MachineChange>('machine', 'upgrade', file)
+      const { rehearsal, stderr } = await cluster.musig<MachineChange>(
+        'machine',
+        'upgrade',
+        '--allow-unsandboxed',
+        file,
+      )
       assert.is((await cluster.client.status()).machineDigest, rehearsal?.after?.digest)
       return stderr
     }
-    await cluster.musig('cluster', 'up', '-n', '1', '--machine', bench.file('1.mjs', STORE))
+    await cluster.musig('cluster', 'up', '-n', '1', '--allow-unsandboxed', '--machine', bench.file('1.mjs', STORE))
     await store('a', 1)
     await store('musig:timer:renewal', { atMs: 4e12, deps: [], value: null })
     assert.ok((await store(ALL, ['*'])).receipt.ok)

@@ -30,13 +30,13 @@ test('an application in quickjs1 is told to upgrade, and its history keeps its r
       return [receipt?.ok && receipt.result, (await cluster.count('a', 'late')).receipt?.ok]
     }
     const status = () => cluster.musig<ClusterStatus & { health: { warnings: string[] } }>('cluster', 'status')
-    await cluster.musig('cluster', 'up', '-n', '1', '--machine', bench.file('first.mjs', SOURCE))
+    await cluster.musig('cluster', 'up', '-n', '1', '--allow-unsandboxed', '--machine', bench.file('first.mjs', SOURCE))
     // Clients of release 0.3.0 cannot read an export with a later name.
     assert.match(
       (await cluster.musig<{ machine: string }>('state', 'export', `${bench.home}/state`)).machine,
       /\/5\/keyed$/,
     )
-    await cluster.musig('machine', 'upgrade', bench.file('second.mjs', `${SOURCE}\n`))
+    await cluster.musig('machine', 'upgrade', '--allow-unsandboxed', bench.file('second.mjs', `${SOURCE}\n`))
     assert.equal(await behaviour(), [false, false])
 
     // This is the step that release 0.3.0 submits.

@@ -32,7 +32,7 @@ test('runaway code in apply, check and query fails one call, and no signer halts
   const [plain, sandboxed] = [join(cluster.home, 'plain.mjs'), join(cluster.home, 'sandboxed.mjs')]
   writeFileSync(plain, SOURCE)
   writeFileSync(sandboxed, `import 'musig:sandbox'\n${SOURCE}`)
-  await cluster.up(['-n', '5', '--tolerance', '1/2', '--pack', '1', '--machine', plain])
+  await cluster.up(['-n', '5', '--tolerance', '1/2', '--pack', '1', '--allow-unsandboxed', '--machine', plain])
   const client = new Client({ clusterFile: cluster.folder.file })
   const [manifest, pids] = [await client.manifest(), await cluster.pids()]
   const transactionOf = (text: string) => newTransaction(manifest, { deps: ['count'], payload: utf8(text) })

@@ -37,10 +37,15 @@ async function newSigner(i: number): Promise<string> {
   return `${at(`keys-${i}`, `s${i}.pub.json`)}=wss://127.0.0.1:${ports[i]}`
 }
 
-/** Starts the deployment of a signer, with a free API port and a shared access file. It prunes. */
+/** Starts the deployment of a signer, with a free API port and a shared access file. A history would keep it from using a snapshot. */
 async function deploy(i: number, isAdded = false): Promise<Service> {
   const out = at(`deployed-${i}`)
-  const written = await run('deploy systemd --retention off', ...files, `--keys=${at(`keys-${i}`)}`, `--out=${out}`)
+  const written = await run(
+    'deploy systemd --retention off --no-keep-history',
+    ...files,
+    `--keys=${at(`keys-${i}`)}`,
+    `--out=${out}`,
+  )
   const environment = join(out, (written['signers'] as [Service])[0].name, 'environment')
   writeFileSync(environment, readFileSync(environment, 'utf8').replace(/:744\d/, `:${ports[3 + i]}`))
   const [service] = installedServices(out, at(`host-${i}`)).services
