@@ -31,12 +31,14 @@ export type {
   DescribedNode,
   DescribedTallies,
   DescribedVotes,
+  DirectPredecessor,
 } from './lib/diagnostics/batch-description.js'
 export type { DescribedBatch } from './lib/inspect/batch/build-diagram-data.js'
 export type {
   AskedBatch,
   BatchOmission,
   BatchScore,
+  Dispute,
   Finding,
   NodeState,
   NodeTimes,
@@ -52,6 +54,7 @@ export type {
   TreeData,
   TreeNode,
 } from './lib/inspect/batch/diagram-data.js'
+export type { SignerKey } from './lib/inspect/drawing/signer-keys.js'
 export { drawOrderSvg } from './lib/inspect/order/order-svg.js'
 export { drawTreeSvg } from './lib/inspect/tree/tree-svg.js'
 export type { OrderDoubt } from './lib/inspect/verification/order-check.js'
