@@ -7,6 +7,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { chosenFanout } from '../../src/lib/core/model/fanout.js'
+import { readManifest } from '../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { Explorer } from '../../src/lib/explorer/explorer-server.js'
 import { LiveCluster } from '../commands/live-cluster.js'
@@ -51,8 +53,9 @@ test.after(async () => {
   await cluster.end()
 })
 
-test('cluster up makes the flat tree of a deployment, and names the key that it does not use', () => {
-  assert.is(JSON.parse(readFileSync(join(cluster.home, 'clusters/default/manifest.json'), 'utf8')).tree.fanout, 9)
+test('cluster up makes the trees of a deployment, and names the key that it does not use', () => {
+  const manifest = readManifest(JSON.parse(readFileSync(join(cluster.home, 'clusters/default/manifest.json'), 'utf8')))
+  assert.is(chosenFanout(manifest), 'auto')
   assert.match(started, 'do not use your key “mine”')
 })
 
