@@ -140,7 +140,7 @@ export async function everyCommand(
         const outcome = await run(() => true)
         checkHarmless(outcome, id)
         const error = outcome.stdout + outcome.stderr.replace(/^Warning: .*/gm, '')
-        if (outcome.code !== 0 && /signer \d at \S+ sent a false response/.test(error)) refused.push(id)
+        if (outcome.code !== 0 && /signer \d \(key \w{8}\) at \S+ sent a false response/.test(error)) refused.push(id)
       }
       isChosen = () => false
     }

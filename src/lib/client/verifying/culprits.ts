@@ -11,6 +11,9 @@ export interface Culprit {
   node: NodeRef
   /** The address of the node's API. */
   address: string
+  /** A signer's BLS public key in hex, and its name in the manifest, if the client knows them. */
+  publicKey?: string
+  name?: string
   /** A sentence that names the node and says what was false. */
   message: string
 }
@@ -22,6 +25,8 @@ export const OPT_OUT_ADVICE = 'to trust one node instead, use --no-verify or the
 const AVOID_MS = 600_000
 /** The same for a node that has stalled, which an honest node may do too. */
 const AVOID_STALLED_MS = 30_000
+/** How many digits of a signer's public key a message gives. */
+const KEY_DIGITS = 8
 
 /**
  * The error for a response that the client can neither verify nor refute, so that it tries another
@@ -41,18 +46,28 @@ export class Culprits {
   readonly #reportedAt = new Map<Endpoint, number>()
   readonly #avoidedUntil = new Map<Endpoint, number>()
 
-  constructor(private readonly onCulprit: (culprit: Culprit) => void = warn) {}
+  /** `nameOfKey` returns the name that the manifest gives a public key. */
+  constructor(
+    private readonly onCulprit: (culprit: Culprit) => void = warn,
+    private readonly nameOfKey: (publicKey: string) => string | undefined = () => undefined,
+  ) {}
 
   /** Records that a node has sent a false response, and returns the error that names the node. */
   report(endpoint: Endpoint, reason: string): FalseResponse {
-    const { node, name, url } = endpoint
-    const message = `${name} at ${url.host} sent a false response: ${reason}`
+    const { node, publicKey, url } = endpoint
+    const name = publicKey && this.nameOfKey(publicKey)
+    const key = publicKey
+      ? ` (${name && name !== `signer-${node}` ? `${name}, ` : ''}key ${publicKey.slice(0, KEY_DIGITS)})`
+      : ''
+    const message = `${endpoint.name}${key} at ${url.host} sent a false response: ${reason}`
     const now = performance.now()
     if (now - (this.#reportedAt.get(endpoint) ?? -AVOID_MS) >= AVOID_MS) {
       this.#reportedAt.set(endpoint, now)
       this.avoid(endpoint, AVOID_MS)
       // An exception in the user's callback must not interrupt the failover.
-      queueMicrotask(() => this.onCulprit({ node, address: url.origin, message }))
+      queueMicrotask(() =>
+        this.onCulprit({ node, address: url.origin, ...(publicKey && { publicKey }), ...(name && { name }), message }),
+      )
     }
     return new FalseResponse(message)
   }
