@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { renderTable } from '../../src/lib/cli/render-table.js'
-import { NARROW, TRANSACTION_COLUMNS } from '../../src/lib/inspect/report/format-transaction.js'
+import { NARROW, TRANSACTION_COLUMNS, transactionCells } from '../../src/lib/inspect/report/format-transaction.js'
 import { countSteps } from '../count-steps.js'
 
 const render = (length: number) =>
@@ -30,6 +30,20 @@ test('a narrow table cuts and then drops the receipt, and keeps the score and wh
   assert.equal(titlesAt(44), ['transaction', 'position', 'path', 'score', 'ms'])
   const cut = renderTable(['a longer title'], [['x'.repeat(30)]], { plain: false, width: 14, cut: ['a longer title'] })
   assert.match(cut, /^a longer title\n/)
+})
+
+test('a result for which there is no room is called done, and a failure is not', () => {
+  const decided = { batchId: null, index: 0, status: 'executed', path: 'fast', ballot: 0, score: 1, votes: 4 } as const
+  const position = { 'acct:carol': 3, 'acct:charlie': 3 }
+  const rows = [
+    { ok: true, result: { balances: { carol: 95, charlie: 105 } } } as const,
+    { ok: false, reason: 'no money' } as const,
+  ].map((receipt) =>
+    transactionCells({ ...decided, txId: 'ab'.repeat(32), position, receipt, latencyMs: 31, phases: {} }),
+  )
+  const at = (width: number, plain = false) => renderTable(TRANSACTION_COLUMNS, rows, { ...NARROW, plain, width })
+  assert.match(at(72), / done\n.* failed:/)
+  for (const table of [at(120), at(72, true)]) assert.match(table, '{"balances":{"carol":95,"charlie":105}}')
 })
 
 test.run()

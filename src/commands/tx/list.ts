@@ -15,7 +15,7 @@ import {
   NARROW,
   PRUNED_NOTE,
   TRANSACTION_COLUMNS,
-  transactionRow,
+  transactionCells,
 } from '../../lib/inspect/report/format-transaction.js'
 
 /** How many digits of an id are shown. */
@@ -111,6 +111,6 @@ function emptyListText({ key, before, client }: ListOptions, isCutByPruning: boo
 }
 
 function rowOf(result: TransactionResult): Cell[] {
-  const [id, ...rest] = transactionRow(result)
+  const [id, ...rest] = transactionCells(result)
   return [id, result.batchId?.slice(0, SHORT_ID_DIGITS), ...rest]
 }

@@ -7,7 +7,13 @@ import { columns } from '../base/terminal-width.js'
 import { textOptions } from './terminal-output.js'
 
 /** One cell. Numbers are aligned to the right; undefined is printed as `-`. */
-export type Cell = string | number | boolean | undefined
+export type Cell = string | number | boolean | undefined | LongCell
+
+/** A text whose beginning says nothing, with the word that replaces it in a column that is cut short. */
+interface LongCell {
+  readonly text: string
+  readonly brief: string
+}
 
 /** The options of a table, with defaults for this process's stdout. */
 export interface TableOptions {
@@ -33,6 +39,8 @@ const NO_LINES = Object.fromEntries([...EDGES, ...INNER].map((edge) => [edge, ''
 const GAP = '  '
 /** The minimum width of a truncated column. */
 const MIN_COLUMN_WIDTH = 8
+/** The minimum width to which a `LongCell` is truncated. */
+const MIN_LONG_CELL_WIDTH = 24
 /** The time that cli-table3 takes grows with the square of the rows that it gets at once. */
 const ROWS_PER_LAYOUT = 20
 const BOLD = 1
@@ -47,7 +55,9 @@ export function renderTable(
   const isPlain = options.plain ?? process.stdout.isTTY !== true
   const { color } = textOptions()
   const width = options.width ?? (process.stdout.columns || Number.POSITIVE_INFINITY)
-  const cells = rows.map((row) => head.map((_, column) => plain(String(row[column] ?? '-'))))
+  const cellsAt = (widths: readonly number[]) =>
+    rows.map((row) => head.map((_, column) => textOf(row[column], widths[column])))
+  const cells = cellsAt([])
   const right = head.map(
     (_, column) => rows.length > 0 && rows.every((row) => row[column] === undefined || typeof row[column] === 'number'),
   )
@@ -78,7 +88,7 @@ export function renderTable(
       .split('\n')
       .map((line) => line.trimEnd())
   }
-  const [titles = '', ...lines] = [...inChunks([[...head], ...cells], ROWS_PER_LAYOUT)].flatMap(layOut)
+  const [titles = '', ...lines] = [...inChunks([[...head], ...cellsAt(widths)], ROWS_PER_LAYOUT)].flatMap(layOut)
   if (isPlain)
     return joined(
       [titles, ...lines].map((line) => paint(line)),
@@ -93,6 +103,16 @@ export function renderTable(
     ],
     '\n',
   )
+}
+
+function textOf(cell: Cell, width = Number.POSITIVE_INFINITY): string {
+  if (!isLong(cell)) return plain(String(cell ?? '-'))
+  const text = plain(String(cell.text))
+  return width < Math.min(columns(text), MIN_LONG_CELL_WIDTH) ? plain(String(cell.brief)) : text
+}
+
+function isLong(cell: Cell): cell is LongCell {
+  return Object.hasOwn(Object(cell), 'brief')
 }
 
 /** Loads cli-table3 on demand, because loading it takes longer than most commands run. */

@@ -166,6 +166,14 @@ export function transactionRow(data: TransactionData): (string | number | undefi
   ]
 }
 
+/** Returns `transactionRow` for a terminal's table, which says “done” if it has no room for a result. */
+export function transactionCells(
+  data: TransactionData,
+): (string | number | undefined | { text: string; brief: string })[] {
+  const row = transactionRow(data)
+  return data.receipt?.ok === true ? [...row.slice(0, -1), { text: String(row.at(-1)), brief: 'done' }] : row
+}
+
 /** Formats a transaction's height in the log of each of its keys: “acct:alice 3, acct:bob 1”. */
 function positionText({ batchId, position, index, status }: TransactionData): string {
   // A table cuts this text, and a long reserved key would hide the application's keys.
