@@ -87,10 +87,14 @@ test('the last of three payments names both others in the order, in tx why and o
     assert.match(text, /directly follows .* on acct:ben and .* on acct:cat\./)
     for (const { txId } of earlier) assert.match(text, txId.slice(0, 8))
   }
+  assert.match(await textOf('tx', 'why', last.txId), 'Its batch did not have to wait after its decision')
   const ids = [last, ...earlier].map(({ txId }) => txId.slice(0, 10))
   const timeline = await textOf('inspect', 'timeline', ...ids)
-  assert.match(timeline, /A transfer ann ben 10 .* C transfer ben cat 105 /)
-  assert.match(timeline, /C depends on A, because both use acct:ben\..* C depends on B, because both use acct:cat\./)
+  assert.match(timeline, /T1 transfer ann ben 10 .* T3 transfer ben cat 105 /)
+  assert.match(
+    timeline,
+    /T3 depends on T1, because both use acct:ben\..* T3 depends on T2, because both use acct:cat\./,
+  )
   await cluster.refused(['inspect', 'timeline', ...Array(13).fill(last.txId)], 2, 'BAD_INPUT', /at most 12/)
 })
 
@@ -101,6 +105,7 @@ interface SigDocument {
     valid: boolean
     reason: string
     faulty?: number[]
+    badShareKeys?: { signer: number; name: string }[]
     search?: { shares: number; checks: number }
   }[]
 }
@@ -140,6 +145,10 @@ test('sig: an invalid aggregate exits with 1, and bisection of the signers’ sh
       const outcome = await cluster.musig(['inspect', 'sig', slowId(), '--json'])
       const { signatures } = JSON.parse(outcome.stdout) as SigDocument
       assert.equal([outcome.code, signatures[0]?.faulty], [1, [2]])
+      assert.equal(
+        signatures[0]?.badShareKeys?.map(({ signer, name }) => [signer, name]),
+        [[2, 'signer-2']],
+      )
       assert.ok((signatures[0]?.search?.checks ?? 9) <= 5, JSON.stringify(signatures[0]?.search))
     },
   )

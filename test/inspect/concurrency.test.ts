@@ -16,6 +16,7 @@ import {
 import type { ConcurrencyData } from '../../src/lib/inspect/concurrency/concurrency-data.js'
 import { drawConcurrencySvg } from '../../src/lib/inspect/concurrency/concurrency-svg.js'
 import { drawConcurrencyText } from '../../src/lib/inspect/concurrency/concurrency-text.js'
+import { waitSentence } from '../../src/lib/inspect/concurrency/wait-sentence.js'
 import { nearestBatches } from '../../src/lib/inspect/order/order-layout.js'
 import { drawOrderText } from '../../src/lib/inspect/order/order-text.js'
 import { HOP_MS, SmallCluster } from '../core/small-cluster.js'
@@ -61,6 +62,7 @@ test('the order of a batch has its predecessor on each key, however much history
   const text = orderText(cluster, settled(cluster, ['b', 'c']))
   const [first, second] = payments.map((id) => new RegExp(`(\\w) ${id.slice(0, 8)}`).exec(text)?.[1])
   assert.match(text, `directly follows ${first} on b and ${second} on c.`)
+  assert.match(text, '{ } independent batches, which share no key')
   for (const letter of [first, second]) assert.match(text, new RegExp(`${letter} before \\w: 4 of 4 saw it first`))
 })
 
@@ -113,36 +115,72 @@ test('real signers: two payments overlap, and the third waits for the one whose 
   const c = cluster.propose(2, ['bob', 'carol']).id
   assert.ok(cluster.settle(a, b, c))
   const reports = timelines.map((one, signer) => ({ signer, events: new Map([a, b, c].map((id) => [id, one.of(id)])) }))
-  const data = buildConcurrency(payments([a, b, c]), reports)
-  assert.match(textOf(data), /A ran concurrently with B for 20 ms, as 4 of 4 signers saw\. They share no key/)
-  assert.match(textOf(data), /both use bob\. After its decision, C waited \d+ ms for A to be executed; 3 of 4 signers/)
-  assert.match(textOf(data), 'both use carol. B was executed by the time that C was decided')
+  const data = buildConcurrency(payments([a, b, c]), reports, 1)
+  assert.match(textOf(data), /T1 ran concurrently with T2, as 4 of 4 signers saw \(for 20 ms at signer \d\)\. They/)
+  assert.match(
+    textOf(data),
+    /both use bob\. After its decision, T3 waited for T1 to be executed, as 3 of 4 signers saw/,
+  )
+  assert.match(textOf(data), 'both use carol. T2 was executed by the time that T3 was decided')
+  const waitOf = (id: string) =>
+    waitSentence(
+      timelines.map((one) => one.of(id)),
+      1,
+    )
+  assert.match(waitOf(c), /had to wait for its turn at [34] of 4 signers/)
+  assert.match(waitOf(b), 'did not have to wait after its decision: 4 of 4')
 })
 
 test('skewed clocks and a lying signer invent neither an overlap nor a wait', () => {
   const apart = { a: [0, 10, 10], b: [11, 20, 20], c: [500, 510, 510] }
   const lie = report(0, { a: [0, 90, 90], b: [1, 80, 80], c: [2, 5, 90] })
   const malformed = { signer: 4, events: new Map([['a', [null, { what: 'proposed', at: 'now' }] as never]]) }
-  const data = buildConcurrency(PAYMENTS, [
-    lie,
-    report(1, apart, 7),
-    report(2, apart, -400),
-    report(3, apart),
-    malformed,
-  ])
+  const data = buildConcurrency(
+    PAYMENTS,
+    [lie, report(1, apart, 7), report(2, apart, -400), report(3, apart), malformed],
+    1,
+  )
   assert.equal([data.observer, data.overlaps, data.dependencies.map(({ waitedMs }) => waitedMs)], [1, [], [0, 0]])
   assert.match(
     textOf(data),
-    'A was executed before C arrived, so C did not have to wait for it, except at 1 other signer.',
+    'T1 was executed before T3 arrived, so T3 did not have to wait for it, except at 1 other signer.',
   )
   assert.not.match(textOf(data), /concurrently|waited/)
 })
 
+test('what only a liar still has the times for is not confirmed, and its durations are called its own', () => {
+  const lie = report(0, { a: [0, 9000, 9000], b: [1, 8000, 8000], c: [2, 5, 9000] })
+  const alone = textOf(buildConcurrency(PAYMENTS, [lie, ...[1, 2, 3].map((signer) => report(signer, {}))], 1))
+  assert.match(alone, 'It is not confirmed that T1 overlapped with T2 and T3: only 1 of 4 signers saw it.')
+  assert.match(alone, 'It is not confirmed that T3 waited for T1: only 1 of 4 signers saw it wait.')
+  assert.match(alone, 'The times of T1, T2 and T3 are not confirmed')
+  assert.not.match(alone, /ran concurrently|After its decision/)
+  const honest = [1, 2, 3].map((signer) => report(signer, { a: [0, 9, 9], b: [1, 8, 8], c: [2, 5, 9] }))
+  assert.match(
+    textOf(buildConcurrency(PAYMENTS, [lie, ...honest], 1)),
+    /as 4 of 4 signers saw \(for \S+ m?s at signer 0\)/,
+  )
+})
+
+test('one signer neither invents nor lengthens the wait of a single batch', () => {
+  const sentenceOf = (...waits: (number | undefined)[]) =>
+    waitSentence(
+      waits.map((ms) => (ms === undefined ? null : report(0, { a: [0, 5, 5 + ms] }).events.get('a'))),
+      1,
+    )
+  assert.match(sentenceOf(9000, 0, 0, 0), 'did not have to wait after its decision: 3 of 4')
+  assert.match(sentenceOf(9000, 12, 3, 0), 'at 3 of 4 signers, at 2 of them for at least 12 ms')
+  for (const ms of [0, 9000]) assert.match(sentenceOf(ms, undefined, undefined, undefined), 'is not known')
+})
+
 test('a wait is not blamed on a predecessor that was executed already', () => {
-  const text = textOf(buildConcurrency(PAYMENTS, [report(0, { a: [0, 9, 9], b: [1, 30, 30], c: [5, 20, 50] })]))
-  assert.match(text, 'both use bob. A was executed by the time that C was decided, so it did not delay')
-  assert.match(text, 'both use carol. After its decision, C waited 10 ms for B')
-  assert.match(text, 'C waited 20 ms for something that is not drawn')
+  const text = textOf(buildConcurrency(PAYMENTS, [report(0, { a: [0, 9, 9], b: [1, 30, 30], c: [5, 20, 50] })], 0))
+  assert.match(text, 'both use bob. T1 was executed by the time that T3 was decided, so it did not delay')
+  assert.match(
+    text,
+    'both use carol. After its decision, T3 waited for T2 to be executed, as 1 of 1 signers saw (for 10 ms',
+  )
+  assert.match(text, 'At signer 0, T3 waited 20 ms for something that is not drawn')
 })
 
 test('one batch, keys of other transactions, missing times and unfinished batches are named as such', () => {
@@ -152,17 +190,17 @@ test('one batch, keys of other transactions, missing times and unfinished batche
     subject('b', { y: 2 }),
     subject('c', { z: 1 }, { position: null }),
   ]
-  const data = buildConcurrency(rows, [report(0, { a: [0, 9, 9], c: [20] })])
+  const data = buildConcurrency(rows, [report(0, { a: [0, 9, 9], c: [20] })], 0)
   assert.equal(data.overlaps, [])
   for (const sentence of [
-    'A and B are in one batch',
-    'B depends on A, because both use x. A comes first in their batch.',
-    'D depends on B, because their batches both use y. Whether D had to wait is not known.',
-    'C is not executed yet',
-    'Signer 0 lacks the times of D.',
+    'T1 and T2 are in one batch',
+    'T2 depends on T1, because both use x. T1 comes first in their batch.',
+    'T4 depends on T2, because their batches both use y. Whether T4 had to wait is not known.',
+    'T3 is not executed yet',
+    'Signer 0 lacks the times of T4.',
   ])
     assert.match(textOf(data), sentence)
-  const untimed = buildConcurrency(PAYMENTS, [report(0, {})])
+  const untimed = buildConcurrency(PAYMENTS, [report(0, {})], 0)
   assert.match(textOf(untimed), /no signer has their times.*depends on/)
   assert.equal(overlaps(readSvg(drawConcurrencySvg(untimed))), [])
 })
@@ -179,7 +217,7 @@ test('two bars share a column only if the batches overlapped, and the diagrams f
       return [`b${i}`, [arrived, decided, executed]] as const
     })
     const rows = times.map(([id]) => subject(id, { [`the-account-of-${id}`]: 1 }))
-    const data = buildConcurrency(rows, [report(0, Object.fromEntries(times))])
+    const data = buildConcurrency(rows, [report(0, Object.fromEntries(times))], 0)
     const lines = drawConcurrencyText(data, SCREEN).split('\n')
     const bars = lines.slice(3, 3 + rows.length)
     const context = `seed ${seed}:\n${lines.join('\n')}`
@@ -187,7 +225,7 @@ test('two bars share a column only if the batches overlapped, and the diagrams f
     const shared = bars.flatMap((one, i) =>
       bars.slice(i + 1).flatMap((other) => {
         const isShared = [...one].some((cell, column) => '▒░'.includes(cell) && '▒░'.includes(other[column] ?? ' '))
-        return isShared ? `${one[0]}${other[0]}` : []
+        return isShared ? `${one.split(' ')[0]}${other.split(' ')[0]}` : []
       }),
     )
     assert.equal(

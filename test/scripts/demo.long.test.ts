@@ -56,7 +56,7 @@ test('every part is shown with its command, and the evidence verifies with the c
   const via = [...text.matchAll(/^ +\d+ +(\d+) {2}[0-9a-f]{8} {2}/gm)].map(([, signer]) => signer)
   assert.is(new Set(via).size, 4, 'transactions go through all signers, so that some meet')
   assert.match(text, /"sum": 600/)
-  assert.match(text, /^C depends on [AB], because both use acct:bob\./m)
+  assert.match(text, /^T3 depends on T[12], because both use acct:bob\./m)
   assert.match(text, /^Tree of batch [0-9a-f]{8} \(tx [0-9a-f]{8}\S*\) .* 4 signers$/m)
   assert.match(text, /^arrival position, first at the bottom$/m)
   assert.match(text, /^✗ Signer 3 is provably faulty\.$[\s\S]*^Valid: \S+, by signer 3$/m)

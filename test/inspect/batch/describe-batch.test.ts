@@ -9,6 +9,7 @@ import { countVotes } from '../../../src/lib/inspect/batch/build-diagram-data.js
 import { type BatchInEpoch, treeWithFaults } from '../../../src/lib/inspect/batch/fetch-diagrams.js'
 import { type FaultsData, mergeFaultReports } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
 import { buildTimeline } from '../../../src/lib/inspect/timeline/build-timeline.js'
+import { drawTreeText } from '../../../src/lib/inspect/tree/tree-text.js'
 import { arrivals, HOP_MS, SmallCluster } from '../../core/small-cluster.js'
 
 const N = 7
@@ -79,7 +80,12 @@ test('an invalid share stays marked after a valid one, and after the round is fo
   ]
   const reports = [{ by: 'signer 0', suspicion, decisions: 0, missing: [] }]
   const source = sourceOf(cluster, 0, undefined, mergeFaultReports([], reports, { maxByzantine: 3, silent: [] }))
-  assert.equal(marked(treeWithFaults(source, later, buildTimeline(cluster.manifest, id, 0, []))), [culprit])
+  const drawn = treeWithFaults(source, later, buildTimeline(cluster.manifest, id, 0, []))
+  assert.equal(marked(drawn), [culprit])
+  const [key, ...others] = drawn.badShareKeys ?? []
+  assert.equal([key?.signer, key?.name, others], [culprit, cluster.manifest.signers[culprit]?.name, []])
+  const renamed = { ...drawn, badShareKeys: [{ ...present(key, 'a key'), name: 'team-2' }] }
+  assert.match(drawTreeText(renamed, { width: 80, color: false }), `Signer ${culprit} is team-2, key `)
 })
 
 test.run()

@@ -206,12 +206,18 @@ test('a share that a node reported as invalid is shown as such in the signature 
       maxByzantine: 2,
       silent: [],
     })
-    const source = { faults, manifestOf: () => cluster.manifest, numberOf: (_: Manifest, index: number) => index }
+    const signers = cluster.manifest.signers.map((signer, index) => ({ ...signer, name: `team-${9 - index}` }))
+    const source = {
+      faults,
+      manifestOf: () => ({ ...cluster.manifest, signers }),
+      numberOf: (_: Manifest, index: number) => index,
+    }
     return fetchSignatures(source as unknown as BatchSource, { bls: FAKE.bls, now: () => 0 }, batch, undefined)
   }
   const reported = await signaturesAfter('invalid vote share')
   assert.match(drawSignatureText(reported, SCREEN), /^reported invalid +· +· +· +▲ +· +1$/m)
   assert.match(drawSignatureSvg(reported), 'reported invalid: signer 3')
+  assert.match(drawSignatureText(reported, SCREEN), /^Signer 3 is team-6, key \w{8}\.$/m)
   assert.match(drawSignatureText(await signaturesAfter('invalid accept share'), SCREEN), /^not counted +· +· +· +◇/m)
 })
 

@@ -125,6 +125,8 @@ export interface TreeData extends AskedBatch, SignerFindings {
   readonly root: number
   readonly depth: number
   readonly nodes: readonly TreeNode[]
+  /** The keys of the signers in the state `invalid`, by number. Absent if there are none. */
+  readonly badShareKeys?: readonly SignerKey[] | undefined
   /** The number of votes that were counted, if the describing node knows them. */
   readonly counted?: number | undefined
   /** Whether at least a fast quorum of votes was counted. */
@@ -277,6 +279,8 @@ export interface SignatureData extends AskedBatch, SignerFindings {
   readonly verificationMs?: number | undefined
   readonly valid: boolean
   readonly faulty?: readonly number[] | undefined
+  /** The keys of the signers in `faulty` and `reportedInvalid`, by number. Absent if there are none. */
+  readonly badShareKeys?: readonly SignerKey[] | undefined
   /**
    * For an invalid signature: how many individual shares were examined, and how many verifications
    * that took.

@@ -10,6 +10,8 @@ import type { Manifest } from '../../core/model/manifest.js'
 import type { BatchDescription, DirectPredecessor } from '../../diagnostics/batch-description.js'
 import { phase3MsOf } from '../../diagnostics/batch-timeline.js'
 import { type ArrivalTimes, NO_REPORTS } from '../arrivals/arrival-times.js'
+import { waitSentence } from '../concurrency/wait-sentence.js'
+import { type SignerKey, signerKeysOf } from '../drawing/signer-keys.js'
 import { type Numbering, numbersIn } from '../drawing/signer-numbers.js'
 import type { FaultsData } from '../faults/merge-fault-reports.js'
 import { predecessorSentences, sentencesAbout } from '../order/order-explanations.js'
@@ -112,12 +114,24 @@ function invalidShares(source: BatchSource, batch: BatchInEpoch): { signer: numb
   const numbers = numbersIn(source, batch.epoch)
   const suspected = (source.faults ? suspicionsAbout(source.faults, batch.batchId) : []).flatMap(({ signer, code }) => {
     const phase = ['vote', 'endorse', 'accept'].find((one) => code === `invalid-${one}-share`)
-    return phase === undefined ? [] : [{ signer: numbers.indexOf(signer), phase }]
+    return phase === undefined || !numbers.includes(signer) ? [] : [{ signer: numbers.indexOf(signer), phase }]
   })
   const described = batch.tree.nodes
     .filter(({ signer, state }) => state === 'invalid' && !suspected.some((one) => one.signer === signer))
     .map(({ signer }) => ({ signer, phase: 'vote' }))
   return [...suspected, ...described]
+}
+
+/** Returns the keys of the signers with these indexes, for a view that names them for a bad share. */
+function withBadShareKeys(
+  { manifestOf, numberOf }: BatchSource,
+  { epoch }: BatchInEpoch,
+  indexes: readonly number[],
+): { badShareKeys?: SignerKey[] } {
+  if (indexes.length === 0) return {}
+  const manifest = manifestOf(epoch)
+  const numbers = indexes.map((index) => numberOf(manifest, index))
+  return { badShareKeys: signerKeysOf([manifest], numberOf).filter(({ signer }) => numbers.includes(signer)) }
 }
 
 /** Returns the tree of a batch, in which every reported invalid share is marked. */
@@ -126,6 +140,7 @@ export function treeWithFaults(source: BatchSource, batch: BatchInEpoch, timelin
   const invalid = invalidShares(source, batch).map(({ signer }) => signer)
   return {
     ...tree,
+    ...withBadShareKeys(source, batch, invalid),
     nodes: tree.nodes.map((node) => (invalid.includes(node.signer) ? { ...node, state: 'invalid' } : node)),
   }
 }
@@ -186,7 +201,7 @@ export async function fetchSignatures(
     batch.accepts === null
       ? undefined
       : fromJson(certificateCodec, (await client.certificate(batch.batchId, { from })).certificate, 'certificate')
-  return Promise.all(
+  const signatures = await Promise.all(
     batchSignatures(verifying, batch, certificate).map(async (verified) => {
       const reportedInvalid = invalid.filter(({ phase }) => phase === verified.phase).map(({ signer }) => signer)
       const signature = reportedInvalid.length === 0 ? verified : { ...verified, reportedInvalid }
@@ -198,6 +213,10 @@ export async function fetchSignatures(
       )
     }),
   )
+  return signatures.map((signature) => {
+    const { faulty = [], reportedInvalid = [] } = signature
+    return { ...signature, ...withBadShareKeys(source, batch, [...faulty, ...reportedInvalid]) }
+  })
 }
 
 async function fetchShares(
@@ -270,8 +289,19 @@ export async function fetchBatchFacts(
   const hasReports = manifest.order === 'fair' && !isReconfiguration(batch?.keys ?? [])
   const neighbours: string[] = []
   if (batchId !== null && status === 'executed') {
-    const group = order ?? (await fetchOrder(source, batchId, from))
-    neighbours.push(...predecessorSentences(group, 'Its batch'), ...(hasReports ? [] : sentencesAbout(group, batchId)))
+    const [group, timelines] = await Promise.all([
+      order ?? fetchOrder(source, batchId, from),
+      everyone(manifest, (one) => client.timeline(batchId, one)),
+    ])
+    const wait = waitSentence(
+      timelines.map((timeline) => timeline?.moments),
+      manifest.syncByzantineBound,
+    )
+    neighbours.push(
+      ...predecessorSentences(group, 'Its batch'),
+      wait,
+      ...(hasReports ? [] : sentencesAbout(group, batchId)),
+    )
   }
   const { initiator = null, waitingFor = null } = batch ?? {}
   // The node may not have received the awaited batch yet.

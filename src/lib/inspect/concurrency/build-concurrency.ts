@@ -7,7 +7,7 @@ import type { TimelineEvent } from '../../diagnostics/batch-timeline.js'
 import type { BatchTimes, ConcurrencyData, ConcurrencyRow, Dependency } from './concurrency-data.js'
 
 /** A requested transaction or batch, with its place in the order. */
-export interface Subject extends Omit<ConcurrencyRow, 'letter' | 'times' | 'isExecuted'> {
+export interface Subject extends Omit<ConcurrencyRow, 'name' | 'times' | 'timedBy' | 'isExecuted'> {
   readonly batchKeys: readonly string[]
   /** The position of the batch on each of its keys. Null until the batch is executed. */
   readonly position: ReadonlyMap<string, number> | null
@@ -30,7 +30,11 @@ type Pair = readonly [Subject, Subject]
 type Edge = Pick<Dependency, 'keys' | 'sharedBy'> & { readonly pair: Pair }
 
 /** Builds the view of `subjects` from the events of all signers that were asked. */
-export function buildConcurrency(subjects: readonly Subject[], reports: readonly SignerEvents[]): ConcurrencyData {
+export function buildConcurrency(
+  subjects: readonly Subject[],
+  reports: readonly SignerEvents[],
+  maxByzantine: number,
+): ConcurrencyData {
   const clocks = new Map(reports.map(({ signer, events }) => [signer, clockOf(events)]))
   const observer = chooseObserver(clocks, subjects)
   const clock = clocks.get(observer ?? -1) ?? new Map<string, BatchTimes>()
@@ -38,24 +42,27 @@ export function buildConcurrency(subjects: readonly Subject[], reports: readonly
   const rows = subjects.toSorted(
     (a, b) => arrivalOf(a) - arrivalOf(b) || (a.batchId === b.batchId ? a.index - b.index : 0),
   )
-  const letterOf = (row: Subject) => String.fromCharCode(65 + rows.indexOf(row))
+  // Letters would be mistaken for those of the order diagram, which name other batches.
+  const nameOf = (row: Subject) => `T${rows.indexOf(row) + 1}`
   const zero = Math.min(...rows.map(arrivalOf))
   const seenBy = (measure: typeof waitMs, pair: Pair) =>
     [...clocks.values()].filter((one) => (measure(one, pair) ?? 0) > 0).length
   return {
     observer,
     n: reports.length,
+    witnessesNeeded: maxByzantine + 1,
     transactions: rows.map((row) => {
       const { txId, batchId, summary, keys, position } = row
       const times = clock.get(batchId)
       const isExecuted = position !== null
       return {
-        letter: letterOf(row),
+        name: nameOf(row),
         txId,
         batchId,
         summary,
         keys,
         isExecuted,
+        timedBy: [...clocks.values()].filter((one) => one.has(batchId)).length,
         times: times ? since(zero, times) : null,
       }
     }),
@@ -65,16 +72,16 @@ export function buildConcurrency(subjects: readonly Subject[], reports: readonly
       if (!durationMs) return []
       const isIndependent = !conflictsWith(first.batchKeys)(second.batchKeys)
       return {
-        first: letterOf(first),
-        second: letterOf(second),
+        first: nameOf(first),
+        second: nameOf(second),
         durationMs,
         isIndependent,
         seenBy: seenBy(overlapMs, pair),
       }
     }),
     dependencies: edgesOf(rows).map(({ pair, keys, sharedBy }) => ({
-      earlier: letterOf(pair[0]),
-      later: letterOf(pair[1]),
+      earlier: nameOf(pair[0]),
+      later: nameOf(pair[1]),
       keys,
       sharedBy,
       waitedMs: waitMs(clock, pair),
@@ -93,7 +100,7 @@ function clockOf(events: SignerEvents['events']): Clock {
 }
 
 /** Returns undefined if the events are malformed or in an impossible order, as a Byzantine signer's may be. */
-function timesOf(events: readonly TimelineEvent[]): BatchTimes | undefined {
+export function timesOf(events: readonly TimelineEvent[]): BatchTimes | undefined {
   if (!events.every((event) => Number.isFinite(event?.at) && Math.abs(event.at) < Number.MAX_SAFE_INTEGER))
     return undefined
   const first = (kind: TimelineEvent['what']) => events.find(({ what }) => what === kind)?.at ?? null
@@ -107,7 +114,8 @@ function timesOf(events: readonly TimelineEvent[]): BatchTimes | undefined {
 
 /**
  * Returns the signer whose overlaps and waits the most other signers have seen too. A Byzantine
- * signer, or one that received all batches at once while it caught up, is therefore not chosen.
+ * signer that invents one, or a signer that received all batches at once while it caught up, is
+ * therefore not chosen, unless the others lack the times. The durations remain its own word.
  */
 function chooseObserver(clocks: ReadonlyMap<number, Clock>, subjects: readonly Subject[]): number | null {
   const [pairs, edges] = [pairsOf(subjects), edgesOf(subjects)]

@@ -10,15 +10,17 @@ export interface BatchTimes {
   readonly endMs: number
 }
 
-/** One transaction, or a whole batch if `txId` is null. `letter` names it in the other lists. */
+/** One transaction, or a whole batch if `txId` is null. `name`, such as T1, stands for it in the other lists. */
 export interface ConcurrencyRow {
-  readonly letter: string
+  readonly name: string
   readonly txId: string | null
   readonly batchId: string
   /** A few words from the payload, or the size of the batch. */
   readonly summary: string
   readonly keys: readonly string[]
   readonly isExecuted: boolean
+  /** The number of signers that have times of the batch. */
+  readonly timedBy: number
   /** Null if the observer has no times of the batch. */
   readonly times: BatchTimes | null
 }
@@ -27,6 +29,7 @@ export interface ConcurrencyRow {
 export interface Overlap {
   readonly first: string
   readonly second: string
+  /** As the observer measured it. */
   readonly durationMs: number
   /** Whether their batches do not conflict. */
   readonly isIndependent: boolean
@@ -53,6 +56,8 @@ export interface ConcurrencyData {
   readonly observer: number | null
   /** The number of signers that were asked. */
   readonly n: number
+  /** What fewer signers than this have seen is not confirmed, because they may all be Byzantine. */
+  readonly witnessesNeeded: number
   /** In the order of their arrival. */
   readonly transactions: readonly ConcurrencyRow[]
   readonly overlaps: readonly Overlap[]

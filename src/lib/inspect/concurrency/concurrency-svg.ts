@@ -20,7 +20,7 @@ const MAX_LABEL = 64
 /** Draws the transactions as a self-contained SVG. */
 export function drawConcurrencySvg(data: ConcurrencyData): string {
   const { transactions } = data
-  const labels = transactions.map(({ letter, summary }) => `${letter} ${summary}`)
+  const labels = transactions.map(({ name, summary }) => `${name} ${summary}`)
   const left = MARGIN + Math.max(...labels.map((label) => textWidth(label, SIZE))) + 20
   const scale = timeScaleOf(
     transactions.flatMap(({ times }) => times ?? []),
@@ -114,8 +114,8 @@ function waiting(from: number, to: number, y: number): string {
  */
 function arrows({ transactions, dependencies }: ConcurrencyData, xOf: (ms: number) => number): string[] {
   const ends = new Map(
-    transactions.flatMap(({ letter, batchId, times }, i) =>
-      times && times.executedMs !== null ? [[letter, { batchId, x: xOf(times.executedMs), y: rowY(i) }] as const] : [],
+    transactions.flatMap(({ name, batchId, times }, i) =>
+      times && times.executedMs !== null ? [[name, { batchId, x: xOf(times.executedMs), y: rowY(i) }] as const] : [],
     ),
   )
   const labelled = new Set<string>()

@@ -11,6 +11,8 @@ const TONES: Readonly<Record<string, Tone>> = { '▒': 'info', '░': 'warn', '�
 /** The columns of a break in the axis: the mark of the last execution, and the break between two spaces. */
 const BREAK = 4
 const MAX_BAR = 100
+/** The columns of the longest name, T12. */
+const NAME = 3
 
 /** Draws the transactions as text. */
 export function drawConcurrencyText(data: ConcurrencyData, options: TextOptions): Painted {
@@ -31,10 +33,10 @@ export function drawConcurrencyText(data: ConcurrencyData, options: TextOptions)
 function diagram({ transactions }: ConcurrencyData, width: number): Line[] {
   const timed = transactions.flatMap(({ times }) => times ?? [])
   const lastMs = Math.max(...timed.map(({ endMs }) => endMs))
-  const labels = transactions.map(({ letter, summary }) => `${letter} ${summary}`)
+  const labels = transactions.map(({ name, summary }) => `${name} ${summary}`)
   // The labels give way if the events need their room. Three columns are for a gap and the last mark.
   const needed = timeScaleOf(timed, 0, BREAK).placeOf(lastMs)
-  const label = Math.max(1, Math.min(Math.max(...labels.map(columns)), width - needed - 3))
+  const label = Math.max(NAME, Math.min(Math.max(...labels.map(columns)), width - needed - 3))
   const scale = timeScaleOf(timed, Math.min(MAX_BAR, width - label - 3), BREAK)
   const bars = transactions.map(({ times }) => bar(times, scale))
   const legend = (['ordering', 'waiting', 'executed', 'idle'] as const)
@@ -44,7 +46,7 @@ function diagram({ transactions }: ConcurrencyData, width: number): Line[] {
     [['faint', ' '.repeat(label + 2) + axis(scale)]],
     ...bars.map((cells, i): Line => {
       const runs = cells.match(/(.)\1*/g) ?? []
-      const name = label > 2 ? cut(labels[i] ?? '', label) : (transactions[i]?.letter ?? '')
+      const name = label > NAME + 1 ? cut(labels[i] ?? '', label) : (transactions[i]?.name ?? '')
       return [pad(name, label + 2), ...runs.map((run) => [TONES[run.charAt(0)] ?? 'faint', run] as const)]
     }),
     ...wrapWords(legend, width).map((line): Line => [['faint', line]]),

@@ -37,7 +37,7 @@ export async function fetchConcurrency(source: ConcurrencySource, ids: readonly 
     signer,
     events: new Map(batchIds.map((id) => [id, timelines.get(id)?.[index]?.moments])),
   }))
-  return buildConcurrency(subjects, reports)
+  return buildConcurrency(subjects, reports, manifestOf().syncByzantineBound)
 }
 
 function subjectOf(id: string, { batchId, keys, status, position, transactions }: BatchResponse): Subject {

@@ -40,3 +40,17 @@ export function signerWithKey(signer: number, keys: readonly SignerKey[] = []): 
   const key = keys.find((one) => one.signer === signer)
   return key ? `signer ${signer} (${keyText(key)})` : `signer ${signer}`
 }
+
+/**
+ * Says whose keys these are: "Signer 6 is team-2, key 8f1c2a9b." Leaves out those in `known`, and
+ * names such as `signer-6`, which only repeat the number. Returns nothing if no key is left.
+ */
+export function keySentences(
+  keys: readonly SignerKey[] = [],
+  known: readonly SignerKey[] = [],
+): { tone: 'ink'; text: string }[] {
+  const isNews = ({ signer, name }: SignerKey) =>
+    name !== `signer-${signer}` && !known.some((one) => one.signer === signer)
+  const parts = new Set(keys.filter(isNews).map((key) => `${key.signer} is ${keyText(key)}`))
+  return parts.size === 0 ? [] : [{ tone: 'ink', text: `Signer ${[...parts].join('; signer ')}.` }]
+}

@@ -259,19 +259,23 @@ function namesOf({ batches, asked: requested }: OrderData, ids: readonly string[
 
 /** Explains the marks that occur in a diagram. `marks` says how it draws three of them. */
 export function orderNotes(
-  { batches, asked }: OrderData,
+  { batches, pairs, asked }: OrderData,
   { columns = [], decided, lines }: OrderLayout,
   marks: { group: string; proof: string; gap: string },
 ): string[] {
   const drawnGroups = columns.flatMap(({ groups, gaps }) =>
     groups.map((group) => group.filter((line) => !gaps.has(line))),
   )
+  const groups = [...decided, ...drawnGroups].filter(({ length }) => length > 1)
+  const conflicts = new Set(pairs.map(({ a, b }) => `${a} ${b}`))
+  const hasConflict = (group: readonly OrderLine[]) =>
+    group.some((one) => group.some((other) => conflicts.has(`${one.batch.id} ${other.batch.id}`)))
   const notes: [boolean, string][] = [
     [asked !== undefined, '▸ the requested batch'],
     [batches.some(({ transactions }) => (transactions?.count ?? 1) > 1), '+N more transactions'],
     [
-      marks.group !== '' && [...decided, ...drawnGroups].some(({ length }) => length > 1),
-      `${marks.group} the votes give no single order`,
+      marks.group !== '' && groups.length > 0,
+      `${marks.group} ${groups.some(hasConflict) ? 'the votes give no single order' : 'independent batches, which share no key and need no order'}`,
     ],
     [columns.some(({ contradicted }) => contradicted.length > 0), `${marks.proof} named in the proof`],
     [columns.some(({ finding }) => finding === 'suspicion'), '? suspected'],

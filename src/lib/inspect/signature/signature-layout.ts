@@ -7,6 +7,7 @@ import { cut } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type SignatureData } from '../batch/diagram-data.js'
 import { OMISSION_STYLE } from '../batch/omissions.js'
 import { type Sentence, verdictOf, withoutTick } from '../batch/verdict.js'
+import { keySentences } from '../drawing/signer-keys.js'
 import { signerRanges, signersText, toNumber } from '../drawing/signer-numbers.js'
 import { batchText, count, milliseconds, shortId } from '../drawing/terminal-formatting.js'
 import { STATES, type StateStyle } from '../tree/tree-layout.js'
@@ -137,6 +138,10 @@ export function numberedSignature(data: SignatureData): NumberedSignature {
 export function signatureVerdict(signatures: readonly NumberedSignature[]): Sentence[] {
   const [first] = signatures
   if (!first) return []
+  const keys = keySentences(
+    signatures.flatMap(({ badShareKeys = [] }) => badShareKeys),
+    first.keys,
+  )
   const invalid = signatures.find(({ valid }) => !valid)
   if (invalid) {
     const { phase, faulty = [] } = invalid
@@ -144,6 +149,7 @@ export function signatureVerdict(signatures: readonly NumberedSignature[]): Sent
     return [
       ...withoutTick(verdictOf(first)),
       { tone: 'bad', text: `The aggregate signature of the ${PHASE_WORDS[phase].noun} is not valid${shares}.` },
+      ...keys,
     ]
   }
   const subject = ['The aggregate signature is', 'Both aggregate signatures are'][signatures.length - 1]
@@ -154,7 +160,9 @@ export function signatureVerdict(signatures: readonly NumberedSignature[]): Sent
     first,
     `${subject ?? 'All aggregate signatures are'} valid: ${listed}; ${first.quorum} make a quorum${fast}.`,
   )
-  return signatures.some(({ reportedInvalid = [] }) => reportedInvalid.length > 0) ? withoutTick(verdict) : verdict
+  return signatures.some(({ reportedInvalid = [] }) => reportedInvalid.length > 0)
+    ? [...withoutTick(verdict), ...keys]
+    : verdict
 }
 
 /** Explains the rows of the diagram. */

@@ -9,6 +9,7 @@ import { cut } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type Finding, type NodeState, type TreeData, type TreeNode } from '../batch/diagram-data.js'
 import { linkOmissionText, OMISSION_STYLE } from '../batch/omissions.js'
 import { FINDING_STYLES, findingOn, type Sentence, verdictOf, withoutTick } from '../batch/verdict.js'
+import { keySentences } from '../drawing/signer-keys.js'
 import { fewSigners, toNumber } from '../drawing/signer-numbers.js'
 import type { Ink, Shape } from '../drawing/svg-primitives.js'
 import { batchText, count, milliseconds, type Tone } from '../drawing/terminal-formatting.js'
@@ -93,7 +94,9 @@ export function treeVerdict(data: ShownTree): Sentence[] {
     ? `Signer ${root} is the root; what became of the votes is not known`
     : `Votes counted: ${counted} of ${nodes.length}`
   const verdict = verdictOf(data, `${votes}${exceptions.join('')}.`)
-  return inState('invalid').length > 0 ? withoutTick(verdict) : verdict
+  return inState('invalid').length > 0
+    ? [...withoutTick(verdict), ...keySentences(data.badShareKeys, data.keys)]
+    : verdict
 }
 
 /** Returns the tag of a signer with a finding, such as “✗ provably faulty”, or an empty string. */
