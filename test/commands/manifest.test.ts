@@ -145,7 +145,7 @@ longTest('deploy includes every version of a custom state machine', async () => 
   const own = join(bench.home, 'own')
   assert.is((await create(...far, '--machine', first, '--allow-unsandboxed', '--out', own)).code, 0)
   const deploy = (target: string, ...given: string[]) => [
-    ...['deploy', target, '--keys', keys, '--out', join(own, target)],
+    ...['deploy', target, '--keys', keys, '--out', join(own, target), '--allow-unsandboxed'],
     ...['--manifest', join(own, 'manifest.json'), '--addresses', join(own, 'addresses.json')],
     ...given.flatMap((file) => ['--machine-file', file]),
   ]

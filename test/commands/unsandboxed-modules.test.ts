@@ -41,6 +41,23 @@ test('the commands that create a cluster refuse the module before it runs', asyn
   await refusedUnloaded('verify', 'state', at('state.jsonl'), '--machine', telltale)
 })
 
+test('the creator of a cluster cannot allow such a module for the other operators', async () => {
+  await good('keys', 'gen', '--name', 'b', '--insecure', '--out', at('keys-b'))
+  const signer = `${at('keys-b', 'b.pub.json')}=wss://b.example:7000`
+  const machine = ['--machine', bench.file('theirs.mjs', APPLY), '--allow-unsandboxed']
+  await good('manifest', 'create', 'bank', signer, ...machine, '--out', at('theirs'))
+  const deploy = (target: string) => ['deploy', target, at('theirs', 'bank.cluster.tar'), '--keys', at('keys-b')]
+  for (const command of [deploy('systemd'), deploy('compose'), [...deploy('systemd'), '--peer', 'reports']])
+    await refusedUnloaded(...command, '--out', at('deployed'))
+  assert.not(existsSync(at('deployed')))
+  await good(...deploy('compose'), '--out', at('deployed'), '--allow-unsandboxed')
+  await good('deploy', 'compose', '--update', '--keys', at('keys-b'), '--out', at('deployed'))
+
+  const program = bench.file('theirs.sh', '#!/bin/sh\n', 0o700)
+  const files = ['--manifest', at('theirs', 'manifest.json'), '--addresses', at('theirs', 'addresses.json')]
+  await refusedUnloaded('deploy', 'systemd', ...files, '--machine-file', program, '--out', at('with-program'))
+})
+
 test('a cluster leaves the sandbox only if the proposer and each approver allow it', async () => {
   await good('cluster', 'up', '-n', '1', '--machine', bench.file('first.mjs', `import 'musig:sandbox'\n${APPLY}`))
   const program = bench.file('program.sh', `#!/bin/sh\ntouch '${at('ran')}'\n`, 0o700)

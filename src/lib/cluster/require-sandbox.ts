@@ -33,6 +33,22 @@ export async function requireSandboxForStep(file: string, current: string, choic
 }
 
 /**
+ * Like `requireSandbox`, for the files of a new deployment. Another operator has usually chosen them, and
+ * could take this operator's key with an executable as well, so that does not pass either.
+ */
+export async function requireSandboxForDeployment(files: readonly string[], choice: SandboxChoice): Promise<void> {
+  if (choice.allowUnsandboxed) return
+  for (const file of files) {
+    const { sandbox } = await readMachineCode(await machineFileName(file), file)
+    if (!sandbox)
+      throw new MusigError(
+        'BAD_INPUT',
+        `${file} would run outside the sandbox, ${RISK}; review it, and give --allow-unsandboxed if you trust it`,
+      )
+  }
+}
+
+/**
  * Throws `BAD_INPUT` if a step from the state machine `current` to `next` would give a file the rights
  * of the nodes, which no file has had so far.
  */
