@@ -80,7 +80,7 @@ test('a silent signer is no part of the margin, and stays in doubt for as long a
   assert.is(marginText(margin, [1, 2]), 'has no quorum, and commits nothing')
   const idle = judged({ minutesAgo: [500], idleMinutes: 500 })
   assert.equal([idle.verdict, idle.margin.doubtful], ['Healthy', [3]])
-  assert.match(idle.text, /^No evidence.*but signer 3 is unexamined/)
+  assert.match(idle.text, /^No evidence.*but\ssigner\s3\sis\sunexamined/)
   for (const recovered of [{ minutesAgo: [500] }, { minutesAgo: [0.5], hasResumed: true }])
     assert.equal(judged(recovered).margin.doubtful, [])
 })

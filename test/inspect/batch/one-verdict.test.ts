@@ -73,18 +73,25 @@ function viewsOf(faults: FaultsData, tree = TREE, reportedInvalid?: number[]) {
 
 function assertVerdict(faults: FaultsData, ...sentences: string[]): void {
   for (const [name, view] of Object.entries(viewsOf(faults))) {
-    for (const sentence of sentences) assert.ok(view.replace(/\s+/g, ' ').includes(sentence), `${name}: ${sentence}`)
+    for (const sentence of sentences)
+      assert.ok(view.replace(/(\s|\\[ln])+/g, ' ').includes(sentence), `${name}: ${sentence}`)
     assert.is(view.includes('✓ No evidence'), faults === CLEAN, name)
   }
 }
 
 test('every view has the tick only if every signer is examined and the cluster makes progress', () => {
-  assertVerdict(CLEAN, '✓ No evidence was found, and nobody is suspected.')
-  assertVerdict({ ...CLEAN, coverage: { batches: 1, unexamined: [4] } }, 'but signer 4 is unexamined.')
+  assertVerdict(CLEAN, '✓ No evidence of a fault was found, and nobody is suspected.')
+  assertVerdict(
+    { ...CLEAN, coverage: { batches: 1, unexamined: [4] } },
+    'but signer 4 is unexamined: too little of its work has been seen.',
+  )
   const stall = { batchId: null, waitedMs: 20_000, by: [0] }
   const disruption = { stall, suspects: [], ignored: [], orders: [], costs: [] }
   assertVerdict({ ...CLEAN, disruption }, '? The cluster is stalled')
-  assert.match(faultsText(CLEAN, SCREEN, { since: Date.parse(TIME) }), /^✓ No evidence was found since 2026-01-01/)
+  assert.match(
+    faultsText(CLEAN, SCREEN, { since: Date.parse(TIME) }),
+    /^✓ No evidence of a fault was found since 2026-01-01/,
+  )
 })
 
 test('with --since, only the batches of that period examine a signer', () => {
@@ -102,7 +109,7 @@ test('with --since, only the batches of that period examine a signer', () => {
   const textSince = (since: number) =>
     faultsText(mergeFaultReports([], reports, { maxByzantine: 15, silent: [], since, now }), SCREEN, { since })
   assert.match(textSince(now - 120_000), /^✓/)
-  assert.match(textSince(now - 60_000), /^No evidence was found since .*signer\s4\sis\sunexamined/s)
+  assert.match(textSince(now - 60_000), /^No evidence of a fault was found since .*signer\s4\sis\sunexamined/s)
 })
 
 test('every view names a suspect of any kind, also if the reports are about other batches', () => {

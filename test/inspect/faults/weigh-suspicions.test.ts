@@ -119,7 +119,7 @@ test('most signers must have been late at about the same time to excuse one', ()
 })
 
 test('signers without a ledger get no tick', () => {
-  assert.match(faultsText(faultsOf([]), SCREEN), /^No evidence .* but signers 0–30 are unexamined/)
+  assert.match(faultsText(faultsOf([]), SCREEN), /^No evidence .* but\ssigners\s0–30\sare\sunexamined/)
 })
 
 test('a provably faulty signer can neither make others suspected nor hide a slow one', () => {
@@ -160,7 +160,7 @@ test('it takes eight of 31 signers to get one suspected of omissions, and no tic
   assert.match(faultsWith(7), /^✓.*Examined: .* 62 batches.*Not visible here/s)
   assert.match(faultsWith(8), /^\? Signer 30 is suspected.*never answered a proposal/s)
   assert.match(faultsWith(8, ALL, Date.now() + 60_000), /^No evidence .* nobody is suspected/)
-  assert.match(faultsWith(0, ALL.slice(2)), /^No evidence .* but signers 0.* unexamined/)
+  assert.match(faultsWith(0, ALL.slice(2)), /^No evidence .* but\ssigners\s0[^.]*\sunexamined/)
 })
 
 test('a signer that is in no recent certificate is suspected, unless most signers are late', () => {

@@ -3,7 +3,7 @@
  * whole reason, and those that succeeded are counted.
  */
 import { reasonLines } from '../../base/sanitize-output.js'
-import { transactionRow } from '../../inspect/report/format-transaction.js'
+import { transactionCells } from '../../inspect/report/format-transaction.js'
 import { isAccepted } from '../submission/submit-one.js'
 import type { RowOutcome } from './run-import.js'
 import type { Tally } from './tally.js'
@@ -51,11 +51,11 @@ export class ImportReport {
   }
 
   /** The cells of the table of a small import in which all rows succeeded, after `printProblems`. */
-  successRows(): (string | number | undefined)[][] {
+  successRows(): ReturnType<typeof transactionCells>[] {
     if (this.#hasPrinted || this.#succeeded.length > MAX_LISTED) return []
     return this.#succeeded
       .sort((a, b) => a.line - b.line)
-      .flatMap(({ line, to, result }) => (result ? [[line, to, ...transactionRow(result)]] : []))
+      .flatMap(({ line, to, result }) => (result ? [[line, to, ...transactionCells(result)]] : []))
   }
 
   printSummary(tally: Tally, durationMs: number): void {

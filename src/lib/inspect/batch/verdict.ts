@@ -8,7 +8,7 @@ import { getOrAdd } from '../../base/collections.js'
 import { cut, wrap } from '../../base/terminal-width.js'
 import { timeText } from '../../base/time.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
-import { keyText, type SignerKey } from '../drawing/signer-keys.js'
+import { keySentences } from '../drawing/signer-keys.js'
 import { fewSigners, signerNamed, signersText } from '../drawing/signer-numbers.js'
 import { count, type Line, paragraph, shortId } from '../drawing/terminal-formatting.js'
 import type { FaultsData, ProvedFault } from '../faults/merge-fault-reports.js'
@@ -228,18 +228,10 @@ function verdictSentences(
   if (proofs.length > 0) sentences.unshift({ tone: 'bad', text: proofText(proofs, isBrief) })
   if (sentences.length > 0 || !findings) return [...sentences, ...keySentences(keys)]
   if (data.isStalled) return [{ tone: 'warn', text: '? The cluster is stalled; cause unknown.' }]
-  const nothing = `No evidence was found${since === undefined ? '' : ` since ${timeText(since)}`}, and nobody is suspected`
+  const nothing = `No evidence of a fault was found${since === undefined ? '' : ` since ${timeText(since)}`}, and nobody is suspected`
   if (unexamined.length === 0) return [{ tone: 'good', text: `✓ ${nothing}.` }]
-  return [{ tone: 'ink', text: `${nothing}, but ${fewSigners(unexamined)} ${verbFor(unexamined)} unexamined.` }]
-}
-
-/** A name such as `signer-6` only repeats the number, and is left to JSON. */
-function keySentences(keys: readonly SignerKey[]): Sentence[] {
-  const named = keys.filter(({ signer, name }) => name !== `signer-${signer}`)
-  if (named.length === 0) return []
-  return [
-    { tone: 'ink', text: `${capitalized(named.map((key) => `signer ${key.signer} is ${keyText(key)}`).join('; '))}.` },
-  ]
+  const why = `too little of ${unexamined.length === 1 ? 'its' : 'their'} work has been seen`
+  return [{ tone: 'ink', text: `${nothing}, but ${fewSigners(unexamined)} ${verbFor(unexamined)} unexamined: ${why}.` }]
 }
 
 function capitalized(text: string): string {
