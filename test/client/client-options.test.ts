@@ -1,8 +1,11 @@
-/** A client explains what to do with the files of a deployment, if it gets their JSON as it is. */
+/** A client explains options that it cannot use, and shows its token only to the nodes that need it. */
 import assert from 'node:assert/strict'
 import { test } from 'uvu'
 import { Client } from '../../src/lib/client/client.js'
+import { resolveOptions } from '../../src/lib/client/client-options.js'
+import { NodeConnections } from '../../src/lib/client/connections/node-connections.js'
 import { manifestToJson } from '../../src/lib/core/model/manifest.js'
+import { newToken } from '../../src/lib/node/api/access/token-digests.js'
 import { SmallCluster } from '../core/small-cluster.js'
 
 const { manifest } = new SmallCluster({ n: 1 })
@@ -25,6 +28,17 @@ test('a client without a manifest must be told not to verify', () => {
     message: /“manifest”, or “verify: false”/,
   })
   new Client({ addresses: [url], verify: false }).close()
+})
+
+test('a peer gets a token only if the signers get it too, and not merely their credentials', () => {
+  const tokenAtPeer = (token: string) => {
+    const nodes = new NodeConnections(resolveOptions({ addresses: [url], peers: [url], manifest, token }).nodes)
+    nodes.close()
+    return nodes.endpointOf({ peer: 0 }).readToken
+  }
+  assert.equal(tokenAtPeer(newToken().token), undefined)
+  const ofLocalCluster = 'ab'.repeat(32)
+  assert.equal(tokenAtPeer(ofLocalCluster), ofLocalCluster)
 })
 
 test.run()
