@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import AccessAdd from '../../src/commands/access/add.js'
 import { packageFolder } from '../../src/lib/system/package-folder.js'
 import { BookingProject } from '../app/booking-project.js'
 
@@ -12,7 +13,10 @@ const NEEDLESS_FLAG = /--tolerance|--fanout|--listed-peers-only|--role.*--origin
 test('no flag gives the tolerance, the fanout, the role of a page’s token or listed peers', () => {
   const entries = readdirSync(join(packageFolder, 'templates/machine'), { recursive: true, withFileTypes: true })
   const templates = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name))
-  const others = ['docs/tutorial.md', 'src/commands/machine/new.ts'].map((path) => join(packageFolder, path))
+  const others = [
+    ...['README.md', 'docs/tutorial.md', 'docs/operating/deployment.md'],
+    ...['src/commands/machine/new.ts', 'src/commands/manifest/create.ts'],
+  ].map((path) => join(packageFolder, path))
   assert.equal(
     [...templates, ...others].filter((file) => NEEDLESS_FLAG.test(readFileSync(file, 'utf8'))),
     [],
@@ -36,6 +40,10 @@ test('git ignores the secrets that the production checklist leaves in a project'
       project.remove()
     }
   }
+})
+
+test('no example in the help gives a page’s token a role, with which every visitor could read everything', () => {
+  assert.not.match(AccessAdd.examples.join('\n'), NEEDLESS_FLAG)
 })
 
 test.run()
