@@ -29,6 +29,7 @@ test('the start waits for a signer only as long as the signer logs progress', as
   mkdirSync(folder.path, { recursive: true })
   const log = folder.resolve('0.log')
   writeFileSync(log, '')
+  writeFileSync(folder.resolve('token'), 'a'.repeat(64))
   const signer = {
     index: 0,
     url: 'http://127.0.0.1:9',
@@ -45,6 +46,7 @@ test('the start waits for a signer only as long as the signer logs progress', as
     pack: 1,
     apart: [],
     liars: [],
+    tokenFile: 'token',
   } as unknown as ClusterRecord
   let lines = 0
   const info = (fields: object, msg: string) => appendFileSync(log, `${JSON.stringify({ ...fields, msg })}\n`)

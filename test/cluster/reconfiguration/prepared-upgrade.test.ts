@@ -125,9 +125,29 @@ export const dataVersion = 3
 export const migrate = (key, value) => [[key, value]]`
   const third = bench.file('3.mjs', source)
   const [proposal, approval] = [at('third.json'), at('third-approval.json')]
-  await expectExit(0, 'manifest', 'propose', '--machine', third, '--skip-rehearsal', '--out', proposal)
+  await expectExit(
+    0,
+    'manifest',
+    'propose',
+    '--machine',
+    third,
+    '--allow-unsandboxed',
+    '--skip-rehearsal',
+    '--out',
+    proposal,
+  )
   await expectExit(0, 'machine', 'install', third, '--store', cluster.path('signers/0/store'))
-  await expectExit(0, 'manifest', 'approve', proposal, '--keys', cluster.path('signers/0'), '--out', approval)
+  await expectExit(
+    0,
+    'manifest',
+    'approve',
+    proposal,
+    '--allow-unsandboxed',
+    '--keys',
+    cluster.path('signers/0'),
+    '--out',
+    approval,
+  )
   assert.not.match(
     await expectExit(0, 'manifest', 'change', proposal, approval, '--out', at('last.json')),
     'Rehearsing',

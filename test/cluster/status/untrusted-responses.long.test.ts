@@ -299,7 +299,7 @@ test('a cluster is halted only if too few signers are ready, and its warnings na
 test('an error or a malformed status of one signer does not block a proposal', async () => {
   const proposal: Proposal = {
     manifest: genesis,
-    version: 1,
+    version: 2,
     steps: [{ type: 'renew', time: 0 }],
     why: '',
     addresses: [],
