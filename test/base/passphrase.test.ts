@@ -71,4 +71,8 @@ test('a new passphrase needs eight significant characters, and no replacement ch
   refused(() => checkNewPassphrase('p\ufffdssw\ufffdrt-lang'), /not valid UTF-8/)
 })
 
+test('a file that begins with two zero bytes gives its passphrase, although other files are refused for that', () => {
+  assert.is(passphraseIn(Buffer.from(`\0\0${TEXT}\rmore`), 'f'), `\0\0${TEXT}`)
+})
+
 test.run()

@@ -79,10 +79,14 @@ export function passphraseIn(bytes: Uint8Array, file: string): string {
   return text
 }
 
-/** Stored keys are encrypted with passphrases that were read as UTF-16 because of a zero in their first character. */
+/**
+ * Stored keys are encrypted with passphrases that were read as UTF-16 if exactly one of their first two
+ * bytes was zero, and as UTF-8 if both were. Without a mark, `readText` refuses both.
+ */
 function withByteOrderMark(bytes: Uint8Array): Uint8Array {
   const [first, second] = bytes
-  if (second === undefined || (first === 0) === (second === 0)) return bytes
+  if (first !== 0 && second !== 0) return bytes
+  if (!first && !second) return concat(Uint8Array.of(0xef, 0xbb, 0xbf), bytes)
   return concat(first === 0 ? Uint8Array.of(0xfe, 0xff) : Uint8Array.of(0xff, 0xfe), bytes)
 }
 
