@@ -40,7 +40,8 @@ export class ImportJournal {
   /** By turn. */
   readonly #open: Map<number, OpenRow>
   readonly #places = new WeakMap<TransactionLine, RowPlace>()
-  readonly #resumed = new WeakSet<TransactionLine>()
+  /** For each resumed row, the row as the file has it. */
+  readonly #resumed = new WeakMap<TransactionLine, TransactionLine>()
   #isListed = false
   /** The number of rows in the file, once all have been read. */
   #rowCount: number | undefined
@@ -68,7 +69,7 @@ export class ImportJournal {
       const saved = open?.transaction
       const item = saved ? { ...read, content: fromJson(transactionCodec, saved, 'the record of the import') } : read
       this.#places.set(item, place)
-      if (open) this.#resumed.add(item)
+      if (open) this.#resumed.set(item, read)
       yield item
     }
   }
@@ -110,8 +111,12 @@ export class ImportJournal {
     // A complete transaction of the input keeps its id, so repeating it does no harm.
     const isRepeatable = 'nonce' in item.content && !this.isResumed(item)
     const { unsuccessful } = this.#record
-    if (isAccepted(result)) this.#record.hasEffect ||= !isRepeatable
-    else if (unsuccessful.count++ < MAX_LISTED_LINES) unsuccessful.lines.push(item.line)
+    if (!isAccepted(result)) {
+      if (unsuccessful.count++ < MAX_LISTED_LINES) unsuccessful.lines.push(item.line)
+    } else if (!isRepeatable) {
+      this.#record.hasEffect = true
+      this.#record.firstApplied ??= this.parts.digests.digestOf(this.#resumed.get(item) ?? item)
+    }
   }
 
   /** Returns whether the same command would resume the import. */

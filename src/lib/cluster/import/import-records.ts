@@ -31,6 +31,8 @@ export interface ImportRecord extends FileIdentity {
   firstDigest: string
   /** The file of `--rest`, which then has the progress instead. */
   rest?: string | undefined
+  /** The digest of the first row that took effect. A finished import keeps it only if another row has failed. */
+  firstApplied?: string | undefined
 }
 
 /** A row that has had its turn, but has no outcome. */
@@ -113,12 +115,13 @@ export class ImportRecords {
   }
 
   /** Lists an import as finished, or takes it off the lists if it has had no effect. */
-  async setFinished(record: ImportRecord, hasEffect: boolean): Promise<void> {
+  async setFinished(record: UnfinishedImport, hasEffect: boolean): Promise<void> {
     const { id, path, content, startedAt, count, digest, firstDigest, rest } = record
+    const firstApplied = record.unsuccessful.count > 0 ? record.firstApplied : undefined
     await makePrivateFolder(join(this.#folder, 'finished'))
     for (const listPath of this.#listsOf(record)) {
       const list = ((await readJson<ImportRecord[]>(listPath)) ?? []).filter((other) => other.id !== id)
-      if (hasEffect) list.push({ id, path, content, startedAt, count, digest, firstDigest, rest })
+      if (hasEffect) list.push({ id, path, content, startedAt, count, digest, firstDigest, rest, firstApplied })
       if (list.length === 0) await rm(listPath, { force: true })
       else await writePrivateFile(listPath, JSON.stringify(list.slice(-MAX_LISTED_IMPORTS)), { replace: true })
     }

@@ -61,9 +61,12 @@ async function settleEarlierImports(
   const { source, again } = request
   const { count, isAgain, startedAt } = claim.record
   if (count === 0) {
-    const repeated = again ? undefined : await findRepeated(request, await records.finished(file))
+    if (again) return
+    const finished = await records.finished(file)
+    const repeated = await findRepeated(request, finished)
     if (repeated) throw alreadyImported(source.name, repeated)
-    return
+    const previous = finished.findLast(({ path }) => path === file.path)
+    return previous && refuseCorrectedFile(request, previous)
   }
   const obstacle = await findObstacle(request, claim)
   if (obstacle === undefined) return
@@ -110,6 +113,19 @@ async function findRepeated(
     if (candidates.length === 0) break
   }
   return undefined
+}
+
+/** After some rows have failed, people correct them in the file and repeat the command, which would apply the others again. */
+async function refuseCorrectedFile(request: JournalRequest, { firstApplied, startedAt }: ImportRecord): Promise<void> {
+  if (firstApplied === undefined) return
+  const { source, senderKey } = request
+  const digests = new RowDigests(senderKey)
+  for await (const item of rowsOf(request))
+    if (digests.digestOf(item) === firstApplied)
+      throw new MusigError(
+        'ALREADY_EXISTS',
+        `${source.unit} ${item.line} of ${source.name} already took effect in the import at ${startedAt}, so nothing was sent; keep only the transactions that failed then, or to apply the whole file, add --again`,
+      )
 }
 
 function alreadyImported(name: string, { count, startedAt, rest }: ImportRecord): MusigError {

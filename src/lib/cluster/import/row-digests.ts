@@ -25,11 +25,16 @@ export class RowDigests {
     this.#sender = toHex(senderKey)
   }
 
-  add({ content, findsDeps, senderLabel }: TransactionLine): RowPlace {
+  add(item: TransactionLine): RowPlace {
     const before = this.#digest
+    this.#digest = this.digestOf(item, before)
+    return { turn: this.count++, before, digest: this.#digest }
+  }
+
+  /** Without `before`, the digest identifies a row wherever it stands. */
+  digestOf({ content, findsDeps, senderLabel }: TransactionLine, before = ''): string {
     const sender = 'nonce' in content ? toHex(content.nonce) : (senderLabel ?? this.#sender)
     const head = JSON.stringify([before, sender, findsDeps ? 'auto' : content.deps])
-    this.#digest = createHash('sha256').update(head).update(content.payload).digest('hex')
-    return { turn: this.count++, before, digest: this.#digest }
+    return createHash('sha256').update(head).update(content.payload).digest('hex')
   }
 }
