@@ -5,8 +5,7 @@
 import { reasonLines } from '../../base/sanitize-output.js'
 import { transactionCells } from '../../inspect/report/format-transaction.js'
 import { isAccepted } from '../submission/submit-one.js'
-import type { RowOutcome } from './run-import.js'
-import type { Tally } from './tally.js'
+import type { RowOutcome, Tally } from './tally.js'
 
 /** An import of up to this many rows lists them all, if none needs attention. */
 const MAX_LISTED = 40

@@ -24,12 +24,7 @@ import { type Outcome, RetryingSubmitter, type Submittable } from './retrying-su
 import { RowQueue } from './row-queue.js'
 import { countIndependent, isSigned, keysOf, type Row, RunPlanner, type Step } from './run-planner.js'
 import { Senders } from './sender-keys.js'
-
-export interface RowOutcome extends Outcome {
-  line: number
-  /** A later line that has one of this line's keys, and was executed before it or without its result. */
-  overtakenBy?: number | undefined
-}
+import type { RowOutcome } from './tally.js'
 
 export interface ImportOptions {
   source: ImportSource

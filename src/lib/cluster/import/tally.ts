@@ -1,12 +1,18 @@
 /** Counts the outcomes of an import, in memory that does not grow with its rows. */
 import type { MusigError } from '../../base/errors.js'
 import { isAccepted } from '../submission/submit-one.js'
-import type { RowOutcome } from './run-import.js'
+import type { Outcome } from './retrying-submitter.js'
 
 /** The most ranges that a message lists. */
 const MAX_RANGES = 50
 /** Latencies are counted by this many significant digits. */
 const LATENCY_DIGITS = 4
+
+export interface RowOutcome extends Outcome {
+  line: number
+  /** A later line that has one of this line's keys, and was executed before it or without its result. */
+  overtakenBy?: number | undefined
+}
 
 export class Tally {
   count = 0
