@@ -203,8 +203,8 @@ export const BUGS: readonly Bug[] = [
   [
     'state sync confirms a snapshot without comparing the application state',
     'protocols/state-sync/snapshot-verification.ts',
-    "(['orderDigest', 'machineDigest', 'pastDigest'] as const)",
-    "(['orderDigest', 'pastDigest'] as const)",
+    "['orderDigest', 'machineDigest', 'pastDigest', 'epochsDigest'] as const",
+    "['orderDigest', 'pastDigest', 'epochsDigest'] as const",
     'replicas',
   ],
   [

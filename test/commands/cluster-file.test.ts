@@ -41,7 +41,7 @@ test('a bad file is refused with line and field, and nothing is started', async 
     ['at:\n  1: down', /cluster\.yaml:2: 1: “down” is not a command that a scenario can run; there are admit, /],
     ['at:\n  1: [heal, kill x]', /cluster\.yaml:2: 1: “x” is not a valid signer or peer/],
     ['count: 4\nat:\n  1: kill 4', /cluster\.yaml:3: 1: there is no signer 4; they are numbered 0 to 3/],
-    ['at:\n  1: partition 0/7', /cluster\.yaml:2: 1: there is no signer 7; they are numbered 0 to 4/],
+    ['at:\n  1: partition 0/7', /cluster\.yaml:2: 1: there is no signer 7; they are numbered 0 to 6/],
     ['hold:\n  speed: 5', /cluster\.yaml:2: speed: this is not measured; there are executed, /],
     ['hold:\n  errors: few', /cluster\.yaml:2: errors: it is not a number/],
   ] as const)

@@ -59,7 +59,7 @@ test('cluster up prints at most eight lines, and cluster status has the caveats'
   const { code, stdout, stderr } = await bench.process(up, { env: { COLUMNS: '80' } })
   assert.is(code, 0, stderr)
   assert.ok((stderr + stdout).trimEnd().split('\n').length <= 8, stderr + stdout)
-  assert.match(stdout, /4 signers, quorum 4.*Byzantine.*^Next:\s+musig tx /ms)
+  assert.match(stdout, /4 signers, quorum 3.*Byzantine.*^Next:\s+musig tx /ms)
   const [own] = jsonOf(await bench.here([...up, '--json']))['ownKeys'] as { signer: number }[]
   assert.match(stdout, `Your key belongs to signer ${own?.signer}.`)
   assert.not.match(stdout, 'signer-0')

@@ -28,8 +28,6 @@ const FOUNDERS = ['alice', 'bob', 'carol', 'dave', 'erin'] as const
 const ALL = [...FOUNDERS, 'frank', 'grace'] as const
 type Name = (typeof ALL)[number]
 
-const VERSION_1 = ['--reconfiguration-version', '1'] as const
-
 const bench = new Bench()
 const running = new Map<Name, RunningSigner>()
 const apis = new Map<Name, string>()
@@ -113,7 +111,7 @@ test.before(async () => {
   }
   const founders = FOUNDERS.map(half)
   // Without retention, only the operators start epochs.
-  const settings = ['--machine', 'documents', '--retention', 'off']
+  const settings = ['--machine', 'documents', '--tolerance', '1/2', '--retention', 'off']
   await good('manifest', 'create', 'bank', ...founders, ...settings, '--out', of('alice'))
   for (const name of ALL.slice(1))
     for (const file of ['manifest.json', 'addresses.json']) copyFileSync(of('alice', file), of(name, file))
@@ -189,19 +187,13 @@ test('the other operators evict a signer that is down, and approvals of somethin
     'NO_QUORUM',
     /^the cluster would stop after evicting dave: .* only 3 can vote \(erin is not responding\).* --force$/,
   )
-  // Under version 1, the approval of the signer that leaves does not count in the second step.
-  for (const [flags, approvers, steps] of [
-    [[], FOUNDERS, ['replace']],
-    [VERSION_1, FOUNDERS.slice(0, 4), ['evict', 'admit']],
-  ] as const) {
-    const file = join(bench.folder, `${steps.join('-')}-erin.json`)
-    const replacing = await propose('bob', file, '--evict', 'erin', '--admit', half('frank'), ...flags)
-    assert.equal([replacing.needed, (replacing.approvers as string[]).toSorted()], [4, approvers])
-    assert.equal(
-      JSON.parse(readFileSync(file, 'utf8')).steps.map(({ type }: { type: string }) => type),
-      steps,
-    )
-  }
+  const file = join(bench.folder, 'replace-erin.json')
+  const replacing = await propose('bob', file, '--evict', 'erin', '--admit', half('frank'))
+  assert.equal([replacing.needed, (replacing.approvers as string[]).toSorted()], [4, FOUNDERS])
+  assert.equal(
+    JSON.parse(readFileSync(file, 'utf8')).steps.map(({ type }: { type: string }) => type),
+    ['replace'],
+  )
   const elsewhere = join(bench.folder, 'elsewhere')
   await good('manifest', 'create', 'bank', half('dave'), '--out', elsewhere)
   const wrong = [await approve('dave', other), await approve('dave', join(elsewhere, 'manifest.json'))]
@@ -261,9 +253,9 @@ longTest('an address that a remaining signer has is rejected by propose, approve
   await bench.refused(approving, 2, 'BAD_INPUT', /does not admit that key as a signer/)
 })
 
-longTest('a new signer replaces another under version 1, using the first manifest and the new addresses', async () => {
+longTest('a new signer replaces another, using the first manifest and the new addresses', async () => {
   const replace = join(bench.folder, 'replace.json')
-  const proposing = ['manifest', 'propose', '--evict', 'dave', '--out', replace, ...VERSION_1, ...asking('bob')]
+  const proposing = ['manifest', 'propose', '--evict', 'dave', '--out', replace, ...asking('bob')]
   await bench.refused([...proposing, '--admit', half('alice')], 2, 'BAD_INPUT', /a signer is called “alice” already/)
   await good(...proposing, '--admit', half('frank'))
   const shown = await bench.musig(['manifest', 'show', replace])
@@ -274,17 +266,12 @@ longTest('a new signer replaces another under version 1, using the first manifes
   )
   const byLeaver = ['manifest', 'change', replace, ...approvals, ...asking('dave')]
   await bench.refused(byLeaver, 2, 'BAD_INPUT', /the signer of dave leaves with this change; give the approvals to/)
-  // Act as if another operator had been interrupted after the first of the two steps.
-  const first = join(bench.folder, 'first.json')
-  await good('manifest', 'propose', '--evict', 'dave', '--out', first, ...asking('bob'))
-  const ofFirst = await Promise.all([...staying, 'dave' as const].map((name) => approve(name, first)))
-  assert.is((await make('bob', first, ...ofFirst)).epoch, 2)
   const made = await make('alice', replace, ...approvals)
-  assert.equal([made.epoch, made.n], [3, 4])
+  assert.equal([made.epoch, made.n], [2, 4])
   copyFileSync(of('alice', 'addresses.json'), of('frank', 'addresses.json'))
   await start('frank')
   await stop('dave')
-  await works(3, [...staying, 'frank'])
+  await works(2, [...staying, 'frank'])
 })
 
 longTest(
@@ -310,9 +297,9 @@ longTest(
     )
     assert.equal(
       made.map(({ manifest }) => manifest.epoch),
-      [4, 4],
+      [3, 3],
     )
-    await works(4, names)
+    await works(3, names)
     const client = clientOf('alice')
     const present = await client.manifest({ from: 0 })
     client.close()

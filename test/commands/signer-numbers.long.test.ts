@@ -19,7 +19,7 @@ let batchId = ''
 
 test.before(async () => {
   await cluster.good(['cluster', 'up', '-n', '7', '--pack', '7', '--byzantine', '5:equivocate'])
-  for (const step of ['evict 0', 'evict signer-1', 'admit', 'provoke'])
+  for (const step of ['evict 0', 'evict signer-1 --force', 'admit', 'provoke'])
     await cluster.good(['cluster', ...step.split(' ')])
   batchId = (await textOf('inspect', 'faults')).match(/(?<=musig inspect order )\w+/g)?.at(-1) ?? ''
 })
