@@ -58,7 +58,7 @@ test('evidence, certificates and proofs name the same signers', async () => {
   const verdicts: string[] = []
   for (const file of readdirSync(proofs))
     verdicts.push(await textOf('verify', 'evidence', join(proofs, file), ...offline))
-  for (const verdict of verdicts) assert.match(verdict, /^Valid: \S+, by signer 5\nwho +signer-5\n/)
+  for (const verdict of verdicts) assert.match(verdict, /^Valid: \S+, by signer 5\nwho +key [0-9a-f]{8}\n/)
   assert.match(verdicts.join(''), /^epoch +3$/m)
   const { txId } = await cluster.tx(['open', 'alice', '--to', '7'])
   assert.match(await textOf('tx', 'why', txId), 'root 7,')
@@ -70,7 +70,7 @@ test('evidence, certificates and proofs name the same signers', async () => {
 test('the printed name evicts the faulty signer, and the advice ends', async () => {
   assert.match(await textOf('inspect', 'faults'), 'musig cluster replace 5')
   await cluster.refused(['cluster', 'evict', 'signer-9'], 2, 'BAD_INPUT', /not a valid signer/)
-  await cluster.good(['cluster', 'evict', 'signer 5'])
+  await cluster.good(['cluster', 'evict', 'signer 5', '--force'])
   const faults = await textOf('inspect', 'faults')
   assert.match(faults, '✗ signer 5 (evicted)')
   assert.not.match(faults, /\b(evict|replace)\s/i)

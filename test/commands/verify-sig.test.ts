@@ -62,8 +62,9 @@ test('flags: a single signature and a multi-signature, 0x messages and text', as
 })
 
 test('a multi-signature that a rogue key has forged is not valid, whichever proof comes with it', async () => {
-  const [victim = '', known = ''] = keys
-  const [victimSecret = new Uint8Array(), secret = new Uint8Array()] = secrets
+  // The second key is twice the first, so the rogue key would equal the victim's.
+  const [victim = '', , known = ''] = keys
+  const [victimSecret = new Uint8Array(), , secret = new Uint8Array()] = secrets
   const { Point } = bls12_381.G1
   const rogue = Point.fromHex(known).subtract(Point.fromHex(victim)).toHex()
   const signature = toHex(crypto.bls.sign(secret, utf8('pay')))
