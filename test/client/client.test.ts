@@ -260,7 +260,7 @@ test('if all signers are unresponsive, the error says so', async () => {
 })
 
 test('the client finds the cluster by its file, and the token beside that file', async () => {
-  const local = new Client({ clusterFile: files.clusterFile })
+  const local = new Client({ clusterFile: files.clusterFile, verify: false })
   assert.is((await local.submit(putDocument(files.manifest, 'file', {}))).status, 'executed')
   local.close()
 })

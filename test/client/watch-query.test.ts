@@ -176,7 +176,10 @@ test('too many keys, a malformed path and signers that ignore paths give errors'
   assert.match(await errorOf(findInputs(runtime, ['a', 'b'], OWN_WORK)), /more than 256 keys/)
   assert.match(await errorOf(shop.connect().watchQuery('', () => {})), /^BAD_INPUT: .*1 to 512 characters/)
   for (const { lies } of shop.proxies) lies.subscribe = (url) => new URL(url.pathname, url)
-  assert.match(await errorOf(shop.connect().watchQuery('ann:*', () => {}, { timeoutMs })), /^UNSUPPORTED: .*upgrade/)
+  assert.match(
+    await errorOf(shop.connect().watchQuery('ann:*', () => {}, { timeoutMs })),
+    /^UNSUPPORTED: .*fewer than \d signers serve it/,
+  )
 })
 
 test('a watch of a custom query points to watchQuery', async () => {

@@ -145,7 +145,7 @@ test('a watch takes 64 keys, and says why it cannot start', async () => {
   assert.match(await failureOf(watch(client, ['a'], { from: 9 })), /^BAD_INPUT there is no signer 9/)
   assert.is((await fetch(`${cluster.files.addresses[0]}/api/watch`)).status, 400)
   for (const proxy of cluster.proxies.slice(1)) proxy.lies.subscribe = () => 404
-  assert.match(await failureOf(watch(client, ['a'])), /^UNSUPPORTED .*fewer than 2 signers.*upgrade it/)
+  assert.match(await failureOf(watch(client, ['a'])), /^UNSUPPORTED .*fewer than 2 signers serve it/)
   const starting = failureOf(watch(client, ['a']))
   client.close()
   assert.match(await starting, /the client was closed/)
