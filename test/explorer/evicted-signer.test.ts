@@ -24,7 +24,7 @@ test('an open page loses its buttons when its signer is evicted, and keeps the e
     await cluster.good(['cluster', 'evict', '3'])
     await page.getByText(/^evicted in epoch \d+$/).waitFor()
     assert.not.ok(await kill.isVisible())
-    const file = await page.locator('#faults a[href^="/evidence/"]').first().getAttribute('href')
+    const file = await page.locator('#faults a[href*="/evidence/"]').first().getAttribute('href')
     assert.is((await page.request.get(new URL(file ?? '', explorer.url).href)).status(), 200)
   })
 })

@@ -3,6 +3,9 @@
  * The explorer against a small cluster: the content of its pages and the requests that it rejects.
  * In a browser, pages stay up to date and untrusted text stays text.
  */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import type { BrowserContext } from 'playwright-core'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -14,7 +17,7 @@ import { chromiumPath, withChromium } from '../library/chromium.js'
 import { isLongRun, longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
-import { act, formOf, secretHeader, signIn } from './opened.js'
+import { act, formOf, overviewOf, secretHeader, signIn } from './opened.js'
 
 const cluster = new LiveCluster()
 let explorer: Explorer
@@ -151,7 +154,9 @@ test('another user of the machine sees nothing, and the cookie of a visitor allo
     }
     assert.is((await page('/sign-in', { method: 'POST', headers })).status, 401)
   }
-  assert.match((await page(`/tx/${txId}`, { headers: { cookie } })).text, 'Succeeded')
+  assert.match((await page(`${await overviewOf(opened)}tx/${txId}`, { headers: { cookie } })).text, 'Succeeded')
+  for (const base of ['', `/~${'0'.repeat(32)}`])
+    assert.is((await page(`${base}/tx/${txId}`, { headers: { cookie } })).status, 401, 'the cookie needs its path')
   const headers = { cookie, authorization: `Bearer ${cookie.replace(/.*=/, '')}`, 'content-type': 'application/json' }
   assert.is((await page('/do/submit', { method: 'POST', headers, body: '{"payload":"p","deps":"a"}' })).status, 401)
 })
@@ -173,10 +178,31 @@ if (chromiumPath === undefined) {
       'chromium',
     )
 } else {
+  test('a server at another port gets neither the cookie nor its path from the browser', async () => {
+    const received: string[] = []
+    const other = createServer(({ rawHeaders }, response) => {
+      received.push(...rawHeaders)
+      response.end('another server')
+    }).listen(0, '127.0.0.1')
+    await once(other, 'listening')
+    const work = async (browser: BrowserContext) => {
+      const tab = await browser.newPage()
+      await signIn(tab, opened)
+      await tab.goto(`${url}search?q=${txId}`, { waitUntil: 'commit' })
+      await tab.getByText('Succeeded').first().waitFor()
+      await tab.locator('[data-check].good').first().waitFor({ state: 'attached' })
+      await tab.evaluate(`location.href = 'http://127.0.0.1:${(other.address() as AddressInfo).port}/'`)
+      await tab.getByText('another server').waitFor()
+      assert.not.match(received.join('\n'), /^cookie$|\/~/im)
+    }
+    await withChromium(work, { offline: false }).finally(() => other.close().closeAllConnections())
+  })
+
   longTest(
     'in a browser, pages stay up to date, ids are links, and the authorized page can submit and kill',
     async () => {
       const work = async (browser: BrowserContext) => {
+        const overview = await overviewOf(opened)
         const able = await browser.newPage()
         await able.goto(url)
         await able.getByRole('heading', { name: 'Sign in' }).waitFor()
@@ -187,7 +213,7 @@ if (chromiumPath === undefined) {
         tab.on('pageerror', (error) => said.push(String(error)))
         await tab.goto(url)
         const next = await cluster.tx(['submit', 'another', '--deps', 'a'])
-        await tab.locator(`a[href="/tx/${next.txId}"]`).waitFor()
+        await tab.locator(`a[href$="/tx/${next.txId}"]`).waitFor()
         assert.is(
           await tab.getByRole('button', { name: 'Submit' }).count(),
           0,
@@ -198,14 +224,14 @@ if (chromiumPath === undefined) {
         await tab.getByText('globalThis.hurt=1').first().waitFor()
         assert.is(await tab.evaluate('globalThis.hurt'), undefined)
         await tab.goBack()
-        assert.equal([tab.url(), said], [url, []])
+        assert.equal([tab.url(), said], [overview, []])
         await able.bringToFront()
-        assert.is(able.url(), url, 'the secret does not stay in the address')
+        assert.is(able.url(), overview, 'the secret does not stay in the address')
         await able.getByLabel('payload').fill('from the page')
         await able.getByLabel('deps').fill('a')
         assert.is((await act(formOf(able, 'Submit'))).message, 'The transaction succeeded. Show the result')
         await able.getByText('from the page', { exact: true }).first().waitFor()
-        await able.goto(`${url}signer/3`)
+        await able.goto(`${overview}signer/3`)
         const posts: string[] = []
         able.on('request', (request) => request.method() === 'POST' && posts.push(request.url()))
         await able.getByRole('button', { name: 'Evict' }).click()
@@ -215,7 +241,7 @@ if (chromiumPath === undefined) {
             'Signer 3 will be down until you restart it. Without it, the cluster has no quorum, and commits nothing.',
           message: 'Signer 3 was killed.',
         })
-        assert.equal(posts, [`${url}do/kill`], 'a cancelled action is not sent')
+        assert.equal(posts, [`${overview}do/kill`], 'a cancelled action is not sent')
         await able.getByText('not responding').first().waitFor()
       }
       await withChromium(work, { offline: false })

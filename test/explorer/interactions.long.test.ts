@@ -10,7 +10,7 @@ import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { Explorer } from '../../src/lib/explorer/explorer-server.js'
 import { chromiumPath } from '../library/chromium.js'
 import { skipped } from '../skip.js'
-import { act, formOf, OpenedExplorer } from './opened.js'
+import { act, formOf, OpenedExplorer, signIn } from './opened.js'
 
 const explorer = new OpenedExplorer()
 test.before(() => explorer.start())
@@ -42,7 +42,7 @@ test('keyboard focus and form selections are preserved when the page is redrawn'
       assert.is(await part.and(page.locator(':focus')).count(), 1, String(part))
     }
     await staysFocused(page.locator('.wide').last())
-    await staysFocused(page.locator('main a[href="/signer/3"]').first())
+    await staysFocused(page.locator('main a[href$="/signer/3"]').first())
     await page.goto(`${explorer.url}signer/3`)
     await page.getByLabel('strategy').selectOption('equivocate')
     await staysFocused(page.getByRole('button', { name: 'Make it Byzantine' }))
@@ -115,7 +115,7 @@ test('documents have their own forms, and the shown commands name a non-default 
     const opened = await papers.listen()
     await explorer.inBrowser(async (page) => {
       const change = async (label: string, values: Record<string, string>, shows: string) => {
-        await page.goto(opened)
+        await signIn(page, opened)
         const command = await use(page, label, values)
         await page.getByRole('link', { name: 'Show the result' }).click()
         await page.getByText('Raw payload').click()

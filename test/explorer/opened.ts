@@ -38,10 +38,17 @@ export function secretHeader(opened: string): { authorization: string } {
   return { authorization: `Bearer ${opened.replace(/.*#secret=/, '')}` }
 }
 
+/** Returns the address at which a browser reads the overview once it has signed in. */
+export async function overviewOf(opened: string): Promise<string> {
+  const response = await fetch(new URL('/sign-in', opened), { method: 'POST', headers: secretHeader(opened) })
+  return new URL(`${await response.text()}/`, opened).href
+}
+
 export class OpenedExplorer {
   readonly cluster = new LiveCluster()
   #explorer: Explorer | undefined
   #opened = ''
+  #url = ''
 
   /** Starts a cluster with some conflicting transfers, and its explorer. */
   async start(): Promise<void> {
@@ -54,6 +61,7 @@ export class OpenedExplorer {
   async listen(): Promise<void> {
     this.#explorer = new Explorer({ home: this.cluster.home, cluster: 'default' }, loadCrypto())
     this.#opened = await this.#explorer.listen()
+    this.#url = await overviewOf(this.#opened)
   }
 
   async end(): Promise<void> {
@@ -63,12 +71,12 @@ export class OpenedExplorer {
 
   /** The address of the overview. */
   get url(): string {
-    return this.#opened.replace(/#.*/, '')
+    return this.#url
   }
 
   /** Returns the text of a page. */
   async read(path: string): Promise<string> {
-    return (await fetch(new URL(path, this.url), { headers: secretHeader(this.#opened) })).text()
+    return (await fetch(new URL(path, this.#opened), { headers: secretHeader(this.#opened) })).text()
   }
 
   /**

@@ -7,7 +7,10 @@
  * The secret for actions is in the URL fragment, which browsers never send to a server. The script
  * keeps the secret in the tab's session storage. Without the secret, the page hides its forms.
  */
+import { BASE_PATTERN } from './base-path.js'
+
 export const LIVE_SCRIPT = `
+const base = ${BASE_PATTERN}.exec(location.pathname)?.[0] ?? ''
 let worker
 let checks = 0
 const unverified = new Map()
@@ -16,7 +19,7 @@ const showVerdict = ({ number, text, tone }) => {
   unverified.delete(number)
 }
 const verify = (target) => {
-  worker ??= Object.assign(new Worker('/certificate-worker.js'), {
+  worker ??= Object.assign(new Worker(base + '/certificate-worker.js'), {
     onmessage: ({ data }) => showVerdict(data),
     onerror: () => {
       for (const number of unverified.keys()) showVerdict({ number, text: 'This browser could not check it.', tone: 'warn' })
@@ -157,8 +160,8 @@ document.addEventListener('submit', async (event) => {
   }).then((response) => response.json()).catch(() => ({ error: { message: 'The explorer does not respond.' } }))
   form.ariaBusy = null
   if (result.error) return showOutcome(form, 'bad', result.error.message)
-  const link = Object.assign(document.createElement('a'), { href: result.path, textContent: 'Show the result' })
-  showOutcome(form, result.ok ? 'good' : 'bad', result.message, ...(result.path === location.pathname ? [] : [' ', link]))
+  const link = Object.assign(document.createElement('a'), { href: base + result.path, textContent: 'Show the result' })
+  showOutcome(form, result.ok ? 'good' : 'bad', result.message, ...(base + result.path === location.pathname ? [] : [' ', link]))
   refresh()
 })
 `

@@ -25,6 +25,7 @@ import {
 import { proofFileText } from '../protocols/results/proof-file.js'
 import { packageFolder } from '../system/package-folder.js'
 import { writePrivateFile } from '../system/private-files.js'
+import { basePathOf, withBasePath } from './base-path.js'
 import { batchPage } from './batch-views.js'
 import { ClusterInspector, type Overview, type SearchResult } from './cluster-data-source.js'
 import { keysPage, tablePage } from './data-pages.js'
@@ -169,7 +170,10 @@ export class Explorer {
   }
 
   async #handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const page = await this.#pageFor(request).catch((error: unknown): Page => {
+    // Links repeat the base path of the request, so that no page tells a stranger the right one.
+    const base = basePathOf(request.url ?? '')
+    request.url = request.url?.slice(base.length)
+    const page = await this.#pageFor(request, base).catch((error: unknown): Page => {
       if (!(error instanceof MusigError)) return { status: 500, body: errorPage(this.#location.cluster, String(error)) }
       return {
         status: httpStatusOf(error),
@@ -185,13 +189,14 @@ export class Explorer {
       'x-content-type-options': 'nosniff',
       ...page.headers,
     })
-    response.end(request.method === 'HEAD' ? undefined : page.body)
+    // Downloads, scripts and the Play page have headers of their own, and must stay as they are.
+    const body = typeof page.body === 'string' && !page.headers ? withBasePath(page.body, base) : page.body
+    response.end(request.method === 'HEAD' ? undefined : body)
   }
 
-  async #pageFor(request: IncomingMessage): Promise<Page> {
+  async #pageFor(request: IncomingMessage, base: string): Promise<Page> {
     checkOrigin(request)
-    if (request.method === 'POST' && request.url === SIGN_IN_PATH)
-      return { status: 204, body: '', headers: this.#visitors.signIn(request) }
+    if (request.method === 'POST' && request.url === SIGN_IN_PATH) return this.#visitors.signIn(request)
     if (request.method === 'POST') return this.#handleAction(request)
     if (request.method !== 'GET' && request.method !== 'HEAD')
       throw new HttpError(405, `the explorer does not support the method ${request.method}`, { allow: READ_METHODS })
@@ -199,7 +204,7 @@ export class Explorer {
     const [, kind = '', given = ''] = pathname.split('/')
     // The Play page carries its own content security policy in a meta element.
     if (kind === 'play') return { body: playPage(), headers: { 'content-security-policy': "frame-ancestors 'none'" } }
-    if (!this.#visitors.mayRead(request)) return signInRequired()
+    if (!this.#visitors.mayRead(request, base)) return signInRequired()
     if (pathname === SIGN_IN_PATH) return { status: 204, body: '' }
     const wanted = decoded(given)
     const view = this.#view()
@@ -256,7 +261,7 @@ export class Explorer {
         return {
           status: 303,
           body: '',
-          headers: { location: await this.#searchResultPath(searchParams.get('q')?.trim() ?? '') },
+          headers: { location: base + (await this.#searchResultPath(searchParams.get('q')?.trim() ?? '')) },
         }
       default:
         throw new MusigError('NOT_FOUND', `there is no page ${pathname}`)

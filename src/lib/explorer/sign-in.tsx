@@ -2,24 +2,32 @@
  * Keeps the other users of this machine out of the explorer. The address that `musig explorer` prints
  * has a secret in its fragment, which browsers never send. A request without it gets the sign-in page,
  * whose script exchanges the secret for a cookie, so that links, downloads and further tabs work.
+ * The cookie is valid below a random path (`base-path.ts`). The script keeps that path in the local
+ * storage, which other ports cannot read, and redirects every other address of the explorer there.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { Card } from '../design/components.js'
 import { renderDocument } from '../design/render-document.js'
 import { TokenCheck, tokenOf } from '../node/api/access/authentication.js'
+import { BASE_PATTERN, newBasePath } from './base-path.js'
 import { PAGE_STYLE } from './page-style.js'
 
 export const SIGN_IN_PATH = '/sign-in'
+const COOKIE = 'musig-explorer'
 
 /** Pasting the address into a tab that shows this page changes only the fragment. */
 const SCRIPT = `
 const signIn = async () => {
-  if (!location.hash.startsWith('#secret=')) return
-  const headers = { authorization: 'Bearer ' + location.hash.slice(8) }
-  await fetch('${SIGN_IN_PATH}', { method: 'POST', headers })
+  if (location.hash.startsWith('#secret=')) {
+    const headers = { authorization: 'Bearer ' + location.hash.slice(8) }
+    const response = await fetch('${SIGN_IN_PATH}', { method: 'POST', headers })
+    if (response.ok) localStorage.setItem('base', await response.text())
+  }
+  const base = localStorage.getItem('base')
   // Without this check, a browser that refuses the cookie would reload for ever.
-  if ((await fetch('${SIGN_IN_PATH}')).ok) location.reload()
+  if (base === null || !(await fetch(base + '${SIGN_IN_PATH}')).ok) return
+  location.replace(base + location.pathname.replace(${BASE_PATTERN}, '') + location.search + location.hash)
 }
 addEventListener('hashchange', signIn)
 signIn()
@@ -47,7 +55,8 @@ export function signInPage(): string {
 
 export class Visitors {
   readonly secret = randomBytes(24).toString('hex')
-  /** A browser sends its cookies to every port of this host, so this one allows no actions. */
+  readonly #base = newBasePath()
+  /** Every tab of the browser has the cookie, so it allows no actions. */
   readonly #cookie = randomBytes(24).toString('hex')
   readonly #secretCheck = new TokenCheck(this.secret)
   readonly #cookieCheck = new TokenCheck(this.#cookie)
@@ -57,21 +66,18 @@ export class Visitors {
     this.#secretCheck.check(request)
   }
 
-  mayRead(request: IncomingMessage): boolean {
-    const [, cookie] = new RegExp(`(?:^|; )${cookieName(request)}=(\\w+)`).exec(request.headers.cookie ?? '') ?? []
+  /** `base` is the base path of the request. */
+  mayRead(request: IncomingMessage, base: string): boolean {
+    const [, cookie] = new RegExp(`(?:^|; )${COOKIE}=(\\w+)`).exec(request.headers.cookie ?? '') ?? []
     const accepts = (check: TokenCheck, given: string | undefined) =>
       given !== undefined && check.matches(check.digestOf(request, given))
-    return accepts(this.#cookieCheck, cookie) || accepts(this.#secretCheck, tokenOf(request))
+    return (accepts(this.#cookieCheck, cookie) && base === this.#base) || accepts(this.#secretCheck, tokenOf(request))
   }
 
-  /** Returns the headers that give the browser its cookie. Throws like `checkSecret`. */
-  signIn(request: IncomingMessage): Record<string, string> {
+  /** Returns the response that gives the browser its cookie and its base path. Throws like `checkSecret`. */
+  signIn(request: IncomingMessage): { body: string; headers: Record<string, string> } {
     this.checkSecret(request)
-    return { 'set-cookie': `${cookieName(request)}=${this.#cookie}; Path=/; HttpOnly; SameSite=Lax` }
+    const cookie = `${COOKIE}=${this.#cookie}; Path=${this.#base}/; HttpOnly; SameSite=Lax`
+    return { body: this.#base, headers: { 'content-type': 'text/plain', 'set-cookie': cookie } }
   }
-}
-
-/** The name has the port, because the explorers of two clusters would replace each other's cookie. */
-function cookieName({ socket }: IncomingMessage): string {
-  return `musig-explorer-${socket.localPort}`
 }

@@ -27,7 +27,8 @@ const scope = globalThis as unknown as WorkerScope
 const manifests = new Map<number, Promise<ProvedManifest>>()
 
 async function read(path: string): Promise<unknown> {
-  const response = await fetch(path)
+  // The path is relative, because the browser has its cookie only for the folder of this script.
+  const response = await fetch(`.${path}`)
   if (response.ok) return response.json()
   const page = await response.text()
   const isJson = response.headers.get('content-type') === 'application/json'
