@@ -1,8 +1,12 @@
 // runs in CI
 /** The commands bring the token to a new local cluster, and a stored one requires it on request. */
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { Client } from '../../src/lib/client/client.js'
+import { readToken } from '../../src/lib/client/connections/cluster-file.js'
 import { ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { unpackStoredCluster } from '../stored-clusters.js'
@@ -28,6 +32,58 @@ test('a new cluster and its peer serve only the holder of the token', async () =
     assert.equal(await statusCodes(cluster.home), PRIVATE)
     assert.is(new ClusterFolder(cluster.home, 'default').read().peers[0]?.confirm, 1, 'the peer asks f + 1 signers')
     assert.not.match((await cluster.good(['cluster', 'status'])).stdout, '--require-token')
+  } finally {
+    await cluster.end()
+  }
+})
+
+/** Runs `work` while `serve` has a port, and returns all that has arrived there. */
+async function receivedAt(port: number, serve: (socket: Socket) => void, work: (port: number) => Promise<void>) {
+  let received = ''
+  const sockets: Socket[] = []
+  const server = createServer((socket) => {
+    sockets.push(socket.on('error', () => {}))
+    serve(socket.on('data', (data) => (received += data)))
+  }).listen(port, '127.0.0.1')
+  await once(server, 'listening')
+  try {
+    await work((server.address() as AddressInfo).port)
+  } finally {
+    for (const socket of sockets) socket.destroy()
+    await once(server.close(), 'close')
+  }
+  return received
+}
+
+test('another program at a node’s port gets no request, even if it relays to a node', async () => {
+  const cluster = new LiveCluster()
+  const folder = new ClusterFolder(cluster.home, 'default')
+  const useClient = async () => {
+    for (const webSocket of [false, true]) {
+      const client = new Client({ clusterFile: folder.file, webSocket })
+      const outcomes = await Promise.allSettled([client.query('salary'), client.subscribe(() => {})])
+      client.close()
+      for (const outcome of outcomes) assert.match(String('reason' in outcome && outcome.reason), 'does not know')
+    }
+  }
+  try {
+    await cluster.good(['cluster', 'up', '-n', '1'])
+    const record = folder.read()
+    const token = readToken(folder.resolve('token'))
+    const port = Number(new URL(String(record.signers[0]?.url)).port)
+    const relay = (socket: Socket) => socket.pipe(connect(port, '127.0.0.1').on('error', () => {})).pipe(socket)
+    const relayed = await receivedAt(0, relay, async (other) => {
+      const signers = record.signers.map((signer) => ({ ...signer, url: `http://127.0.0.1:${other}` }))
+      await folder.write({ ...record, signers })
+      await useClient().finally(() => folder.write(record))
+    })
+    await cluster.good(['cluster', 'down'])
+    const agree = (socket: Socket) => socket.on('data', () => socket.write('HTTP/1.1 204 No Content\r\n\r\n'))
+    const direct = await receivedAt(port, agree, async () => {
+      await cluster.musig(['query', 'salary'])
+      await useClient()
+    })
+    for (const received of [relayed, direct]) assert.not.match(received, new RegExp(`${token}|salary|bearer`, 'i'))
   } finally {
     await cluster.end()
   }

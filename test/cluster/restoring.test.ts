@@ -3,7 +3,7 @@
  * A slow start: the waiting command follows the progress in the log, and gives up when it stops.
  */
 import { spawn } from 'node:child_process'
-import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
@@ -30,6 +30,7 @@ test('the start waits for a signer only as long as the signer logs progress', as
   const log = folder.resolve('0.log')
   writeFileSync(log, '')
   writeFileSync(folder.resolve('token'), 'a'.repeat(64))
+  copyFileSync(new URL('../fixtures/version-1-history/manifest.json', import.meta.url), folder.resolve('manifest.json'))
   const signer = {
     index: 0,
     url: 'http://127.0.0.1:9',
@@ -47,6 +48,7 @@ test('the start waits for a signer only as long as the signer logs progress', as
     apart: [],
     liars: [],
     tokenFile: 'token',
+    manifest: 'manifest.json',
   } as unknown as ClusterRecord
   let lines = 0
   const info = (fields: object, msg: string) => appendFileSync(log, `${JSON.stringify({ ...fields, msg })}\n`)

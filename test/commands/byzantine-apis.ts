@@ -6,6 +6,8 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { WebSocket, WebSocketServer } from 'ws'
+import { readToken } from '../../src/lib/client/connections/cluster-file.js'
+import { answerChallenges } from '../../src/lib/crypto/connection-proof.js'
 import { tokenHeader } from '../cluster/fetch-with-token.js'
 import type { LiveCluster } from './live-cluster.js'
 
@@ -58,7 +60,7 @@ export async function withLies(
       const cursor = path.includes('&prove') ? await presentCursor(url, tokenHeader(cluster.home)) : {}
       socket.send(JSON.stringify({ ...transactions[0], ...cursor }))
     })
-    servers.push(server)
+    servers.push(answerChallenges(server, readToken(join(file, '../token'))))
     await once(server, 'listening')
     Object.assign(record.signers[signer] ?? {}, { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` })
   }

@@ -6,6 +6,8 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, request, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { readToken } from '../../src/lib/client/connections/cluster-file.js'
+import { answerChallenges } from '../../src/lib/crypto/connection-proof.js'
 
 /**
  * Of every `EVERY` submissions, request number `REQUEST_LOST` and response number `ANSWER_LOST` are
@@ -30,6 +32,7 @@ export async function behindLosers(
   for (const signer of record.signers) {
     const server = proxyOf(new URL(signer.url), signer.index)
     if (!server) continue
+    answerChallenges(server, readToken(join(folder, 'token')))
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     signer.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
     servers.push(server)

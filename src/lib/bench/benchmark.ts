@@ -6,7 +6,7 @@
 import { equalBytes } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { Client } from '../client/client.js'
-import { readToken } from '../client/connections/cluster-file.js'
+import { localTokenOf, readToken } from '../client/connections/cluster-file.js'
 import { createEndpoints, type Endpoint } from '../client/connections/endpoints.js'
 import { ClusterFolder, type ClusterRecord } from '../cluster/cluster-folder.js'
 import type { Manifest } from '../core/model/manifest.js'
@@ -108,6 +108,11 @@ export function openBenchTarget(home: string, cluster: string): BenchTarget {
   return { manifest, addresses: currentAddresses(record, manifest), token, folder: folder.path }
 }
 
+export function clientFor({ manifest, addresses, token, verify }: BenchTarget): Client {
+  const nodes = { addresses, token, localToken: localTokenOf(addresses, manifest, token) }
+  return new Client({ ...nodes, manifest, verify, connections: CONNECTIONS })
+}
+
 /**
  * Returns the endpoint of each signer, by manifest index. Throws `BAD_INPUT` if the cluster record
  * lacks a signer of the manifest.
@@ -134,14 +139,15 @@ export async function bench(
   signal: AbortSignal,
   onProgress: (detail: string) => void,
 ): Promise<BenchResult> {
-  const { manifest, addresses, token, folder, verify } = measured
-  const client = new Client({ addresses: [...addresses], token, manifest, verify, connections: CONNECTIONS })
+  const { manifest, addresses, token, folder } = measured
+  const client = clientFor(measured)
   try {
     const probed = await probeSigners(client, manifest)
     const { running } = probed
     onProgress('hardware limits of this machine')
     const linkKeys = manifest.signers.map(({ linkKey }) => linkKey)
-    const endpoints = createEndpoints(addresses, 'signer', { linkKeys, token, connections: 1 })
+    const localToken = localTokenOf(addresses, manifest, token) === undefined ? undefined : () => token
+    const endpoints = createEndpoints(addresses, 'signer', { linkKeys, token, localToken, connections: 1 })
     const signers = endpoints.filter((_, signer) => running.includes(signer))
     const floors = await measureBaselines(folder)
     onProgress('preparing the workload')

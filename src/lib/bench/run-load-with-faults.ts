@@ -5,12 +5,12 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../base/errors.js'
-import { Client } from '../client/client.js'
+import type { Client } from '../client/client.js'
 import { type ClusterConnection, type ClusterLocation, withCluster } from '../cluster/open-cluster-client.js'
 import { clusterStatus } from '../cluster/status/collect-status.js'
 import type { SignerStatusResponse } from '../contract/status.js'
 import type { TransactionResult } from '../contract/transactions.js'
-import { CONNECTIONS, openBenchTarget } from './benchmark.js'
+import { clientFor, openBenchTarget } from './benchmark.js'
 import type { RequestedBenchSettings } from './benchmark-settings.js'
 import { BenchWorkload } from './benchmark-workload.js'
 import { LoadGenerator, type LoadResult } from './load-generator.js'
@@ -78,8 +78,9 @@ export async function runWithFaults(
   signal: AbortSignal,
   onProgress: (detail: string) => void,
 ): Promise<CheckResult[]> {
-  const { manifest, addresses, token } = openBenchTarget(location.home, location.cluster)
-  const client = new Client({ addresses: [...addresses], token, manifest, connections: CONNECTIONS })
+  const target = openBenchTarget(location.home, location.cluster)
+  const { manifest } = target
+  const client = clientFor(target)
   const settings = wanted && { ...wanted, entries: wanted.entries ?? manifest.n }
   const acknowledged = new AcknowledgedTransactions()
   try {

@@ -4,9 +4,8 @@
  * unsaturated cluster.
  */
 
-import { Client } from '../client/client.js'
 import { parseMachineName } from '../machines/state-machine-versions.js'
-import { type BenchTarget, CONNECTIONS } from './benchmark.js'
+import { type BenchTarget, clientFor } from './benchmark.js'
 import { BENCH_LIMITS, type BenchSettings } from './benchmark-settings.js'
 import { LoadGenerator, type LoadResult } from './load-generator.js'
 import { probeSigners } from './probe-signers.js'
@@ -88,12 +87,13 @@ export async function findKnee<S extends { perSecond: number }>(
  * unreachable.
  */
 export async function ramp(
-  { manifest, addresses, token, verify }: BenchTarget,
+  target: BenchTarget,
   settings: BenchSettings,
   signal: AbortSignal,
   onProgress: (detail: string) => void,
 ): Promise<RampResult> {
-  const client = new Client({ addresses: [...addresses], token, manifest, verify, connections: CONNECTIONS })
+  const { manifest } = target
+  const client = clientFor(target)
   try {
     const { running, down } = await probeSigners(client, manifest)
     const traffic = await openWorkload(client, manifest, settings, signal)

@@ -5,7 +5,7 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -27,6 +27,10 @@ async function answersUntilReady(
   mkdirSync(folder.path, { recursive: true })
   writeFileSync(folder.resolve('0.log'), '')
   writeFileSync(folder.resolve('token'), 'f'.repeat(64))
+  copyFileSync(
+    new URL('../../fixtures/version-1-history/manifest.json', import.meta.url),
+    folder.resolve('manifest.json'),
+  )
   const publicKey = new Uint8Array(48)
   let answers = 0
   const server = createServer((_, response) => {
@@ -44,6 +48,7 @@ async function answersUntilReady(
     signers: Array.from({ length: n }, (_, index) => ({ ...signer, index })),
     peers: [],
     tokenFile: 'token',
+    manifest: 'manifest.json',
     epochs: [],
     n,
     pack: n,

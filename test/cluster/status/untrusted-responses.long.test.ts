@@ -11,6 +11,7 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { fromCbor } from '../../../src/lib/base/codec.js'
 import { Client } from '../../../src/lib/client/client.js'
+import { readToken } from '../../../src/lib/client/connections/cluster-file.js'
 import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
 import { pollCluster, pollManifest } from '../../../src/lib/cluster/find-current-manifest.js'
 import { createCluster } from '../../../src/lib/cluster/local/create-cluster.js'
@@ -25,6 +26,7 @@ import { type Manifest, manifestToJson, nextEpochManifest } from '../../../src/l
 import { makeReconfigurationTransaction, manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
 import { chainBetween } from '../../../src/lib/core/model/reconfiguration-chain.js'
 import { transactionId, transactionsCodec } from '../../../src/lib/core/model/transaction.js'
+import { answerChallenges } from '../../../src/lib/crypto/connection-proof.js'
 import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { openKeyFile } from '../../../src/lib/node/keys/keystore.js'
 import { signApproval } from '../../../src/lib/node/keys/manifest-approvals.js'
@@ -82,6 +84,7 @@ const record = await createCluster(
   crypto,
   new AbortController().signal,
 )
+for (const server of servers) answerChallenges(server, readToken(folder.resolve('token')))
 const genesis = folder.manifest(record)
 const client = new Client({ addresses: record.signers.map(({ url }) => url), verify: false })
 const target = { home, cluster: 'default', api: undefined, tokenFile: undefined }

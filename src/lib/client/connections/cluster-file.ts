@@ -53,11 +53,24 @@ function readCluster(file: string): ClusterFile {
   }
   if (addresses.some((address) => address.startsWith('https:'))) known.linkKeys = linkKeysIn(json, dirname(path))
   try {
-    return { ...known, token: readToken(known.tokenPath) }
+    const token = readToken(known.tokenPath)
+    return { ...known, token, localToken: localTokenOf(addresses, known.manifest, token) }
   } catch {
     // The caller may give a token of its own.
     return known
   }
+}
+
+/**
+ * Returns `token` if the nodes at these addresses prove it on each connection, as those of a local
+ * cluster do. Nodes of 0.10.0 cannot, but they do not run a cluster whose manifest has a salt.
+ */
+export function localTokenOf(
+  addresses: readonly string[],
+  manifest: Manifest | undefined,
+  token: string,
+): string | undefined {
+  return manifest?.salt !== undefined && addresses.every((address) => address.startsWith('http:')) ? token : undefined
 }
 
 /** Returns the indexes of the evicted signers. The list of signers must have been validated. */

@@ -22,6 +22,7 @@ import {
   unconnectedError,
 } from '../connections/http-response.js'
 import { ConnectionPool } from './connection-pool.js'
+import { LocalNodeAgent } from './local-node-agent.js'
 import type { Agent, Agents, AgentsOptions, CallOptions, OpenResponse, SocketTarget } from './platform.js'
 
 /** How long a node keeps an idle connection if a response does not say, as behind some proxies. */
@@ -33,8 +34,14 @@ const IDLE_MARGIN_MS = 1_000
 const usableUntil = new WeakMap<Socket, number>()
 
 /** Implements `Platform.createAgents`. A remote node must prove that it holds its link key. */
-export function createAgents({ url, name, linkKey, connections }: AgentsOptions): Agents {
+export function createAgents({ url, name, linkKey, localToken, connections }: AgentsOptions): Agents {
   const keepAliveOptions = { keepAlive: true, maxSockets: connections }
+  if (url.protocol !== 'https:' && localToken)
+    return {
+      agent: new ConnectionPool(new LocalNodeAgent(localToken, keepAliveOptions)),
+      copyAgent: new LocalNodeAgent(localToken, { keepAlive: true }),
+      oneShotAgent: new LocalNodeAgent(localToken),
+    }
   if (url.protocol !== 'https:')
     return {
       agent: new ConnectionPool(new HttpAgent(keepAliveOptions)),

@@ -7,6 +7,7 @@ import type { PeerHealth } from '../../contract/status.js'
 import type { Effect, Event } from '../../core/events-and-effects.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { byzantineBoundOf } from '../../core/model/witnesses.js'
+import { answerChallenges } from '../../crypto/connection-proof.js'
 import { type Following, following } from '../../replica/following.js'
 import type { ReplicaOptions } from '../../replica/options.js'
 import { Replica, type ReplicaObserver } from '../../replica/replica.js'
@@ -102,9 +103,9 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
         replica.pruningReports.suggestRetention || (hasUnknownSigners && this.#hasTooFewLinks),
     })
     this.services.push(limits, discovery, this.#newHaltAnnouncer())
-    this.servers = [
-      createApiServer(config.url, config.key.linkSecretKey, config.remoteApi?.certificateByHost, [hostOf(config.url)]),
-    ]
+    const { url, key, remoteApi, token } = config
+    const server = createApiServer(url, key.linkSecretKey, remoteApi?.certificateByHost, [hostOf(url)])
+    this.servers = [token === undefined || remoteApi ? server : answerChallenges(server, token)]
     this.#numbering = network.own.manifest
     this.#status = this.#newStatusSource(limits)
     this.#registerMetrics()
