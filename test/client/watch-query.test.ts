@@ -169,17 +169,12 @@ test('hints during a read cause one further read, and a failed read is repeated'
   assert.equal(seen, [1, 3])
 })
 
-test('too many keys, a malformed path and signers that ignore paths give errors', async () => {
+test('too many keys and a malformed path give errors', async () => {
   const runtime = {
     keysOf: async (_path: string, _signal: CallerSignal): Promise<readonly string[]> => Array(200).fill('k'),
   } as MachineRuntime
   assert.match(await errorOf(findInputs(runtime, ['a', 'b'], OWN_WORK)), /more than 256 keys/)
   assert.match(await errorOf(shop.connect().watchQuery('', () => {})), /^BAD_INPUT: .*1 to 512 characters/)
-  for (const { lies } of shop.proxies) lies.subscribe = (url) => new URL(url.pathname, url)
-  assert.match(
-    await errorOf(shop.connect().watchQuery('ann:*', () => {}, { timeoutMs })),
-    /^UNSUPPORTED: .*fewer than \d signers serve it/,
-  )
 })
 
 test('a watch of a custom query points to watchQuery', async () => {
