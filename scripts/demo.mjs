@@ -228,7 +228,7 @@ async function play(stage, n) {
   npx musig inspect order ID --svg order.svg
   npx musig cluster down
 
-musig --help lists all commands; docs/protocol.md tells how it works and docs/guarantees.md what it promises.`)
+musig --help lists all commands; spec/protocol.md tells how it works and docs/guarantees.md what it promises.`)
 }
 
 await main(async () => {

@@ -6,7 +6,7 @@
 /* N signers, of which BYZANTINE are Byzantine. Only the honest signers have a state. */
 #define HONEST (N - BYZANTINE)
 
-/* The thresholds of docs/protocol.md, "Parameters and quorums", for the default tolerance. */
+/* The thresholds of spec/protocol.md, "Parameters and quorums", for the default tolerance. */
 #ifndef Q
 #define Q   (3 * N / 4 + 1)
 #define F_A ((3 * Q - 2 * N + 1) / 2 - 1)

@@ -1,6 +1,6 @@
 /*
  * A fence against one concurrent batch with the tolerance 1/3, in a network that may delay, lose,
- * repeat and reorder any message (docs/protocol/one-third.md). A signer checks a value for the fence
+ * repeat and reorder any message (spec/protocol/one-third.md). A signer checks a value for the fence
  * only when it endorses a computed one. It endorses a forced value and accepts a lock unchecked,
  * even if its executed batches are not stable.
  *

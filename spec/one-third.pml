@@ -1,6 +1,6 @@
 /*
  * Two conflicting batches with the tolerance 1/3, in a network that may delay, lose, repeat and
- * reorder any message (docs/protocol/one-third.md).
+ * reorder any message (spec/protocol/one-third.md).
  *
  * Parameters: N, BYZANTINE, BALLOTS_0, BALLOTS_1, TALLIES.
  */

@@ -1,6 +1,6 @@
 /*
  * A fence against one concurrent batch, in a network that may delay, lose, repeat and reorder any
- * message (docs/protocol/why.md, "Safety of reconfiguration").
+ * message (spec/protocol/why.md, "Safety of reconfiguration").
  *
  * Parameters: N, BYZANTINE, BALLOTS_0 (of the batch), BALLOTS_1 (of the fence), GUARDED.
  *

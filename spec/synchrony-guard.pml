@@ -1,6 +1,6 @@
 /*
  * Two conflicting batches under the synchrony guard, with more than f_a Byzantine signers, and
- * optionally one restart (docs/protocol/guard.md).
+ * optionally one restart (spec/protocol/guard.md).
  *
  * Parameters: N, BYZANTINE, BALLOTS_0, BALLOTS_1, RESTARTS (0 or 1), and WAITS, which limits how
  * many waits of 2Δ run at the same time. With WAITS = 0, nothing else happens during any wait,

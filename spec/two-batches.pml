@@ -1,6 +1,6 @@
 /*
  * Two conflicting batches without the synchrony guard, in a network that may delay, lose, repeat
- * and reorder any message (docs/protocol/why.md, "Safety without a timing assumption").
+ * and reorder any message (spec/protocol/why.md, "Safety without a timing assumption").
  *
  * Parameters: N, BYZANTINE, BALLOTS_0, BALLOTS_1, TALLIES.
  */

@@ -33,7 +33,7 @@ export function boundsPage(): string {
   const twoThirdsRows = TWO_THIRDS_SIZES.map((n) => `| ${n} | ${cells(boundsOf(n, TWO_THIRDS))} |`)
   return `# Quorums and bounds
 
-This page lists the quorum size and the fault bounds for each cluster size. [The protocol](../protocol.md#parameters-and-quorums) defines each column and gives its formula, and [Guarantees](../guarantees.md) states what holds within the bounds. \`scripts/generators/bounds-page.ts\` generates this page.
+This page lists the quorum size and the fault bounds for each cluster size. [The protocol](../../spec/protocol.md#parameters-and-quorums) defines each column and gives its formula, and [Guarantees](../guarantees.md) states what holds within the bounds. \`scripts/generators/bounds-page.ts\` generates this page.
 
 With the tolerance t = 1/2, a cluster needs at least 4k + 1 signers to make progress while k of them are down: 5 signers for one crash, 9 for two, and 13 for three. These sizes have a drawback: in an arbitrarily slow network, they tolerate one Byzantine signer fewer (f_a) than a cluster of 4k signers does.
 
@@ -53,7 +53,7 @@ ${twoThirdsRows.join('\n')}
 
 ## Bounds with the tolerance 1/3
 
-With [this tolerance](../protocol/one-third.md), f_a and f_s both equal n − q, and the fast path needs more votes than a quorum.
+With [this tolerance](../../spec/protocol/one-third.md), f_a and f_s both equal n − q, and the fast path needs more votes than a quorum.
 
 | Signers (n) | Quorum (q) | May be down or Byzantine (n − q) | Fast quorum | Inclusion threshold (c) |
 |--:|--:|--:|--:|--:|

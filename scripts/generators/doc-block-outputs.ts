@@ -4,7 +4,7 @@
  * test does the same and expects an unchanged page.
  *
  *   node --import tsx scripts/generators/doc-block-outputs.ts \
- *     docs/protocol/reading-a-certificate.md examples/certificates
+ *     spec/protocol/reading-a-certificate.md examples/certificates
  */
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -2,7 +2,7 @@
  * Generates the certificates in examples/certificates/. Repeatedly submits two conflicting
  * transfers to five local signers, until it has one fast-path certificate with differing votes and
  * one slow-path certificate. Run it again when the format of manifests or certificates changes;
- * then update docs/protocol/reading-a-certificate.md with scripts/generators/doc-block-outputs.ts.
+ * then update spec/protocol/reading-a-certificate.md with scripts/generators/doc-block-outputs.ts.
  *
  *   node scripts/build/build.mjs && node --import tsx scripts/generators/example-certificates.ts
  */

@@ -1,4 +1,4 @@
-/** The test vectors of fair order: the example of docs/protocol/fair-order.md, with signatures. */
+/** The test vectors of fair order: the example of spec/protocol/fair-order.md, with signatures. */
 import { toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { toJson } from '../../src/lib/base/codec.js'
 import type { Crypto } from '../../src/lib/bls/backend.js'

@@ -1,5 +1,5 @@
 /**
- * Generates the test vectors for docs/protocol/results.md: facts, a result certificate, proofs and
+ * Generates the test vectors for spec/protocol/results.md: facts, a result certificate, proofs and
  * messages. They are part of test/vectors/protocol.json.
  */
 import { type Id, toHex } from '../../src/lib/base/bytes.js'

@@ -24,8 +24,6 @@ const PAGE_TIME_LIMIT_MS = 1_200_000
  */
 const [README, INSTALL_HEADING] = ['README.md', '\n## Install']
 const SKIPPED = [
-  // A test runs this page and compares its output.
-  'docs/protocol/reading-a-certificate.md',
   // A test runs this page, which needs a browser, a database and edits between its commands.
   'docs/tutorial.md',
   // This page is generated, and its examples are fragments.

@@ -3,9 +3,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 
-const docs = new URL('../../docs/', import.meta.url)
-const pages = ['protocol.md', ...readdirSync(new URL('protocol/', docs)).map((name) => `protocol/${name}`)]
-const texts = new Map(pages.map((page) => [page, readFileSync(new URL(page, docs), 'utf8')]))
+const spec = new URL('../../spec/', import.meta.url)
+const pages = ['protocol.md', ...readdirSync(new URL('protocol/', spec)).map((name) => `protocol/${name}`)]
+const texts = new Map(pages.map((page) => [page, readFileSync(new URL(page, spec), 'utf8')]))
 const rules = [...texts].flatMap(([page, text]) =>
   [...text.matchAll(/^- \*\*(([A-Z]+)-\d+)\.\*\*/gm)].map(([, id = '', prefix = '']) => ({ page, id, prefix })),
 )

@@ -16,7 +16,7 @@ const files = ['bin', 'examples', 'scripts', 'spec', 'src', 'templates', 'test']
   .flatMap((folder) => readdirSync(join(root, folder), { recursive: true, withFileTypes: true }))
   .filter((entry) => entry.isFile())
   .map((entry) => relative(root, join(entry.parentPath, entry.name)))
-  .filter((file) => !IGNORED.test(file) && file !== 'test/docs/references.test.ts')
+  .filter((file) => !IGNORED.test(file) && !/^spec\/.*\.md$/.test(file) && file !== 'test/docs/references.test.ts')
 
 const CITATION = /(?<![\w${}*./-])([\w./-]*[a-z\d]\.md)\b(?:#([\w-]+)|, \*([^*]+)\*)?/g
 /** Files that the scripts write outside the documentation, and the pages of LevelDB's sources. */
@@ -28,6 +28,7 @@ function placesOf(page: string, file: string): string[] {
   const isGenerated = /^(scripts\/generators|scripts\/benchmarks|test\/docs|src)\//.test(file)
   return [
     join(root, 'docs', inDocs),
+    join(root, 'spec', page),
     join(root, dirname(file), page),
     ...(page.includes('/') ? [join(root, page)] : []),
     ...(isGenerated ? [join(root, 'docs/reference', page)] : []),

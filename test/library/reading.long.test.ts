@@ -1,6 +1,6 @@
 // time limit: 600 s
 /**
- * Every block of docs/protocol/reading-a-certificate.md runs, with the packed package, and prints
+ * Every block of spec/protocol/reading-a-certificate.md runs, with the packed package, and prints
  * what the page shows.
  */
 import { readFileSync } from 'node:fs'
@@ -12,7 +12,7 @@ import { withOutputs } from '../../scripts/generators/doc-block-outputs.js'
 import { Project } from './packed.js'
 
 const page = readFileSync(
-  fileURLToPath(new URL('../../docs/protocol/reading-a-certificate.md', import.meta.url)),
+  fileURLToPath(new URL('../../spec/protocol/reading-a-certificate.md', import.meta.url)),
   'utf8',
 )
 const project = new Project()
@@ -26,7 +26,7 @@ test('the chapter matches the output of its code', () => {
   assert.is(
     again,
     page,
-    'if this is meant: node --import tsx scripts/generators/doc-block-outputs.ts docs/protocol/reading-a-certificate.md examples/certificates',
+    'if this is meant: node --import tsx scripts/generators/doc-block-outputs.ts spec/protocol/reading-a-certificate.md examples/certificates',
   )
 })
 

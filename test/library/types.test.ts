@@ -231,7 +231,7 @@ test('the package contains every file that its README, changelog, security polic
     'README.md',
     'CHANGELOG.md',
     'SECURITY.md',
-    'docs/protocol.md',
+    'spec/protocol.md',
     'docs/signing.md',
     'docs/reference/proof-verifier.md',
   ]) {

@@ -24,7 +24,7 @@ function namesAfter(model: string, comment: string): string[] {
 }
 
 test('every rule that a model cites exists in the specification', () => {
-  const specification = readdirSync(join(SPEC_FOLDER, '../docs/protocol')).map((page) => read('../docs/protocol', page))
+  const specification = readdirSync(join(SPEC_FOLDER, 'protocol')).map((page) => read('protocol', page))
   const rules = new Set(specification.flatMap((text) => text.match(/(?<=^- \*\*)[A-Z]+-\d+/gm) ?? []))
   for (const file of readdirSync(SPEC_FOLDER).filter((name) => /\.(pml|md)$/.test(name))) {
     // The pattern covers both ACCEPT-2 in a comment and the removable rule ACCEPT_2_once.

@@ -1,4 +1,4 @@
-"""The encodings from which ids and signed statements are computed (docs/protocol/encoding.md)."""
+"""The encodings from which ids and signed statements are computed (spec/protocol/encoding.md)."""
 from __future__ import annotations
 
 import json

@@ -1,5 +1,5 @@
 """Sends a request to one signer after another, and decides what their errors mean together
-(docs/protocol/clients.md, CLIENT-9 and CLIENT-10)."""
+(spec/protocol/clients.md, CLIENT-9 and CLIENT-10)."""
 from __future__ import annotations
 
 import logging

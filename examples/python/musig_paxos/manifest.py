@@ -1,5 +1,5 @@
 """A cluster's manifest, and the chain of reconfigurations that leads to later ones
-(docs/protocol/epochs.md, EPOCH-52 to EPOCH-54, and docs/protocol/retention.md)."""
+(spec/protocol/epochs.md, EPOCH-52 to EPOCH-54, and spec/protocol/retention.md)."""
 from __future__ import annotations
 
 from os import PathLike
@@ -37,7 +37,7 @@ class Manifest:
         self.n = len(self.keys)
         a, b = map(int, document['tolerance'].split('/'))
         self.quorum = (b + a) * self.n // (2 * b) + 1
-        if 3 * a == b:  # docs/protocol/one-third.md
+        if 3 * a == b:  # spec/protocol/one-third.md
             liars = self.sync_liars = self.n - self.quorum
             self.fast_quorum = self.n - min(liars, (self.quorum - 1) // 2 - liars)
         else:

@@ -1,4 +1,4 @@
-"""Transactions, their ids and their signatures (docs/protocol/batches.md)."""
+"""Transactions, their ids and their signatures (spec/protocol/batches.md)."""
 from __future__ import annotations
 
 import os

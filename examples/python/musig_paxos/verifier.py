@@ -1,5 +1,5 @@
 """Turns the responses of a signer into results and values, and verifies them against the latest
-manifest that follows from the trusted one (docs/protocol/clients.md, CLIENT-1 and CLIENT-2)."""
+manifest that follows from the trusted one (spec/protocol/clients.md, CLIENT-1 and CLIENT-2)."""
 from __future__ import annotations
 
 import threading

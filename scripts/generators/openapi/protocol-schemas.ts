@@ -25,7 +25,7 @@ import {
 /** The signers of a multi-signature. */
 const bitmap = named<string>(
   'Bitmap',
-  'A set of signers as a [bitmap](docs/protocol/encoding.md#multi-signatures) in hex.',
+  'A set of signers as a [bitmap](spec/protocol/encoding.md#multi-signatures) in hex.',
   hex(),
 )
 
@@ -62,7 +62,7 @@ const certificateFields = { epoch: [count, 'The epoch of the signers.'], batchId
 
 named<unknown>(
   'Certificate',
-  'Proves the decision about a batch. [Reading a certificate](docs/protocol/reading-a-certificate.md) verifies one.',
+  'Proves the decision about a batch. [Reading a certificate](spec/protocol/reading-a-certificate.md) verifies one.',
   anyOf(
     untypedComponent('FastCertificate', 'The votes of a quorum that agrees on the order.', {
       type: [oneOf('fast'), 'The path.'],
@@ -89,7 +89,7 @@ named<unknown>(
   ),
 )
 
-untypedComponent('Order', 'An [ORDER message](docs/protocol/messages.md#deciding-a-batch).', {
+untypedComponent('Order', 'An [ORDER message](spec/protocol/messages.md#deciding-a-batch).', {
   epoch: [count, 'The epoch of the batch.'],
   batchId: [id, 'The batch.'],
   ballot: [count, 'The Paxos ballot.'],
@@ -139,11 +139,11 @@ export const manifest = untypedComponent(
     order: optional(oneOf('fair'), 'Present with [fair order](docs/operating/fair-order.md).'),
     priority: optional(
       oneOf('epoch'),
-      'Present if coordinators and ties follow a [priority list](docs/protocol/batches.md#priority).',
+      'Present if coordinators and ties follow a [priority list](spec/protocol/batches.md#priority).',
     ),
     treeBytes: optional(
       count,
-      'Present if [a tree’s width](docs/protocol/batches.md#the-tree) follows the size of its batch.',
+      'Present if [a tree’s width](spec/protocol/batches.md#the-tree) follows the size of its batch.',
     ),
     salt: optional(text, 'Gives clusters with the same keys and settings different ids.'),
     genesisState: optional(

@@ -26,19 +26,19 @@ const MAIN_SECTIONS = [
 
 /** The schemas of files and of signed data, with the page that defines their fields. */
 const FORMATS: Record<string, string> = {
-  ArrivalView: '../protocol/votes.md#arrival-views',
-  DecidedValue: '../protocol/votes.md#from-votes-to-a-value',
+  ArrivalView: '../../spec/protocol/votes.md#arrival-views',
+  DecidedValue: '../../spec/protocol/votes.md#from-votes-to-a-value',
   EvidenceFile: 'files.md#evidence-files',
   ExportBytes: 'files.md#state-exports',
   ExportEntry: 'files.md#state-exports',
   ExportHeader: 'files.md#state-exports',
   ExportTrailer: 'files.md#state-exports',
-  FastCertificate: '../protocol/votes.md#certificates-and-orders',
+  FastCertificate: '../../spec/protocol/votes.md#certificates-and-orders',
   Manifest: 'files.md#manifestjson',
-  Order: '../protocol/votes.md#certificates-and-orders',
+  Order: '../../spec/protocol/votes.md#certificates-and-orders',
   Reconfiguration: 'proof-verifier.md#2-follow-the-reconfigurations',
   SignerEntry: 'files.md#manifestjson',
-  SlowCertificate: '../protocol/votes.md#certificates-and-orders',
+  SlowCertificate: '../../spec/protocol/votes.md#certificates-and-orders',
 }
 
 type Table = readonly [head: string[], rows: string[][]]
@@ -185,5 +185,5 @@ export function referencePage(): string {
     ...render([...NAMED_SCHEMAS].sort(([a], [b]) => (a < b ? -1 : 1)).map(schemaSection)),
   ]
   // Links in descriptions are relative to the folder of the package.
-  return `${blocks.join('\n\n').replaceAll('](docs/', '](../')}\n`
+  return `${blocks.join('\n\n').replaceAll('](docs/', '](../').replaceAll('](spec/', '](../../spec/')}\n`
 }

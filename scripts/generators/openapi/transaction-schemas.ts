@@ -164,7 +164,7 @@ export const resultsPart = untypedComponent(
 /** One line of a streamed response that has pages. */
 export const pagesPart = untypedComponent(
   'PagesPart',
-  'With `pages`, a line of the streamed response that has [pages](docs/protocol/results.md#pages) of one batch.',
+  'With `pages`, a line of the streamed response that has [pages](spec/protocol/results.md#pages) of one batch.',
   {
     places: [
       list(count),

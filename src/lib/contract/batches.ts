@@ -27,7 +27,7 @@ export interface BatchResponse {
   sequence: number
   /** The root signer's timestamp, in Unix seconds. */
   time: number
-  /** With a time bound, the [execution time](docs/protocol/time.md) of an executed batch. */
+  /** With a time bound, the [execution time](spec/protocol/time.md) of an executed batch. */
   timeMs?: number
   /** Present if the batch executed nothing, because it missed the time bound. */
   untimely?: true

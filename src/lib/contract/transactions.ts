@@ -56,7 +56,7 @@ export interface TransactionResult extends Partial<TransactionContent> {
   /** The batch’s timestamp in Unix seconds, by its root signer’s clock. No proof covers it. */
   time?: number
   /**
-   * With a time bound, the [execution time](docs/protocol/time.md) in Unix milliseconds. No proof
+   * With a time bound, the [execution time](spec/protocol/time.md) in Unix milliseconds. No proof
    * covers it.
    */
   timeMs?: number

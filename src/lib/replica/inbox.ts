@@ -1,6 +1,6 @@
 /**
  * Keeps a driver's inputs in the order of their arrival while other threads prepare some of them
- * (docs/adr/0032-signing-thread.md). An input that needs no preparation, and finds the inbox empty,
+ * (spec/adr/0032-signing-thread.md). An input that needs no preparation, and finds the inbox empty,
  * is handled at once.
  */
 

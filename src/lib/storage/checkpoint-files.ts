@@ -1,5 +1,5 @@
 /**
- * Reads and writes the checkpoints in a store's folder (docs/adr/0036-checkpoints-and-pruning.md):
+ * Reads and writes the checkpoints in a store's folder (spec/adr/0036-checkpoints-and-pruning.md):
  * `base`, which replaces the pruned records; `checkpoint`, the newest one; and `candidate-N`, which
  * may become the base. The base and its summaries can be replaced only by state sync.
  *

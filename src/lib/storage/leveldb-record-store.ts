@@ -1,5 +1,5 @@
 /**
- * A signer's durable record store on LevelDB (docs/adr/0002-leveldb-store.md). It is responsible
+ * A signer's durable record store on LevelDB (spec/adr/0002-leveldb-store.md). It is responsible
  * for the hash chain that reveals missing, altered or reordered records, the identity that binds a
  * folder to one signer of one cluster, the lock that excludes a second process, and stopping after
  * a failed write. Only the core interprets the records.

@@ -1,6 +1,6 @@
 /**
  * A second implementation of the protocol's digests and tree for tests, written from
- * docs/protocol.md alone. It uses no code from the core. Its input is plain JSON with bytes as hex,
+ * spec/protocol.md alone. It uses no code from the core. Its input is plain JSON with bytes as hex,
  * and a field's name determines whether the field holds bytes.
  */
 

@@ -1,5 +1,5 @@
 /**
- * The threads that sign and verify for all signers in a process (docs/adr/0032-signing-thread.md).
+ * The threads that sign and verify for all signers in a process (spec/adr/0032-signing-thread.md).
  * Whatever no thread can take is done on the main thread, with the same result.
  */
 import type { Worker } from 'node:worker_threads'

@@ -1,5 +1,5 @@
 /**
- * Takes and restores the checkpoints of a node (docs/adr/0036-checkpoints-and-pruning.md).
+ * Takes and restores the checkpoints of a node (spec/adr/0036-checkpoints-and-pruning.md).
  * The *newest* checkpoint bounds the time of a restart. The pruning policy nominates *candidates*,
  * and says when one of them becomes the *base*, which replaces the records before it.
  */

@@ -2,7 +2,7 @@
  * Determines which transactions of a node's log a sink already holds. Nodes agree only on the order
  * per key, so a sink that was filled by another node, or by this node before it lost its store, may
  * hold the same transactions in a different order. A sink whose history conflicts with the log is
- * rejected (docs/adr/0017-sink-positions.md).
+ * rejected (spec/adr/0017-sink-positions.md).
  */
 import { bitmapOf, hasBit } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'

@@ -1,6 +1,6 @@
 /**
  * The indexes of a node: everything that its journal and its executor keep about each batch,
- * transaction and key (docs/adr/0061-page-file.md). They can be rebuilt from the store.
+ * transaction and key (spec/adr/0061-page-file.md). They can be rebuilt from the store.
  */
 import { getOrAdd } from '../../base/collections.js'
 import { invariant } from '../../base/errors.js'
