@@ -1,9 +1,9 @@
-/** Runs a simulation in which every signer keeps its ledger, and judges the reports like `musig inspect faults`. */
+/** Runs a simulation in which every signer tracks omissions, and judges the reports like `musig inspect faults`. */
 import { toHex } from '../../src/lib/base/bytes.js'
 import { present } from '../../src/lib/base/errors.js'
 import type { Effect } from '../../src/lib/core/events-and-effects.js'
 import { Signer } from '../../src/lib/core/signer.js'
-import { DutyLedger } from '../../src/lib/diagnostics/duty-ledger.js'
+import { OmissionTracker } from '../../src/lib/diagnostics/omission-tracker.js'
 import { type FaultsData, mergeFaultReports } from '../../src/lib/inspect/faults/merge-fault-reports.js'
 import { chooseByzantineSigners } from '../../src/lib/simulator/choose-byzantine-signers.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
@@ -22,7 +22,7 @@ export const LOCAL_CLUSTER: Scenario = {
 
 interface Watched {
   signer: Signer
-  ledger: DutyLedger
+  tracker: OmissionTracker
   /** The monotonic and the wall clock at the latest step. */
   now: number
   time: number
@@ -42,7 +42,7 @@ export interface Observed {
 
 /**
  * The simulator can lose messages on an open link. A real link runs over TCP, and loses messages only
- * by closing. This class therefore tells the ledgers that such a link closes and opens again.
+ * by closing. This class therefore tells the trackers that such a link closes and opens again.
  */
 class LossyLinks implements RunObserver {
   readonly #closed = new Set<string>()
@@ -85,8 +85,8 @@ export function observeFaults(scenario: Scenario, options: RunOptions = {}): Obs
     const current = [...hosts].filter(([host]) => members.includes(host))
     const evicted = [...hosts.keys()].filter((host) => !members.includes(host))
     const isAwake = ([, watched]: [number, Watched]) => watched.time > time - UNRESPONSIVE_SECONDS
-    const reports = current.filter(isAwake).map(([host, { signer, ledger, now, time: seen }]) => {
-      const duties = ledger.report(now + 1000 * (time - seen))
+    const reports = current.filter(isAwake).map(([host, { signer, tracker, now, time: seen }]) => {
+      const duties = tracker.report(now + 1000 * (time - seen))
       const numbered = <T extends { signer: number }>(one: T): T => ({ ...one, signer: hostOf(signer, one.signer) })
       const renumbered = { ...duties, roots: duties.roots.map(numbered), missing: duties.missing.map(numbered) }
       return { by: `signer ${host}`, suspicion: [], decisions: 0, missing: [], duties: renumbered }
@@ -109,7 +109,7 @@ export function observeFaults(scenario: Scenario, options: RunOptions = {}): Obs
     const signer =
       watched?.signer.journal.manifest.signers.findIndex((_, i) => hostOf(watched.signer, i) === other) ?? -1
     if (watched && signer >= 0)
-      watched.ledger.recordStep({ type, signer, now: watched.now + 1000 * (time - watched.time) }, [])
+      watched.tracker.recordStep({ type, signer, now: watched.now + 1000 * (time - watched.time) }, [])
   })
   const result = simulate(scenario, {
     countBytes: false,
@@ -125,14 +125,14 @@ export function observeFaults(scenario: Scenario, options: RunOptions = {}): Obs
     wrap(stepped, host) {
       const { signer, linkKey } = present(made, 'a signer')
       hostsByKey.set(toHex(linkKey), host)
-      const watched = { signer, ledger: new DutyLedger(() => signer), now: 0, time }
+      const watched = { signer, tracker: new OmissionTracker(() => signer), now: 0, time }
       const step = stepped.step.bind(stepped)
       hosts.set(host, watched)
       stepped.step = (event) => {
         const effects = step(event)
         if ('time' in event) time = event.time ?? time
         Object.assign(watched, { now: event.now, time })
-        watched.ledger.recordStep(event, effects)
+        watched.tracker.recordStep(event, effects)
         noteAccusations(signer, effects)
         if (time >= polledAt + POLL_SECONDS) {
           polledAt = time

@@ -5,32 +5,35 @@
 import { getOrAdd } from '../../../src/lib/base/collections.js'
 import type { Effect, Event } from '../../../src/lib/core/events-and-effects.js'
 import type { Signer } from '../../../src/lib/core/signer.js'
-import { DutyLedger } from '../../../src/lib/diagnostics/duty-ledger.js'
+import { OmissionTracker } from '../../../src/lib/diagnostics/omission-tracker.js'
 import { findOmissions } from '../../../src/lib/inspect/faults/find-omissions.js'
 import type { Cluster, Observer } from './cluster.js'
 
-/** A signer owes nothing from its first moments, so a ledger's start is dated back by this much. */
+/** A signer owes nothing from its first moments, so a tracker's start is dated back by this much. */
 const HEAD_START_MS = 5000
 
 /** It covers the first epoch, in which the index of a signer is its host. */
 export class BlameCheck implements Observer {
-  readonly #ledgers = new Map<number, DutyLedger>()
+  readonly #trackers = new Map<number, OmissionTracker>()
 
   constructor(private readonly cluster: Cluster) {
     cluster.observers.add(this)
   }
 
   onStep(host: number, core: Signer, event: Event, effects: readonly Effect[]): void {
-    getOrAdd(this.#ledgers, host, () => openLedger(core, event.now - HEAD_START_MS)).recordStep(event, effects)
+    getOrAdd(this.#trackers, host, () => startTracker(core, event.now - HEAD_START_MS)).recordStep(event, effects)
     for (const effect of effects) if (effect.type === 'suspect') this.#check(host, effect.signer, effect.reason)
   }
 
-  /** Compares the ledgers, and ends the check. */
+  /** Compares the reports, and ends the check. */
   finish(): void {
     const { cluster } = this
     cluster.observers.delete(this)
-    const ledgers = [...this.#ledgers].map(([signer, one]) => ({ signer, duties: one.report(cluster.clockOf(signer)) }))
-    for (const { signer, to, duty } of findOmissions(ledgers, cluster.unixMs)) this.#check(to, signer, `no ${duty}`)
+    const reports = [...this.#trackers].map(([signer, one]) => ({
+      signer,
+      duties: one.report(cluster.clockOf(signer)),
+    }))
+    for (const { signer, to, duty } of findOmissions(reports, cluster.unixMs)) this.#check(to, signer, `no ${duty}`)
   }
 
   #check(reporter: number, accused: number, reason: string): void {
@@ -39,9 +42,9 @@ export class BlameCheck implements Observer {
   }
 }
 
-function openLedger(core: Signer, now: number): DutyLedger {
-  const ledger = new DutyLedger(() => core)
-  ledger.recordStep({ type: 'start', now }, [])
-  for (const signer of core.connected) ledger.recordStep({ type: 'connected', signer, now }, [])
-  return ledger
+function startTracker(core: Signer, now: number): OmissionTracker {
+  const tracker = new OmissionTracker(() => core)
+  tracker.recordStep({ type: 'start', now }, [])
+  for (const signer of core.connected) tracker.recordStep({ type: 'connected', signer, now }, [])
+  return tracker
 }

@@ -59,7 +59,7 @@ export async function readHealth(client: Client, options: ReadOptions): Promise<
   return checkResponse(await client.health(options), 'HealthResponse', ['status']).status
 }
 
-/** Reads a node's conduct, except for its ledger, which `isLedger` checks. Throws `BAD_ENCODING` if malformed. */
+/** Reads a node's conduct, except for its ledger, which `isOmissionReport` checks. Throws `BAD_ENCODING` if malformed. */
 export async function readConduct(client: Client, options: ReadOptions): Promise<ParticipationResponse> {
   const required = ['votes', 'latencyMs', 'decisions', 'signers'] as const
   return checkResponse(await client.conduct(options), 'Participation', required, ['contested'])

@@ -52,7 +52,7 @@ test('a signer that keeps omitting some messages does not shed its earlier witne
     const reports = [0, 1, 2, 3, 4, 5, 6].map((by) => {
       const ageMs = (current.includes(by) ? 0.5 : 2) * MINUTE
       const missing = [{ signer: 3, duty: 'answer', batchId: BATCH, isCertain: true, hasResumed: true, ageMs }] as const
-      const ledger = {
+      const tracked = {
         epoch: 0,
         readyForMs: 9 * MINUTE,
         batches: 9,
@@ -64,7 +64,7 @@ test('a signer that keeps omitting some messages does not shed its earlier witne
         suspicion: [],
         decisions: 0,
         missing: [],
-        duties: { ...ledger, missing: [...missing] },
+        duties: { ...tracked, missing: [...missing] },
       }
     })
     return mergeFaultReports([], reports, { maxByzantine: 2, silent: [] }).suspicion.some((one) => !one.isDismissed)

@@ -97,7 +97,7 @@ test('every view has the tick only if every signer is examined and the cluster m
 test('with --since, only the batches of that period examine a signer', () => {
   const now = Date.parse(TIME)
   const roots = ALL.map((signer) => ({ signer, ageMs: signer === 4 ? 90_000 : 1000 }))
-  const ledger = {
+  const duties = {
     epoch: 0,
     readyForMs: 600_000,
     batches: N,
@@ -105,7 +105,7 @@ test('with --since, only the batches of that period examine a signer', () => {
     held: { proposal: [], certificate: [] },
     missing: [],
   }
-  const reports = CLEAN.asked.map((by) => ({ by, suspicion: [], decisions: 0, missing: [], duties: ledger }))
+  const reports = CLEAN.asked.map((by) => ({ by, suspicion: [], decisions: 0, missing: [], duties }))
   const textSince = (since: number) =>
     faultsText(mergeFaultReports([], reports, { maxByzantine: 15, silent: [], since, now }), SCREEN, { since })
   assert.match(textSince(now - 120_000), /^✓/)

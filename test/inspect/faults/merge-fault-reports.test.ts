@@ -318,7 +318,7 @@ test('a node cannot fill the result with signers that do not exist, or with any 
 test('a distant signer that is in no certificate is not suspected while it is ready and answers', async () => {
   const empty = { epoch: 0, readyForMs: 60_000, batches: 32, roots: [], held: { proposal: [], certificate: [] } }
   const unanswered = { signer: 1, duty: 'answer', batchId: 'ab'.repeat(32), ageMs: 5000, isCertain: true } as const
-  const isDismissed = async ({ health = 'ready', isOwing = false, hasLedger = true }) => {
+  const isDismissed = async ({ health = 'ready', isOwing = false, tracksOmissions = true }) => {
     const conduct = { decisions: 32, signers: [{ signer: 1, missingInARow: 32 }] }
     const { suspicion } = await live([
       ...[0, 2, 3].map((by) =>
@@ -326,13 +326,13 @@ test('a distant signer that is in no certificate is not suspected while it is re
       ),
       report(1, {
         status: { suspicion: [], health },
-        conduct: { ...conduct, ...(hasLedger && { duties: { ...empty, missing: [] } }) },
+        conduct: { ...conduct, ...(tracksOmissions && { duties: { ...empty, missing: [] } }) },
       }),
     ]).faults.collect()
     return suspicion.find(({ kind }) => kind === 'absent')?.isDismissed
   }
   assert.is(await isDismissed({}), true)
-  for (const doubt of [{ health: 'no quorum' }, { isOwing: true }, { hasLedger: false }])
+  for (const doubt of [{ health: 'no quorum' }, { isOwing: true }, { tracksOmissions: false }])
     assert.is(await isDismissed(doubt), false, JSON.stringify(doubt))
 })
 

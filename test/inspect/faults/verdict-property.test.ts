@@ -17,7 +17,7 @@ import type { EvidenceSummary, Suspicion } from '../../../src/lib/contract/statu
 import { evidenceCodec } from '../../../src/lib/core/model/evidence.js'
 import { KIND_OF_SUSPICION, type SuspicionCode } from '../../../src/lib/core/model/suspicion.js'
 import { makeBatch } from '../../../src/lib/core/model/transaction.js'
-import type { MissingMessage } from '../../../src/lib/diagnostics/duties.js'
+import type { MissingMessage } from '../../../src/lib/diagnostics/omission-report.js'
 import { clusterFindings, faultsVerdict } from '../../../src/lib/inspect/batch/verdict.js'
 import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
@@ -229,7 +229,7 @@ async function violationsIn({ client, cluster, all, honest, byzantine, signers, 
   const hasTick = faultsVerdict(faults).some(({ tone }) => tone === 'good')
   const [culprit = -1] = byzantine
   const own = signers[culprit]
-  // Nobody can check a signer's claim that it was not ready, nor what a missing ledger would excuse.
+  // Nobody can check a signer's claim that it was not ready, nor what a missing report would excuse.
   const hasExcuse = fault === 'omits' && own && (own.readyForMs < MINUTE || own.errors.status || own.errors.conduct)
   const isShown = named.includes(culprit) || (hasExcuse && unexamined.includes(culprit))
   const properties = {

@@ -118,7 +118,7 @@ test('most signers must have been late at about the same time to excuse one', ()
   assert.equal([suspectsIf(5000), suspectsIf(30_000)], [[], [3]])
 })
 
-test('signers without a ledger get no tick', () => {
+test('signers without a report of omissions get no tick', () => {
   assert.match(faultsText(faultsOf([]), SCREEN), /^No evidence .* but\ssigners\s0–30\sare\sunexamined/)
 })
 

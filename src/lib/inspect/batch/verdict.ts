@@ -102,7 +102,7 @@ export function clusterFindings(faults: FaultsData, batchId?: string): SignerFin
   }
 }
 
-/** If no signer has reported a ledger, for example because all are too old, nobody is examined. */
+/** If no signer has sent its report of omissions, nobody is examined. */
 function unexaminedIn({ coverage, asked, evicted = [] }: FaultsData): readonly number[] {
   const signers = asked.flatMap((name) => signerNamed(name) ?? [])
   return coverage?.unexamined ?? signers.filter((signer) => !evicted.includes(signer))

@@ -8,7 +8,7 @@ import type { FaultsData } from './merge-fault-reports.js'
 const UNOBSERVABLE =
   'Not visible here: front-running, lies to clients, and faults that need a peer, a recovery or a reconfiguration that the cluster has not had.'
 
-/** Returns nothing if no signer keeps a ledger of missing messages. Only batches after `since` examine a signer. */
+/** Returns nothing if no signer tracks omissions. Only batches after `since` examine a signer. */
 export function coverageTexts({ coverage }: FaultsData, since?: number): string[] {
   if (!coverage) return []
   const { batches, unexamined } = coverage

@@ -4,7 +4,7 @@ import { getOrAdd } from '../../base/collections.js'
 import { SKEW_WARNING_MS } from '../../base/time.js'
 import { KIND_OF_SUSPICION, type SuspicionCode, type SuspicionKind } from '../../core/model/suspicion.js'
 import { episodesAfter, hasExpired } from '../../diagnostics/ageing.js'
-import type { Duties } from '../../diagnostics/duties.js'
+import type { Duties } from '../../diagnostics/omission-report.js'
 import { signerNamed } from '../drawing/signer-numbers.js'
 import { OMISSION_REASONS, type Omission } from './find-omissions.js'
 
@@ -87,7 +87,7 @@ const CODES_OF_0_10: ReadonlyMap<string, SuspicionCode> = new Map([
 /** A node that could report the other kinds would pass its claim off as this command's observation. */
 const REPORTED_KINDS: ReadonlySet<unknown> = new Set(Object.values(KIND_OF_SUSPICION))
 
-/** Returns all that a node reports, apart from its ledger. `now` is the time of the report. */
+/** Returns all that a node reports, apart from omissions. `now` is the time of the report. */
 export function observationsIn(report: NodeSuspicions, now: number): Observation[] {
   const { by, suspicion, decisions, missing, clocks = [], diskWaitMs = 0 } = report
   const absent = decisions < MISSING_IN_A_ROW ? [] : missing.filter((one) => one.missingInARow >= MISSING_IN_A_ROW)

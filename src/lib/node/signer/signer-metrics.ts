@@ -64,7 +64,7 @@ function spareSignersOf(state: SignerStatusSource, faulty: readonly number[]): n
     const votes = state.connected.has(signer) && state.isVoting(signer)
     return [signer, signer === state.self ? healthOf(state) : votes ? 'ready' : 'down'] as const
   })
-  const silent = (state.duties?.report(performance.now()).missing ?? [])
+  const silent = (state.omissions?.report(performance.now()).missing ?? [])
     .filter(({ duty, hasResumed, ageMs }) => duty === 'answer' && !hasResumed && ageMs <= AGEING.usualMs)
     .map(({ signer }) => signer)
   return spareSigners(marginOf({ n, quorum, states, distrusted: [...faulty, ...silent] }))

@@ -12,27 +12,27 @@ import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import { voteDigest } from '../../src/lib/core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch, makeBatch } from '../../src/lib/core/model/transaction.js'
 import { voteSetOf } from '../../src/lib/core/model/vote-set.js'
-import { DutyLedger, LEDGER_LIMITS } from '../../src/lib/diagnostics/duty-ledger.js'
-import { coverageOf, findOmissions, isLedger } from '../../src/lib/inspect/faults/find-omissions.js'
+import { OMISSION_LIMITS, OmissionTracker } from '../../src/lib/diagnostics/omission-tracker.js'
+import { coverageOf, findOmissions, isOmissionReport } from '../../src/lib/inspect/faults/find-omissions.js'
 import { FAKE, HOP_MS, type Sent, SmallCluster, START_MS } from '../core/small-cluster.js'
 
 const SETTLE_MS = 10_000
 
-function clusterWithLedgers(n = 15) {
+function clusterWithTrackers(n = 15) {
   const cluster = new SmallCluster({ n, timeBoundMs: 600_000 })
-  const ledgers = cluster.signers.map((one) => {
+  const trackers = cluster.signers.map((one) => {
     const signer = present(one, 'a signer')
-    const [ledger, step] = [new DutyLedger(() => signer), signer.step.bind(signer)]
-    for (const other of signer.connected) ledger.recordStep({ type: 'connected', now: 0, signer: other }, [])
+    const [tracker, step] = [new OmissionTracker(() => signer), signer.step.bind(signer)]
+    for (const other of signer.connected) tracker.recordStep({ type: 'connected', now: 0, signer: other }, [])
     signer.step = (event) => {
       const effects = step(event)
-      ledger.recordStep(event, effects)
+      tracker.recordStep(event, effects)
       return effects
     }
-    return ledger
+    return tracker
   })
   cluster.run(2000)
-  const reports = () => ledgers.map((ledger, signer) => ({ signer, duties: ledger.report(cluster.now) }))
+  const reports = () => trackers.map((tracker, signer) => ({ signer, duties: tracker.report(cluster.now) }))
   const omissions = (all = reports()) =>
     findOmissions(all, cluster.now).map(({ signer, duty, to }) => [signer, duty, to])
   /** Proposes a batch at signer 0, and returns one path of its tree from the root signer's child down. */
@@ -44,7 +44,7 @@ function clusterWithLedgers(n = 15) {
   const delayIf = (holds: (sent: Sent) => boolean, ms?: number) => {
     cluster.delay = (sent) => (holds(sent) ? ms : HOP_MS)
   }
-  return { cluster, ledgers, reports, omissions, propose, delayIf }
+  return { cluster, trackers, reports, omissions, propose, delayIf }
 }
 
 function badlySigned({ manifest }: SmallCluster, { bytes }: Batch): Batch {
@@ -60,7 +60,7 @@ function batchOfRoot(cluster: SmallCluster, sequence: number, aheadSeconds = 0):
 }
 
 test('a withheld certificate is blamed on the signer that had it, and not on those below', () => {
-  const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
+  const { cluster, omissions, propose, delayIf } = clusterWithTrackers()
   const { inner, lower } = propose()
   delayIf(({ from, to, message }) => from === inner && to === lower && message.type === 'certificate')
   cluster.run(2 * SETTLE_MS)
@@ -68,7 +68,7 @@ test('a withheld certificate is blamed on the signer that had it, and not on tho
 })
 
 test('a root signer is not blamed if it got the certificate of a recovery, and the others a fast one', () => {
-  const { cluster, omissions, propose, delayIf } = clusterWithLedgers(7)
+  const { cluster, omissions, propose, delayIf } = clusterWithTrackers(7)
   const { id: batchId } = propose()
   delayIf(({ to, message }) => (to === 0 ? message.type === 'vote' : message.type === 'certificate'))
   assert.ok(cluster.runUntil(() => cluster.recordsOf(0, 'certificate').length > 0))
@@ -88,7 +88,7 @@ test('a root signer is not blamed if it got the certificate of a recovery, and t
 })
 
 test('a signer that got only a forged certificate from its parent need not pass one on', () => {
-  const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
+  const { cluster, omissions, propose, delayIf } = clusterWithTrackers()
   const { id, inner, lower } = propose()
   delayIf(({ from, to, message }) => from === inner && to === lower && message.type === 'certificate')
   cluster.runUntil(() => cluster.recordsOf(0, 'certificate').length > 0)
@@ -101,7 +101,7 @@ test('a signer that got only a forged certificate from its parent need not pass 
 })
 
 test('a root signer cannot keep a signer from answering with a badly signed copy of its batch', () => {
-  const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
+  const { cluster, omissions, propose, delayIf } = clusterWithTrackers()
   const { id, leaf } = propose()
   const { batch } = present(cluster.signers[0]?.journal.get(id), 'the batch')
   cluster.inject(0, leaf, { type: 'propose', batch: badlySigned(cluster, batch), reference: emptyView() })
@@ -112,7 +112,7 @@ test('a root signer cannot keep a signer from answering with a badly signed copy
 })
 
 test('a root signer cannot keep a signer from answering by filling its window', () => {
-  const { cluster, omissions, delayIf } = clusterWithLedgers(7)
+  const { cluster, omissions, delayIf } = clusterWithTrackers(7)
   const fillers = Array.from({ length: LIMITS.undecidedPerInitiator }, (_, i) => batchOfRoot(cluster, i))
   const batch = batchOfRoot(cluster, 0)
   const [, inner = 0, leaf = 0] = treeOf(batch.id, 0, cluster.manifest).permutation
@@ -128,13 +128,13 @@ test('a root signer cannot keep a signer from answering by filling its window', 
 })
 
 test('a root signer cannot make a signer forget that its parent has forwarded a batch', () => {
-  const { cluster, omissions } = clusterWithLedgers(7)
+  const { cluster, omissions } = clusterWithTrackers(7)
   const batch = batchOfRoot(cluster, 0, 2)
   const [, inner = 0, leaf = 0] = treeOf(batch.id, 0, cluster.manifest).permutation
   const forward = (one: Batch) =>
     cluster.inject(0, inner, { type: 'propose', batch: badlySigned(cluster, one), reference: emptyView() })
   forward(batch)
-  for (let sent = 0; sent < LEDGER_LIMITS.earlyMessages; ) {
+  for (let sent = 0; sent < OMISSION_LIMITS.earlyMessages; ) {
     const filler = batchOfRoot(cluster, 1)
     if (treeOf(filler.id, 0, cluster.manifest).parentOf(leaf) !== inner) continue
     forward(filler)
@@ -151,7 +151,7 @@ test('a root signer cannot make a signer forget that its parent has forwarded a 
 })
 
 test('a late answer clears the record', () => {
-  const { cluster, omissions, propose, delayIf } = clusterWithLedgers()
+  const { cluster, omissions, propose, delayIf } = clusterWithTrackers()
   const { lower, leaf } = propose()
   delayIf(({ from }) => from === leaf, 2 * SETTLE_MS)
   cluster.run(SETTLE_MS)
@@ -161,7 +161,7 @@ test('a late answer clears the record', () => {
 })
 
 test('nothing is owed over a link that was down, or by a signer that was not ready', () => {
-  const { cluster, reports, omissions, propose, delayIf } = clusterWithLedgers()
+  const { cluster, reports, omissions, propose, delayIf } = clusterWithTrackers()
   const { lower, leaf } = propose()
   delayIf(({ from }) => from === leaf)
   cluster.run(SETTLE_MS)
@@ -171,7 +171,7 @@ test('nothing is owed over a link that was down, or by a signer that was not rea
       omissions(reports().map((one) => (one.signer === leaf ? { ...one, duties: { ...one.duties, ...excuse } } : one))),
       [],
     )
-  assert.equal(omissions(reports().filter(({ signer }) => signer !== leaf)), [], 'without a ledger, that is unknown')
+  assert.equal(omissions(reports().filter(({ signer }) => signer !== leaf)), [], 'without a report, that is unknown')
   cluster.cut(lower, leaf)
   cluster.join(lower, leaf)
   cluster.run(SETTLE_MS)
@@ -179,7 +179,7 @@ test('nothing is owed over a link that was down, or by a signer that was not rea
 })
 
 test('a missing answer says whether its sender has answered a later proposal', () => {
-  const { cluster, reports, propose, delayIf } = clusterWithLedgers(7)
+  const { cluster, reports, propose, delayIf } = clusterWithTrackers(7)
   const resumptions = () => reports().flatMap(({ duties }) => duties.missing.map(({ hasResumed }) => hasResumed))
   propose('before')
   cluster.run(SETTLE_MS)
@@ -194,14 +194,14 @@ test('a missing answer says whether its sender has answered a later proposal', (
 })
 
 test('right after a pause of its process, a signer neither complains nor is liable', () => {
-  const { cluster, ledgers, propose, delayIf } = clusterWithLedgers()
+  const { cluster, trackers, propose, delayIf } = clusterWithTrackers()
   const { lower, leaf } = propose()
   delayIf(({ from }) => from === leaf)
   cluster.run(SETTLE_MS)
-  const ledger = present(ledgers[lower], 'a ledger')
+  const tracker = present(trackers[lower], 'a tracker')
   const stateAt = (afterMs: number, isStepped = true) => {
-    if (isStepped) ledger.recordStep({ type: 'tick', now: cluster.now + afterMs }, [])
-    const { missing, readyForMs } = ledger.report(cluster.now + afterMs)
+    if (isStepped) tracker.recordStep({ type: 'tick', now: cluster.now + afterMs }, [])
+    const { missing, readyForMs } = tracker.report(cluster.now + afterMs)
     return [missing.length, readyForMs > 0]
   }
   assert.equal(
@@ -216,7 +216,7 @@ test('right after a pause of its process, a signer neither complains nor is liab
 })
 
 test('a signer is examined once it has proposed a batch, unless it claims to have just started', () => {
-  const { cluster, reports, propose } = clusterWithLedgers(4)
+  const { cluster, reports, propose } = clusterWithTrackers(4)
   propose()
   cluster.run(SETTLE_MS)
   assert.equal(coverageOf(reports(), [0, 1, 2, 3]), { batches: 1, unexamined: [1, 2, 3] })
@@ -225,7 +225,7 @@ test('a signer is examined once it has proposed a batch, unless it claims to hav
 })
 
 test('a healed partition leaves a signer examined, unless it excuses messages that never arrived', () => {
-  const { cluster, reports, delayIf } = clusterWithLedgers(4)
+  const { cluster, reports, delayIf } = clusterWithTrackers(4)
   cluster.settle(cluster.propose(0, ['a']).id)
   delayIf(({ from, message }) => from === 1 && message.type === 'certificate')
   cluster.propose(1, ['b'])
@@ -236,28 +236,28 @@ test('a healed partition leaves a signer examined, unless it excuses messages th
   assert.equal(coverageOf(reports(), [0, 1])?.unexamined, [1])
 })
 
-test('the ledger is bounded, and one root signer cannot displace the batches of another', () => {
-  const { cluster, ledgers, reports, propose } = clusterWithLedgers(4)
-  const { batchesPerRoot, earlyMessages, keepMs } = LEDGER_LIMITS
+test('the tracker is bounded, and one root signer cannot displace the batches of another', () => {
+  const { cluster, trackers, reports, propose } = clusterWithTrackers(4)
+  const { batchesPerRoot, earlyMessages, keepMs } = OMISSION_LIMITS
   cluster.settle(cluster.propose(1, ['other']).id)
   for (let i = 0; i < 2 * batchesPerRoot.max; i++) {
     cluster.settle(propose(`k${i}`).id)
     if (i === batchesPerRoot.max + 8) cluster.run(keepMs)
   }
   const { certificate } = present(cluster.recordsOf(0, 'certificate')[0], 'a certificate')
-  const ledger = present(ledgers[2], 'a ledger')
+  const tracker = present(trackers[2], 'a tracker')
   for (let i = 0; i < 10 * earlyMessages; i++) {
     const message = { type: 'certificate', certificate: { ...certificate, batchId: `${i}`.padStart(64, '0') } } as const
-    ledger.recordStep({ type: 'message', now: cluster.now, from: 3, message }, [])
-    assert.ok(ledger.size <= batchesPerRoot.max + 1 + earlyMessages)
+    tracker.recordStep({ type: 'message', now: cluster.now, from: 3, message }, [])
+    assert.ok(tracker.size <= batchesPerRoot.max + 1 + earlyMessages)
   }
   assert.equal(coverageOf(reports(), [0, 1]), { batches: batchesPerRoot.max + 1, unexamined: [] })
 })
 
-test('a malformed ledger is recognized', () => {
-  const { duties } = present(clusterWithLedgers(4).reports()[0], 'a report')
+test('a malformed report is recognized', () => {
+  const { duties } = present(clusterWithTrackers(4).reports()[0], 'a report')
   const missing = { signer: 1, duty: 'answer', batchId: '0'.repeat(64), ageMs: 1, isCertain: true }
-  assert.ok(isLedger({ ...duties, missing: [missing] } as never))
+  assert.ok(isOmissionReport({ ...duties, missing: [missing] } as never))
   const entries = [null, { ...missing, duty: 'constructor' }, { ...missing, ageMs: -9e15 }, { ...missing, batchId: 1 }]
   for (const bad of [
     { held: null },
@@ -266,7 +266,7 @@ test('a malformed ledger is recognized', () => {
     { missing: Array(100_000).fill(missing) },
     ...entries.map((one) => ({ missing: [one] })),
   ])
-    assert.not.ok(isLedger({ ...duties, ...bad } as never), JSON.stringify(bad).slice(0, 200))
+    assert.not.ok(isOmissionReport({ ...duties, ...bad } as never), JSON.stringify(bad).slice(0, 200))
 })
 
 test.run()

@@ -1,27 +1,30 @@
 /**
- * Records which messages a signer's neighbours in the tree of a batch still owe it: its parent the
- * proposal and the certificate, and each child an answer. A message counts however late it arrives,
- * so a slow signer clears its record, and only one that omits messages keeps it. The protocol never
- * reads the ledger, and a restart or a new epoch clears it.
+ * Tracks omissions: the messages that a signer's neighbours in the tree of a batch still owe it. Its
+ * parent owes the proposal and the certificate, and each child an answer. A message counts however
+ * late it arrives, so a slow signer clears its record, and only one that omits messages keeps it.
+ *
+ * The caller passes every step of the signer to `recordStep`, and may call `report` at any time. The
+ * protocol never reads the tracker, and a restart or a new epoch clears it.
  */
 import type { Id } from '../base/bytes.js'
 import { getOrAdd } from '../base/collections.js'
+import { invariant, present } from '../base/errors.js'
 import type { Effect, Event } from '../core/events-and-effects.js'
 import { treeOf } from '../core/model/aggregation-tree.js'
 import { type Certificate, rankOf } from '../core/model/certificate.js'
 import type { Message } from '../core/model/message.js'
 import type { Batch } from '../core/model/transaction.js'
 import type { Signer } from '../core/signer.js'
-import type { Duties, Duty, MissingMessage } from './duties.js'
+import type { Duties, Duty, MissingMessage } from './omission-report.js'
 
-export const LEDGER_LIMITS = {
+export const OMISSION_LIMITS = {
   /** The root signers share this many batches equally, so that none displaces those of another. */
   batches: 1024,
   batchesPerRoot: { min: 4, max: 64 },
   /** For each sender, the messages about batches that have not arrived. */
   earlyMessages: 256,
   /**
-   * No batch is displaced before this age. Under load, the ledger therefore holds a sample, instead
+   * No batch is displaced before this age. Under load, the tracker therefore holds a sample, instead
    * of batches that are all too young to be judged.
    */
   keepMs: 60_000,
@@ -32,7 +35,9 @@ export const LEDGER_LIMITS = {
 /** The shortest wait for a message after its batch was decided, in hop timeouts. */
 export const PATIENCE_HOPS = 2
 
-interface Entry {
+const DUTIES_OF_PARENT = ['proposal', 'certificate'] as const
+
+interface TrackedBatch {
   readonly root: number
   readonly parent: number | undefined
   readonly children: readonly number[]
@@ -40,7 +45,7 @@ interface Entry {
   /** The batch's timestamp on this signer's monotonic clock, but no later than its arrival. */
   readonly proposedAt: number
   /** Whether the link to the root signer was old enough for this batch when the batch arrived. */
-  readonly wasLinkedToRoot: boolean
+  readonly wasRootLiable: boolean
   /** The children that this signer has asked, and those of them that have not answered. */
   readonly asked: readonly number[]
   readonly unanswered: Set<number>
@@ -59,13 +64,13 @@ function taskOf(signer: number, duty: Duty, root: number): string {
   return `${signer} ${duty} ${signer === root}`
 }
 
-export class DutyLedger {
-  readonly #entries = new Map<Id, Entry>()
+export class OmissionTracker {
+  readonly #batches = new Map<Id, TrackedBatch>()
   readonly #idsByRoot = new Map<number, Id[]>()
   /** By sender, the messages that came before their batch, each as its duty and its batch id. */
   readonly #early = new Map<number, Set<string>>()
-  /** For each linked signer, since when none of its messages can have been missed. */
-  readonly #linkedAt = new Map<number, number>()
+  /** For each linked signer, the time from which it is liable for its messages. It can lie in the future. */
+  readonly #liableFrom = new Map<number, number>()
   /** For each signer, the longest time by which one of its messages came after the decision. */
   readonly #latenessMs = new Map<number, number>()
   #readyAt = 0
@@ -80,11 +85,11 @@ export class DutyLedger {
   recordStep(event: Event, effects: readonly Effect[]): void {
     const { now } = event
     if ('time' in event && event.time !== undefined) this.#wallOffsetMs = 1000 * event.time - now
-    if (this.#isPauseUntil(now)) this.#resumedAt = now
+    if (this.#wasPausedUntil(now)) this.#resumedAt = now
     this.#steppedAt = now
     if (event.type === 'start') this.#clear(now)
-    else if (event.type === 'connected') this.#excuseUntil(event.signer, now)
-    else if (event.type === 'disconnected') this.#linkedAt.delete(event.signer)
+    else if (event.type === 'connected') this.#onConnected(event.signer, now)
+    else if (event.type === 'disconnected') this.#liableFrom.delete(event.signer)
     // A signer that catches up does not take part in every round.
     if (this.signer().components.certificates.isFarBehind) this.#readyAt = now
     for (const effect of effects) {
@@ -99,24 +104,28 @@ export class DutyLedger {
 
   /** The number of batches and early messages in memory. */
   get size(): number {
-    return [...this.#early.values()].reduce((sum, { size }) => sum + size, this.#entries.size)
+    return [...this.#early.values()].reduce((sum, { size }) => sum + size, this.#batches.size)
   }
 
   /** A signer with a link takes a step at least whenever it compares its log with another one. */
-  #isPauseUntil(now: number): boolean {
+  #wasPausedUntil(now: number): boolean {
     const { syncIntervalMs, hopTimeoutMs } = this.signer().journal.manifest.timing
-    return this.#linkedAt.size > 0 && now - this.#steppedAt > syncIntervalMs + hopTimeoutMs
+    return this.#liableFrom.size > 0 && now - this.#steppedAt > syncIntervalMs + hopTimeoutMs
   }
 
   #clear(now: number): void {
-    for (const map of [this.#entries, this.#idsByRoot, this.#early, this.#linkedAt, this.#latenessMs]) map.clear()
+    for (const map of [this.#batches, this.#idsByRoot, this.#early, this.#liableFrom, this.#latenessMs]) map.clear()
     this.#readyAt = now
+  }
+
+  /** The messages from before a link opened may have been lost. A peer owes nothing. */
+  #onConnected(node: number, now: number): void {
+    if (node < this.signer().journal.manifest.n) this.#excuseUntil(node, now)
   }
 
   /** Holds no message against a signer that it owed before this time. */
   #excuseUntil(signer: number, at: number): void {
-    if (signer >= this.signer().journal.manifest.n) return
-    this.#linkedAt.set(signer, at)
+    this.#liableFrom.set(signer, at)
     this.#early.delete(signer)
     this.#latenessMs.delete(signer)
   }
@@ -128,35 +137,44 @@ export class DutyLedger {
   }
 
   #onDelivered(from: number, duty: Duty, batchId: Id, now: number): void {
-    const entry = this.#entries.get(batchId)
-    if (!entry) return duty === 'answer' ? undefined : this.#keepEarly(from, duty, batchId, now)
+    const tracked = this.#batches.get(batchId)
+    if (!tracked) {
+      if (duty !== 'answer') this.#onEarlyMessage(from, duty, batchId, now)
+      return
+    }
     // A child that has committed the batch answers with the certificate (PROPOSE-5).
     const wasOwed =
-      from === entry.parent ? entry.awaited.delete(duty) : duty !== 'proposal' && entry.unanswered.delete(from)
-    if (wasOwed && entry.decision)
-      this.#latenessMs.set(from, Math.max(this.#latenessMs.get(from) ?? 0, now - entry.decision.at))
-    if (duty !== 'answer') this.#noteHeld(batchId, entry, now)
+      from === tracked.parent ? tracked.awaited.delete(duty) : duty !== 'proposal' && tracked.unanswered.delete(from)
+    if (wasOwed && tracked.decision)
+      this.#latenessMs.set(from, Math.max(this.#latenessMs.get(from) ?? 0, now - tracked.decision.at))
+    if (duty !== 'answer') this.#recordHeld(batchId, tracked, now)
   }
 
-  #keepEarly(from: number, duty: Duty, batchId: Id, now: number): void {
-    if (!this.#linkedAt.has(from) || this.signer().journal.hasArrived(batchId)) return
+  #onEarlyMessage(from: number, duty: Duty, batchId: Id, now: number): void {
+    if (!this.#liableFrom.has(from) || this.signer().journal.hasArrived(batchId)) return
     const early = getOrAdd(this.#early, from, () => new Set())
+    early.add(duty + batchId)
     // An honest signer forwards invented batches too, so what is forgotten must not count as missing.
     // Neither must the next batches, because a root signer can date a forgotten batch ahead.
-    if (early.add(duty + batchId).size > LEDGER_LIMITS.earlyMessages)
-      this.#excuseUntil(from, now + LEDGER_LIMITS.patienceMs)
+    if (early.size > OMISSION_LIMITS.earlyMessages) this.#excuseUntil(from, now + OMISSION_LIMITS.patienceMs)
+  }
+
+  /** Removes and returns the messages that came before this batch. */
+  #takeEarlyMessages(batchId: Id): { from: number; duty: Duty }[] {
+    const taken: { from: number; duty: Duty }[] = []
+    for (const [from, messages] of this.#early) {
+      if (messages.size === 0) continue
+      for (const duty of DUTIES_OF_PARENT) if (messages.delete(duty + batchId)) taken.push({ from, duty })
+    }
+    return taken
   }
 
   #onBatch(batch: Batch, now: number, effects: readonly Effect[]): void {
     const { journal, self } = this.signer()
     const { id, initiator: root } = batch
-    const early = [...this.#early].flatMap(([from, messages]) =>
-      messages.size === 0
-        ? []
-        : (['proposal', 'certificate'] as const).flatMap((duty) => (messages.delete(duty + id) ? { from, duty } : [])),
-    )
-    if (self < 0 || batch.epoch !== journal.manifest.epoch || this.#entries.has(id) || !this.#makeRoom(batch, now))
-      return
+    const early = this.#takeEarlyMessages(id)
+    if (self < 0 || batch.epoch !== journal.manifest.epoch || this.#batches.has(id)) return
+    if (!this.#makeRoomFor(root, now)) return
     const tree = treeOf(id, root, journal.manifest, batch.bytes.length)
     const [parent, children] = [tree.parentOf(self), tree.childrenOf(self)]
     // Only the copy that this signer has verified obliges a child. It forwards other copies too.
@@ -166,54 +184,56 @@ export class DutyLedger {
       )
       .filter((signer) => children.includes(signer))
     const proposedAt = root === self ? now : Math.min(now, 1000 * batch.time - this.#wallOffsetMs)
-    const entry: Entry = {
+    const tracked: TrackedBatch = {
       ...{ root, parent, children, asked, arrivedAt: now, heldAt: {} },
       proposedAt,
-      wasLinkedToRoot: this.#isLinkedSince(root, proposedAt + 1000),
+      wasRootLiable: this.#isLiableSince(root, proposedAt + 1000),
       unanswered: new Set(asked),
-      awaited: new Set(parent === undefined ? [] : ['proposal', 'certificate']),
+      awaited: new Set(parent === undefined ? [] : DUTIES_OF_PARENT),
     }
-    for (const { from, duty } of early) if (from === parent) entry.awaited.delete(duty)
-    this.#entries.set(id, entry)
-    this.#noteHeld(id, entry, now)
+    for (const { from, duty } of early) if (from === parent) tracked.awaited.delete(duty)
+    this.#batches.set(id, tracked)
+    getOrAdd(this.#idsByRoot, root, () => []).push(id)
+    this.#recordHeld(id, tracked, now)
   }
 
-  /** Returns false if the root signer's share of the ledger is full of young batches. */
-  #makeRoom({ id, initiator }: Batch, now: number): boolean {
-    const { batches, batchesPerRoot, keepMs } = LEDGER_LIMITS
+  /** Drops the oldest batch of a root signer whose share is full. Returns false if that batch is too young. */
+  #makeRoomFor(root: number, now: number): boolean {
+    const { batches, batchesPerRoot, keepMs } = OMISSION_LIMITS
     const equalShare = Math.floor(batches / this.signer().journal.manifest.n)
-    const ids = getOrAdd(this.#idsByRoot, initiator, () => [])
-    const [oldest = ''] = ids
-    if (ids.length >= Math.min(batchesPerRoot.max, Math.max(batchesPerRoot.min, equalShare))) {
-      if (now - (this.#entries.get(oldest)?.arrivedAt ?? 0) < keepMs) return false
-      this.#entries.delete(oldest)
-      ids.shift()
-    }
-    ids.push(id)
+    const share = Math.min(batchesPerRoot.max, Math.max(batchesPerRoot.min, equalShare))
+    const ids = this.#idsByRoot.get(root) ?? []
+    if (ids.length < share) return true
+    const oldestId = present(ids[0], 'the oldest batch of a full share')
+    const oldest = present(this.#batches.get(oldestId), 'a listed batch')
+    if (now - oldest.arrivedAt < keepMs) return false
+    this.#batches.delete(oldestId)
+    ids.shift()
     return true
   }
 
   #onPromised(batchId: Id): void {
-    const entry = this.#entries.get(batchId)
-    if (entry) entry.hasPromised = true
+    const tracked = this.#batches.get(batchId)
+    if (tracked) tracked.hasPromised = true
   }
 
   #onDecided(certificate: Certificate, now: number): void {
-    const entry = this.#entries.get(certificate.batchId)
-    if (!entry) return
+    const tracked = this.#batches.get(certificate.batchId)
+    if (!tracked) return
     // With a lock round, other signers can assemble a slow certificate of ballot 0 too (LOCK-19).
     const isOfRoot = rankOf(certificate) <= (this.signer().journal.manifest.hasLockRound ? -1 : 0)
     // A Byzantine coordinator can give the root signer the certificate of its own ballot, which does
     // not travel down the tree, and the others a fast one that it has completed from their votes.
-    entry.decision ??= { at: now, isOfRoot: isOfRoot && !entry.hasPromised }
-    this.#noteHeld(certificate.batchId, entry, now)
+    tracked.decision ??= { at: now, isOfRoot: isOfRoot && !tracked.hasPromised }
+    this.#recordHeld(certificate.batchId, tracked, now)
   }
 
   /**
-   * Asks the round, because the arrival of a message is not enough. A Byzantine parent could send an
-   * invalid one, and this signer would be blamed for not passing it on.
+   * Records since when this signer has had the messages that it must pass on. It asks the round,
+   * because the arrival of a message is not enough. A Byzantine parent could send an invalid one, and
+   * this signer would be blamed for not passing it on.
    */
-  #noteHeld(batchId: Id, { heldAt }: Entry, now: number): void {
+  #recordHeld(batchId: Id, { heldAt }: TrackedBatch, now: number): void {
     const round = this.signer().components.rounds.get(batchId)
     if (round?.isProposed) heldAt.proposal ??= now
     if (round?.passed?.down) heldAt.certificate ??= now
@@ -221,15 +241,16 @@ export class DutyLedger {
 
   /** `now` is the time on the clock of the events. */
   report(now: number): Duties {
+    this.#checkInvariants()
     const { self, journal } = this.signer()
-    const decided = [...this.#entries].filter(([, { decision }]) => decision)
+    const decided = [...this.#batches].filter(([, { decision }]) => decision)
     // Right after a pause, the messages of that time are still on their way, in both directions.
-    const isResuming = this.#isPauseUntil(now) || now - this.#resumedAt < journal.manifest.timing.hopTimeoutMs
+    const isResuming = this.#wasPausedUntil(now) || now - this.#resumedAt < journal.manifest.timing.hopTimeoutMs
     const roots = new Map<number, number>()
-    for (const [, { root, proposedAt, arrivedAt, wasLinkedToRoot, awaited, unanswered }] of decided) {
+    for (const [, { root, proposedAt, arrivedAt, wasRootLiable, awaited, unanswered }] of decided) {
       // A new link excuses the messages that are missing. If none is, the batch stays examined after a partition.
-      const isComplete = wasLinkedToRoot && awaited.size === 0 && unanswered.size === 0
-      if (root === self || isComplete || this.#isLinkedSince(root, proposedAt + 1000))
+      const isComplete = wasRootLiable && awaited.size === 0 && unanswered.size === 0
+      if (root === self || isComplete || this.#isLiableSince(root, proposedAt + 1000))
         roots.set(root, Math.round(now - arrivedAt))
     }
     const deliveredAt = this.#latestDeliveries()
@@ -238,43 +259,68 @@ export class DutyLedger {
       readyForMs: isResuming ? 0 : Math.round(now - this.#readyAt),
       batches: decided.length,
       roots: [...roots].map(([signer, ageMs]) => ({ signer, ageMs })),
-      held: { proposal: this.#held('proposal'), certificate: this.#held('certificate') },
+      held: { proposal: this.#heldBatchIds('proposal'), certificate: this.#heldBatchIds('certificate') },
       missing: isResuming
         ? []
-        : decided.flatMap(([batchId, entry]) => this.#missingIn(batchId, entry, now, deliveredAt)),
+        : decided.flatMap(([batchId, tracked]) => this.#overdueIn(batchId, tracked, now, deliveredAt)),
+    }
+  }
+
+  /**
+   * These hold whatever other nodes send. They are checked for a report and not after a step, where
+   * they would slow every batch down, and where a bug in the diagnostics would stop the signer.
+   */
+  #checkInvariants(): void {
+    let listed = 0
+    for (const [root, ids] of this.#idsByRoot) {
+      invariant(ids.length <= OMISSION_LIMITS.batchesPerRoot.max, 'a root signer has at most its share of batches')
+      for (const id of ids) invariant(this.#batches.get(id)?.root === root, 'a batch is listed under its root signer')
+      listed += ids.length
+    }
+    invariant(listed === this.#batches.size, 'every tracked batch is listed once, so that it can be displaced')
+    for (const { size } of this.#early.values())
+      invariant(size <= OMISSION_LIMITS.earlyMessages, 'the early messages of a sender are within their limit')
+    for (const { parent, children, unanswered, awaited } of this.#batches.values()) {
+      for (const signer of unanswered) invariant(children.includes(signer), 'only a child owes an answer')
+      invariant(parent !== undefined || awaited.size === 0, 'a signer without a parent awaits nothing')
     }
   }
 
   /** Leaves out a batch if the link to a child has opened since, because that child got nothing. */
-  #held(duty: 'proposal' | 'certificate'): Id[] {
-    return [...this.#entries].flatMap(([batchId, { heldAt, children }]) => {
+  #heldBatchIds(duty: 'proposal' | 'certificate'): Id[] {
+    return [...this.#batches].flatMap(([batchId, { heldAt, children }]) => {
       const at = heldAt[duty]
       if (at === undefined || children.length === 0) return []
-      return children.some((child) => (this.#linkedAt.get(child) ?? at) > at) ? [] : batchId
+      return children.some((child) => (this.#liableFrom.get(child) ?? at) > at) ? [] : batchId
     })
   }
 
   /** Returns, for each `taskOf`, the arrival of the latest batch in which that message was delivered. */
   #latestDeliveries(): Map<string, number> {
     const deliveredAt = new Map<string, number>()
-    for (const { root, parent, asked, unanswered, awaited, arrivedAt } of this.#entries.values()) {
+    for (const { root, parent, asked, unanswered, awaited, arrivedAt } of this.#batches.values()) {
       for (const child of asked) if (!unanswered.has(child)) deliveredAt.set(taskOf(child, 'answer', root), arrivedAt)
-      for (const duty of ['proposal', 'certificate'] as const)
+      for (const duty of DUTIES_OF_PARENT)
         if (parent !== undefined && !awaited.has(duty)) deliveredAt.set(taskOf(parent, duty, root), arrivedAt)
     }
     return deliveredAt
   }
 
-  #missingIn(batchId: Id, entry: Entry, now: number, deliveredAt: ReadonlyMap<string, number>): MissingMessage[] {
-    const { root, parent, awaited, unanswered, arrivedAt, proposedAt, decision } = entry
+  #overdueIn(
+    batchId: Id,
+    tracked: TrackedBatch,
+    now: number,
+    deliveredAt: ReadonlyMap<string, number>,
+  ): MissingMessage[] {
+    const { root, parent, awaited, unanswered, arrivedAt, proposedAt, decision } = tracked
     if (!decision) return []
     const { hopTimeoutMs } = this.signer().journal.manifest.timing
     const missing = (signer: number, duty: Duty, isCertain: boolean): MissingMessage[] => {
       // A busy machine delays an answer about as much as it has delayed the batch.
       const slowestMs = Math.max(this.#latenessMs.get(signer) ?? 0, duty === 'answer' ? decision.at - arrivedAt : 0)
-      const patienceMs = Math.max(PATIENCE_HOPS * hopTimeoutMs, Math.min(LEDGER_LIMITS.patienceMs, 2 * slowestMs))
+      const patienceMs = Math.max(PATIENCE_HOPS * hopTimeoutMs, Math.min(OMISSION_LIMITS.patienceMs, 2 * slowestMs))
       const owedAt = duty === 'answer' ? arrivedAt : proposedAt
-      if (now - decision.at < patienceMs || !this.#isLinkedSince(signer, owedAt)) return []
+      if (now - decision.at < patienceMs || !this.#isLiableSince(signer, owedAt)) return []
       const hasResumed = (deliveredAt.get(taskOf(signer, duty, root)) ?? arrivedAt) > arrivedAt
       return [{ signer, duty, batchId, ageMs: Math.round(now - owedAt), isCertain, hasResumed }]
     }
@@ -288,7 +334,7 @@ export class DutyLedger {
     ]
   }
 
-  #isLinkedSince(signer: number, at: number): boolean {
-    return (this.#linkedAt.get(signer) ?? Number.POSITIVE_INFINITY) <= at && this.signer().connected.has(signer)
+  #isLiableSince(signer: number, at: number): boolean {
+    return (this.#liableFrom.get(signer) ?? Number.POSITIVE_INFINITY) <= at && this.signer().connected.has(signer)
   }
 }

@@ -1,4 +1,7 @@
-/** The form in which a signer reports its ledger of missing messages (`duty-ledger.ts`). */
+/**
+ * The form in which a signer reports omissions (`omission-tracker.ts`). The names `Duties` and `Duty`,
+ * and the fields `duties` and `duty`, are part of the public API.
+ */
 
 /** A message that a signer owes its parent (`answer`) or its children in the tree of a batch. */
 export type Duty = 'answer' | 'proposal' | 'certificate'
@@ -9,7 +12,7 @@ export interface Duties {
   epoch: number
   /** For how many milliseconds the signer has been running in this epoch without having to catch up. */
   readyForMs: number
-  /** The number of decided batches in the ledger. */
+  /** The number of decided batches that the signer tracks. */
   batches: number
   /** Their root signers. */
   roots: {
