@@ -1,5 +1,5 @@
 /** Writes the log of the release check from the results of the steps. */
-import { SWEEPS } from '../fault-tests/sweeps.js'
+import { SWEEPS } from '../../test/simulation/sweeps.js'
 import type { Section, Step, StepResult } from './step.js'
 import type { StepResults } from './step-results.js'
 

@@ -5,7 +5,6 @@ import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { test } from 'uvu'
-import { Dice } from '../../scripts/fault-tests/general/dice.js'
 import type { HistoryOptions, KeyVersion } from '../../src/lib/audit/history-verdict.js'
 import { concat, fromHex } from '../../src/lib/base/bytes.js'
 import { toCbor } from '../../src/lib/base/codec.js'
@@ -24,8 +23,9 @@ import { encodeEpochFile, epochFileName } from '../../src/lib/replica/history/ep
 import { makeTemporaryFolder } from '../../src/lib/system/temporary-folder.js'
 import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
-import { scenario } from '../replica/simulation/scenario.js'
-import { type Files, verifyFiles, WrittenHistories } from '../replica/simulation/written-histories.js'
+import { Dice } from '../simulation/dice.js'
+import { scenario } from '../simulation/replicas/scenario.js'
+import { type Files, verifyFiles, WrittenHistories } from '../simulation/replicas/written-histories.js'
 
 const [BASE, LAST] = [2, 4]
 const folder = makeTemporaryFolder('musig-test-')

@@ -16,9 +16,9 @@ import { acceptDigest, valueDigest } from '../../src/lib/core/model/signed-state
 import { type Batch, makeBatch, type Transaction } from '../../src/lib/core/model/transaction.js'
 import type { Value } from '../../src/lib/core/model/vote-tally.js'
 import { encodeEpochFile, epochFileName } from '../../src/lib/replica/history/epoch-file.js'
-import { FAKE } from '../replica/simulation/host.js'
-import { scenario } from '../replica/simulation/scenario.js'
-import { type Files, WrittenHistories } from '../replica/simulation/written-histories.js'
+import { FAKE } from '../simulation/replicas/host.js'
+import { scenario } from '../simulation/replicas/scenario.js'
+import { type Files, WrittenHistories } from '../simulation/replicas/written-histories.js'
 
 /** This epoch has four batches on the key `hot`, the fence of an upgrade, and its closing certificate. */
 export const EPOCH = 1

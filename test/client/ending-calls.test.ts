@@ -1,15 +1,15 @@
 /** CLIENT-21 and CLIENT-22 in virtual time: calls end soon after their timeout, and at `close`. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { Dice } from '../../scripts/fault-tests/general/dice.js'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { Client } from '../../src/lib/client/client.js'
 import { ConnectionFailed } from '../../src/lib/client/connections/http-call.js'
 import { platform } from '../../src/lib/client/platform/node.js'
 import type { Platform } from '../../src/lib/client/platform/platform.js'
-import { Program } from '../replica/simulation/clients/program.js'
-import { replaceProperties, virtualizeGlobals } from '../replica/simulation/virtual-globals.js'
-import { VirtualTime } from '../replica/simulation/virtual-time.js'
+import { Dice } from '../simulation/dice.js'
+import { Program } from '../simulation/replicas/clients/program.js'
+import { replaceProperties, virtualizeGlobals } from '../simulation/replicas/virtual-globals.js'
+import { VirtualTime } from '../simulation/replicas/virtual-time.js'
 
 const BYTES = Uint8Array.of(1)
 const TRANSACTION = { deps: ['k'], payload: BYTES, client: null, nonce: BYTES, expiry: null, signature: null }

@@ -9,8 +9,8 @@ import { THRESHOLDS } from '../../src/lib/core/model/thresholds.js'
 import type { ConfirmedSnapshot } from '../../src/lib/replica/snapshots/snapshot-fetcher.js'
 import { REPLAY_LIMITS } from '../../src/lib/replica/voting/replay-cost.js'
 import { Voting } from '../../src/lib/replica/voting/voting.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
-import type { Variation } from './simulation/variation.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
+import type { Variation } from '../simulation/replicas/variation.js'
 
 const MISSED = 60
 /** A replay of `MISSED` batches is worth a snapshot. */

@@ -1,9 +1,9 @@
 /** Scenarios in which signers are killed, frozen or cut off, or find their files damaged. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Write } from './simulation/client.js'
-import { scenario } from './simulation/scenario.js'
-import type { Folder } from './simulation/virtual-files.js'
+import type { Write } from '../simulation/replicas/client.js'
+import { scenario } from '../simulation/replicas/scenario.js'
+import type { Folder } from '../simulation/replicas/virtual-files.js'
 
 test('all signers are killed at once under load, and each keeps every acknowledged transaction', () =>
   scenario({ n: 4, lateShare: 0.2 }, async (s) => {

@@ -7,9 +7,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Stage } from '../../src/lib/replica/checkpoints/stages.js'
-import { type NodeName, type Scenario, scenario } from './simulation/scenario.js'
-import type { Variation } from './simulation/variation.js'
-import { File, type Folder } from './simulation/virtual-files.js'
+import { type NodeName, type Scenario, scenario } from '../simulation/replicas/scenario.js'
+import type { Variation } from '../simulation/replicas/variation.js'
+import { File, type Folder } from '../simulation/replicas/virtual-files.js'
 
 const [DEAD, VICTIM] = [3, 4]
 const RETENTION: Partial<Variation> = { retentionSeconds: 4, checkpointWork: [1] }

@@ -3,7 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { FinalityConditions } from '../../src/lib/core/guard/finality-conditions.js'
-import { scenario } from './simulation/scenario.js'
+import { scenario } from '../simulation/replicas/scenario.js'
 
 const { isDoubtful } = FinalityConditions.prototype
 test.after.each(() => void Object.assign(FinalityConditions.prototype, { isDoubtful }))

@@ -2,7 +2,7 @@
 /** The guard takes silence for consent, so no message may wait for the signing pool (GUARD-45). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { scenario } from './simulation/scenario.js'
+import { scenario } from '../simulation/replicas/scenario.js'
 
 const SLOW_POOL = { deltaMs: 100, hasSigningThread: true, verifyAheadMs: 4000 }
 

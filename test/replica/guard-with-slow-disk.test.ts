@@ -2,7 +2,7 @@
 /** The guard's waits count from the moment at which a question leaves, however slow the disk is (GUARD-48). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { type Scenario, scenario } from './simulation/scenario.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
 
 const DELTA_MS = 100
 const WRITE_MS = 3 * DELTA_MS

@@ -4,9 +4,9 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Transaction } from '../../src/lib/core/model/transaction.js'
 import { longTest } from '../long-run.js'
-import { tellStories } from './simulation/false-source.js'
-import { approvedByAll } from './simulation/operator.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
+import { tellStories } from '../simulation/replicas/false-source.js'
+import { approvedByAll } from '../simulation/replicas/operator.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
 
 const changesOf = (s: Scenario) => s.replica(0).journal.epochs.chain.map(({ transaction }) => transaction)
 

@@ -4,14 +4,14 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { freshSeed } from '../fresh-seed.js'
-import type { Client } from './simulation/client.js'
-import type { Cluster } from './simulation/cluster.js'
-import { Faults } from './simulation/faults.js'
-import type { Host } from './simulation/host.js'
-import { Liveness } from './simulation/liveness.js'
-import { Operator, type StepType } from './simulation/operator.js'
-import { simulateReplicas } from './simulation/run.js'
-import { DELTA_MS, type Variation, variationOf } from './simulation/variation.js'
+import type { Client } from '../simulation/replicas/client.js'
+import type { Cluster } from '../simulation/replicas/cluster.js'
+import { Faults } from '../simulation/replicas/faults.js'
+import type { Host } from '../simulation/replicas/host.js'
+import { Liveness } from '../simulation/replicas/liveness.js'
+import { Operator, type StepType } from '../simulation/replicas/operator.js'
+import { simulateReplicas } from '../simulation/replicas/run.js'
+import { DELTA_MS, type Variation, variationOf } from '../simulation/replicas/variation.js'
 
 const LIMIT_MS = 120_000
 

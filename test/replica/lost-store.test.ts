@@ -3,7 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../src/lib/base/errors.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
 
 const epochOf = (s: Scenario) => s.replica(0).journal.manifest.epoch
 

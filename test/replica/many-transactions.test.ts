@@ -4,7 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { decodeSummary, encodeEntry } from '../../src/lib/core/journal/execution-history-entries.js'
 import { SummaryList } from '../../src/lib/storage/summary-list.js'
-import { scenario } from './simulation/scenario.js'
+import { scenario } from '../simulation/replicas/scenario.js'
 
 const { put } = SummaryList.prototype
 /** The number of discarded transactions that a signer stored last. */

@@ -6,7 +6,7 @@ import { present } from '../../src/lib/base/errors.js'
 import type { Message } from '../../src/lib/core/model/message.js'
 import { acceptDigest, valueDigest } from '../../src/lib/core/model/signed-statement-digests.js'
 import { FAKE } from '../core/small-cluster.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
 
 const PEER = 'peer 0'
 

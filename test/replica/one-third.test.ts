@@ -2,9 +2,9 @@
 /** The features of a deployment with the tolerance 1/3: four signers, one of which is faulty. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { type Scenario, scenario } from './simulation/scenario.js'
-import { Subscriber } from './simulation/subscriber.js'
-import type { Variation } from './simulation/variation.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
+import { Subscriber } from '../simulation/replicas/subscriber.js'
+import type { Variation } from '../simulation/replicas/variation.js'
 
 const FOUR = { n: 4, tolerance: '1/3', hasSigningThread: true, verifyAheadMs: 5 }
 

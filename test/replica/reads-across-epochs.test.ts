@@ -2,7 +2,7 @@
 /** Peers answer every read while retention ends one epoch after another. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { scenario } from './simulation/scenario.js'
+import { scenario } from '../simulation/replicas/scenario.js'
 
 const EPOCHS = 10
 

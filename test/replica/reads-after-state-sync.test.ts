@@ -3,7 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
-import { scenario } from './simulation/scenario.js'
+import { scenario } from '../simulation/replicas/scenario.js'
 
 test('READ-25: a peer that has started from a snapshot serves reads without keys in a long epoch', () =>
   scenario({ overrides: [[LIMITS, { idsPerPage: 4 }]] }, async (s) => {

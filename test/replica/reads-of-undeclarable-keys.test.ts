@@ -8,7 +8,7 @@ import { ReadConsistency } from '../../src/lib/node/api/reads/read-consistency.j
 import { readValues } from '../../src/lib/node/api/reads/serve-values.js'
 import type { RequestContext } from '../../src/lib/node/api/route-handlers.js'
 import { controllerFor, LOCAL_CALLER } from '../../src/lib/system/caller.js'
-import { scenario } from './simulation/scenario.js'
+import { scenario } from '../simulation/replicas/scenario.js'
 
 const KEY = '\ufeffkey'
 

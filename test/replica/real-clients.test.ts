@@ -7,8 +7,8 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import { Client } from '../../src/lib/client/client.js'
 import { ListMachine } from '../../src/lib/client/watching/list-machine.js'
 import { formatTraceLine } from '../../src/lib/simulator/format-event-trace.js'
-import { simulateReplicas, sweptVariation } from './simulation/run.js'
-import { replaceProperties } from './simulation/virtual-globals.js'
+import { simulateReplicas, sweptVariation } from '../simulation/replicas/run.js'
+import { replaceProperties } from '../simulation/replicas/virtual-globals.js'
 
 const SEED = 4_000_000_029
 

@@ -9,10 +9,10 @@ import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import type { ReconfigurationStep } from '../../src/lib/core/model/reconfiguration.js'
 import { refusalsOf } from '../../src/lib/node/api/writes/admit-transactions.js'
 import { OWN_WORK } from '../../src/lib/system/caller.js'
-import type { Write } from './simulation/client.js'
-import { approvedByAll } from './simulation/operator.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
-import { Freezer } from './simulation/virtual-time.js'
+import type { Write } from '../simulation/replicas/client.js'
+import { approvedByAll } from '../simulation/replicas/operator.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
+import { Freezer } from '../simulation/replicas/virtual-time.js'
 
 async function submitStep(s: Scenario, to: number, step: ReconfigurationStep) {
   const [reply] = await present(s.host(to).replica, 'a replica').role.submit([approvedByAll(s.cluster, step)])

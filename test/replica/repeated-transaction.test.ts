@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'uvu'
 import { present } from '../../src/lib/base/errors.js'
 import { makeBatch } from '../../src/lib/core/model/transaction.js'
-import { FAKE } from './simulation/host.js'
-import { scenario } from './simulation/scenario.js'
-import { Subscriber } from './simulation/subscriber.js'
+import { FAKE } from '../simulation/replicas/host.js'
+import { scenario } from '../simulation/replicas/scenario.js'
+import { Subscriber } from '../simulation/replicas/subscriber.js'
 
 for (const keys of [['hot'], []])
   test(`a verifying subscriber receives it once and goes on, with the keys [${keys}]`, () =>

@@ -2,17 +2,17 @@
 /** With the guard, a crash at the wrong moment makes a signer roll back. Its sinks and subscribers go on. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { Dice } from '../../scripts/fault-tests/general/dice.js'
 import { present } from '../../src/lib/base/errors.js'
 import { platform } from '../../src/lib/client/platform/node.js'
 import { Subscription } from '../../src/lib/client/subscription.js'
 import type { Message } from '../../src/lib/core/model/message.js'
 import { SinkFeeder } from '../../src/lib/replica/sinks/sink-delivery.js'
-import type { Write } from './simulation/client.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
-import { Subscriber } from './simulation/subscriber.js'
-import { VirtualApi } from './simulation/virtual-api.js'
-import { virtualizeGlobals } from './simulation/virtual-globals.js'
+import { Dice } from '../simulation/dice.js'
+import type { Write } from '../simulation/replicas/client.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
+import { Subscriber } from '../simulation/replicas/subscriber.js'
+import { VirtualApi } from '../simulation/replicas/virtual-api.js'
+import { virtualizeGlobals } from '../simulation/replicas/virtual-globals.js'
 import { MemoryPlace, MemorySink } from './sinks/memory-sink.js'
 
 const GUARDED = { deltaMs: 100, retentionSeconds: 0, writesHistory: true }

@@ -3,13 +3,13 @@
 /** Longer runs of real replicas on a virtual disk, clock and network. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
 import { freshSeed } from '../fresh-seed.js'
-import type { Client } from './simulation/client.js'
-import type { Cluster } from './simulation/cluster.js'
-import { Operator } from './simulation/operator.js'
-import { replicaSweep, simulateReplicas } from './simulation/run.js'
-import { variationOf } from './simulation/variation.js'
+import type { Client } from '../simulation/replicas/client.js'
+import type { Cluster } from '../simulation/replicas/cluster.js'
+import { Operator } from '../simulation/replicas/operator.js'
+import { replicaSweep, simulateReplicas } from '../simulation/replicas/run.js'
+import { variationOf } from '../simulation/replicas/variation.js'
+import { runSweep } from '../simulation/sweep-runner.js'
 
 const SWEPT_SEEDS = 4
 

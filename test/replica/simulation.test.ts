@@ -3,8 +3,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { formatTraceLine } from '../../src/lib/simulator/format-event-trace.js'
-import { simulateReplicas } from './simulation/run.js'
-import { variationOf } from './simulation/variation.js'
+import { simulateReplicas } from '../simulation/replicas/run.js'
+import { variationOf } from '../simulation/replicas/variation.js'
 
 async function tracedRun() {
   const lines: string[] = []

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'uvu'
 import type { Message } from '../../src/lib/core/model/message.js'
 import { REPLAY_LIMITS } from '../../src/lib/replica/voting/replay-cost.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
-import type { Variation } from './simulation/variation.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
+import type { Variation } from '../simulation/replicas/variation.js'
 
 const CHEAP_SNAPSHOTS: Partial<Variation> = { overrides: [[REPLAY_LIMITS, { sampledBatches: 2, work: 200 }]] }
 const KEY = 'rare'

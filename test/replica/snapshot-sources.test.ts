@@ -20,8 +20,8 @@ import {
 import { NodeContext } from '../../src/lib/core/node-context.js'
 import { SNAPSHOT_REFUSAL } from '../../src/lib/protocols/state-sync/snapshot-refusal.js'
 import { FAKE } from '../core/small-cluster.js'
-import { machineName } from './simulation/application.js'
-import { type NodeName, type Scenario, scenario } from './simulation/scenario.js'
+import { machineName } from '../simulation/replicas/application.js'
+import { type NodeName, type Scenario, scenario } from '../simulation/replicas/scenario.js'
 
 const SETTINGS = { tolerance: '1/3', retentionSeconds: 4 } as const
 

@@ -3,7 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { REOPEN_AT_BYTES } from '../../src/lib/replica/store-reopening.js'
-import { type Scenario, scenario } from './simulation/scenario.js'
+import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
 
 const ALL_TURNS_MS = 3 * 120_000
 

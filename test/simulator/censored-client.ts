@@ -1,10 +1,11 @@
 /** A simulated run with fair order in which a Byzantine root signer censors one client. */
-import { withByzantineFirstRoot } from '../../scripts/fault-tests/fair-order-scenarios.js'
+
 import { utf8 } from '../../src/lib/base/bytes.js'
 import { transactionId } from '../../src/lib/core/model/transaction.js'
 import { findViolations } from '../../src/lib/simulator/invariant-checkers.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { historyOf, startRun } from '../../src/lib/simulator/set-up-simulation.js'
+import { withByzantineFirstRoot } from '../simulation/core/fair-order-scenarios.js'
 
 /** The censored client submits first and then now and again, among the other clients. */
 const TRANSACTIONS = 9

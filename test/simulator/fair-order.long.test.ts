@@ -2,11 +2,11 @@
 /** A sweep with fair order, every attack strategy in this mode, and a censoring root signer. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { fairOrderRun, withByzantineFirstRoot } from '../../scripts/fault-tests/fair-order-scenarios.js'
 import { ATTACK_NAMES } from '../../src/lib/byzantine/attack-catalog.js'
 import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import { DEFAULT_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
+import { fairOrderRun, withByzantineFirstRoot } from '../simulation/core/fair-order-scenarios.js'
 import { censoredRun } from './censored-client.js'
 
 test('no run of the sweep violates an invariant, and many pairs are promised', () => {

@@ -2,13 +2,13 @@
 /** Simulated runs with fair order. `planted.test.ts` removes its rules. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { fairOrderRun } from '../../scripts/fault-tests/fair-order-scenarios.js'
 import { fairOrderMessages } from '../../src/lib/core/model/fair-order-messages.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunOptions, simulate } from '../../src/lib/simulator/simulate.js'
+import { fairOrderRun } from '../simulation/core/fair-order-scenarios.js'
 import { censoredRun } from './censored-client.js'
 
 const BASE: Scenario = { ...DEFAULT_SCENARIO, order: 'fair', n: 4, txs: 8, windowMs: 200, contention: 1, hotKeys: 1 }

@@ -2,12 +2,12 @@
 /** One run of each focus, which the low seeds of the other short sweeps never draw. None is a regression test. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { FIRST_FOCUSED_SEED, withFocus } from '../../scripts/fault-tests/general/focus.js'
-import { variationOf } from '../../scripts/fault-tests/general/variation.js'
-import { drawsOneThird } from '../../scripts/fault-tests/one-third.js'
-import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
-import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { present } from '../../src/lib/base/errors.js'
+import { FIRST_FOCUSED_SEED, withFocus } from '../simulation/core/focus.js'
+import { variationOf } from '../simulation/core/variation.js'
+import { drawsOneThird } from '../simulation/one-third.js'
+import { runSweep } from '../simulation/sweep-runner.js'
+import { SWEEPS } from '../simulation/sweeps.js'
 
 const RUNS = [
   ['general', 14, 'new epochs'],

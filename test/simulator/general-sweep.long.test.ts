@@ -4,11 +4,6 @@
 import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { BUGS } from '../../scripts/fault-tests/bugs.js'
-import { simulateGeneral } from '../../scripts/fault-tests/general/core-cluster.js'
-import { type Moves, variationOf } from '../../scripts/fault-tests/general/variation.js'
-import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
-import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { bitmapOf } from '../../src/lib/base/bitmap.js'
 import { present } from '../../src/lib/base/errors.js'
 import { fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
@@ -17,6 +12,11 @@ import { makeBatch } from '../../src/lib/core/model/transaction.js'
 import { WriteAheadChecker } from '../../src/lib/simulator/persist-before-send-checker.js'
 import type { RunOptions } from '../../src/lib/simulator/simulate.js'
 import { freshSeed } from '../fresh-seed.js'
+import { BUGS } from '../simulation/bugs.js'
+import { simulateGeneral } from '../simulation/core/core-cluster.js'
+import { type Moves, variationOf } from '../simulation/core/variation.js'
+import { runSweep } from '../simulation/sweep-runner.js'
+import { SWEEPS } from '../simulation/sweeps.js'
 
 /** Leaves only the contests and the plain faults in a run. */
 const NO_MOVES = { hasMutations: false, cutShare: 0, hasFollowers: false, checksStores: false }

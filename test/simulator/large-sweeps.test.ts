@@ -2,11 +2,11 @@
 /** The sweeps combine the lock round with the rules of large clusters and with every kind of tree. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
-import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
-import { FIRST_SEED_WITH_VARIED_TREES } from '../../scripts/fault-tests/tree-variation.js'
 import { present } from '../../src/lib/base/errors.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
+import { runSweep } from '../simulation/sweep-runner.js'
+import { SWEEPS } from '../simulation/sweeps.js'
+import { FIRST_SEED_WITH_VARIED_TREES } from '../simulation/tree-variation.js'
 
 const CASES = [
   { name: 'byzantine', skipped: 0, seeds: 12, reached: ['flat trees', 'trees that follow the size of a batch'] },

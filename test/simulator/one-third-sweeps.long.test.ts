@@ -3,11 +3,11 @@
 /** Short sweeps with the tolerance 1/3. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { drawsOneThird } from '../../scripts/fault-tests/one-third.js'
-import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
-import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { present } from '../../src/lib/base/errors.js'
 import { freshSeed } from '../fresh-seed.js'
+import { drawsOneThird } from '../simulation/one-third.js'
+import { runSweep } from '../simulation/sweep-runner.js'
+import { SWEEPS } from '../simulation/sweeps.js'
 
 const SEEDS = { crashes: 10, byzantine: 10, reconfiguration: 5, general: 4, replicas: 3 }
 

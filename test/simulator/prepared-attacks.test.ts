@@ -2,9 +2,9 @@
 /** Runs of the sweep `prepared` that each fail with a bug of release 0.5.0 in `bugs.ts`. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
-import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import { present } from '../../src/lib/base/errors.js'
+import { runSweep } from '../simulation/sweep-runner.js'
+import { SWEEPS } from '../simulation/sweeps.js'
 
 for (const [first, attack] of [
   [1003, 'invented ids have flooded a signer that lacks the predecessor of a fence'],

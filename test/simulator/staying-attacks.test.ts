@@ -6,16 +6,16 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Cluster } from '../../scripts/fault-tests/general/cluster.js'
-import type { StayingPlan } from '../../scripts/fault-tests/general/staying-course.js'
-import { FLOOR, ThroughputFloor } from '../../scripts/fault-tests/general/throughput-floor.js'
-import { runSweep, type SweepOptions } from '../../scripts/fault-tests/sweep-runner.js'
-import { stayingSweep } from '../../scripts/fault-tests/sweeps.js'
 import type { ExecutedBatch } from '../../src/lib/core/events-and-effects.js'
 import { SubtreeRequests } from '../../src/lib/core/round/subtree-requests.js'
 import { RootShares } from '../../src/lib/core/shares/root-shares.js'
 import { WaitingPages } from '../../src/lib/core/sync/waiting-pages.js'
 import { longTest } from '../long-run.js'
+import type { Cluster } from '../simulation/core/cluster.js'
+import type { StayingPlan } from '../simulation/core/staying-course.js'
+import { FLOOR, ThroughputFloor } from '../simulation/core/throughput-floor.js'
+import { runSweep, type SweepOptions } from '../simulation/sweep-runner.js'
+import { stayingSweep } from '../simulation/sweeps.js'
 
 /** The seed chooses only what the settings leave open, such as the trees and the attackers' places. */
 type Run = StayingPlan & { seed: number }

@@ -2,10 +2,10 @@
 /** Simulated runs with a time bound, and invariant T1 with each time rule removed. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { timeRun } from '../../scripts/fault-tests/time-scenarios.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
+import { timeRun } from '../simulation/core/time-scenarios.js'
 
 const BASE: Scenario = { ...DEFAULT_SCENARIO, n: 5, txs: 8, windowMs: 400, contention: 1, timeBoundMs: 2000 }
 const ATTACKED: Scenario = { ...BASE, seed: 3, liars: 1, lie: 'false-time', deltaMs: 50 }

@@ -9,12 +9,12 @@ import type { Platform } from '../../../src/lib/client/platform/platform.js'
 import { deploymentTiming } from '../../../src/lib/cluster/default-timeouts.js'
 import { unsignedTransaction } from '../../../src/lib/machines/new-transaction.js'
 import { quantile } from '../../../src/lib/simulator/quantile.js'
-import { addressOf, TOKEN } from '../../../test/replica/simulation/clients/api-server.js'
-import { ClientNetwork } from '../../../test/replica/simulation/clients/client-network.js'
-import { FAKE } from '../../../test/replica/simulation/host.js'
-import { type Scenario, scenario } from '../../../test/replica/simulation/scenario.js'
-import { replaceProperties } from '../../../test/replica/simulation/virtual-globals.js'
-import { Dice } from '../../fault-tests/general/dice.js'
+import { Dice } from '../../../test/simulation/dice.js'
+import { addressOf, TOKEN } from '../../../test/simulation/replicas/clients/api-server.js'
+import { ClientNetwork } from '../../../test/simulation/replicas/clients/client-network.js'
+import { FAKE } from '../../../test/simulation/replicas/host.js'
+import { type Scenario, scenario } from '../../../test/simulation/replicas/scenario.js'
+import { replaceProperties } from '../../../test/simulation/replicas/virtual-globals.js'
 
 /** The time that the virtual network takes for a late message. Here every message is late. */
 const DELAY_MS = 40

@@ -8,8 +8,8 @@ import { defaultFanout, type Fanout, treeFields } from '../../../src/lib/core/mo
 import { boundsOf, parseTolerance } from '../../../src/lib/core/model/manifest.js'
 import { proveResults } from '../../../src/lib/node/api/writes/add-proofs.js'
 import { quantile } from '../../../src/lib/simulator/quantile.js'
-import { resultAt } from '../../../test/replica/simulation/client.js'
-import { type Scenario, scenario } from '../../../test/replica/simulation/scenario.js'
+import { resultAt } from '../../../test/simulation/replicas/client.js'
+import { type Scenario, scenario } from '../../../test/simulation/replicas/scenario.js'
 
 /** The time that the virtual network takes for a late message. Here every message is late. */
 const DELAY_MS = 40

@@ -1,10 +1,10 @@
 /** The sizes and tolerances that `manifest create` and the manual recommend. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { LARGE_SIZES, MEDIUM_SIZES, ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
 import { evictionWarning, productionAdvice } from '../../../src/lib/cluster/sizing-advice.js'
 import { boundsOf } from '../../../src/lib/core/model/manifest.js'
 import { pageText } from '../../docs/shell-examples.js'
+import { LARGE_SIZES, MEDIUM_SIZES, ONE_THIRD_SIZES } from '../../simulation/one-third.js'
 
 const adviceFor = (n: number, a = 1, b = 2): string => productionAdvice(boundsOf(n, { a, b })).join('\n')
 

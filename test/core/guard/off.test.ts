@@ -3,9 +3,9 @@
 import { pathToFileURL } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { orderingScenario } from '../../../scripts/fault-tests/ordering-scenarios.js'
-import { reconfigurationRun } from '../../../scripts/fault-tests/reconfiguration-scenarios.js'
 import { modulesCalledBy } from '../../count-steps.js'
+import { orderingScenario } from '../../simulation/core/ordering-scenarios.js'
+import { reconfigurationRun } from '../../simulation/core/reconfiguration-scenarios.js'
 
 test('no code of the guard runs without it, despite attacks, restarts, lost stores and new epochs', async () => {
   // In the bundle of this test, all functions would belong to one module.

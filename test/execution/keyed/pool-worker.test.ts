@@ -10,7 +10,7 @@ import { PoolWorker } from '../../../src/lib/execution/keyed/pool-worker.js'
 import { usefulWorkers } from '../../../src/lib/execution/keyed/worker-pool.js'
 import { serviceCaller } from '../../../src/lib/system/caller.js'
 import { type Clock, sleep } from '../../../src/lib/system/clock.js'
-import { VirtualTime } from '../../replica/simulation/virtual-time.js'
+import { VirtualTime } from '../../simulation/replicas/virtual-time.js'
 
 class TimedJob extends Job {
   endedAt = Number.NaN

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert'
 import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { loadPeer, type PeerConfig } from '../../../src/lib/node/peer/peer-config.js'
 import { following } from '../../../src/lib/replica/following.js'
-import { scenario } from '../../replica/simulation/scenario.js'
+import { scenario } from '../../simulation/replicas/scenario.js'
 import { clusterFiles } from '../cluster-fixture.js'
 
 const THIRD = { tolerance: { a: 1, b: 3 } }

@@ -3,12 +3,12 @@
 import { basename } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { isReconfiguration } from '../../../src/lib/core/model/dependency-keys.js'
 import { type Clock, systemClock } from '../../../src/lib/system/clock.js'
 import { mount } from '../../../src/lib/system/disk.js'
-import { VirtualDisk } from '../simulation/virtual-disk.js'
-import { Folder } from '../simulation/virtual-files.js'
+import { Dice } from '../../simulation/dice.js'
+import { VirtualDisk } from '../../simulation/replicas/virtual-disk.js'
+import { Folder } from '../../simulation/replicas/virtual-files.js'
 import { History, PERIOD, START } from './epochs.js'
 
 const EPOCHS = 10

@@ -4,7 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { awaitExecution } from '../../../src/lib/replica/results/await-execution.js'
 import { sleep } from '../../../src/lib/system/clock.js'
-import { VirtualTime } from '../simulation/virtual-time.js'
+import { VirtualTime } from '../../simulation/replicas/virtual-time.js'
 
 /** Returns whether the wait for transactions that end at these times succeeds, and when it ends. */
 async function waitFor(endsMs: number[]): Promise<[boolean, number]> {

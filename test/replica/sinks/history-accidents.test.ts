@@ -3,14 +3,14 @@
 /** Random accidents befall a writer and its folder. Whenever its sink is ready, its files verify. */
 import assert from 'node:assert/strict'
 import { test } from 'uvu'
-import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { present } from '../../../src/lib/base/errors.js'
 import { epochInBaseName } from '../../../src/lib/replica/history/base-file.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun } from '../../long-run.js'
-import { type Scenario, scenario } from '../simulation/scenario.js'
-import { File, Folder } from '../simulation/virtual-files.js'
-import { type Files, filesOf, verifyFiles, WrittenHistories } from '../simulation/written-histories.js'
+import { Dice } from '../../simulation/dice.js'
+import { type Scenario, scenario } from '../../simulation/replicas/scenario.js'
+import { File, Folder } from '../../simulation/replicas/virtual-files.js'
+import { type Files, filesOf, verifyFiles, WrittenHistories } from '../../simulation/replicas/written-histories.js'
 
 const WRITER = 'peer 0'
 /** The sink looks at a small folder every two seconds. */

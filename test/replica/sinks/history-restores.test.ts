@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'uvu'
 import { epochFileName, epochInFileName } from '../../../src/lib/replica/history/epoch-file.js'
-import { type Scenario, scenario } from '../simulation/scenario.js'
-import { File, Folder } from '../simulation/virtual-files.js'
+import { type Scenario, scenario } from '../../simulation/replicas/scenario.js'
+import { File, Folder } from '../../simulation/replicas/virtual-files.js'
 
 const WRITER = 'peer 0'
 const SETTINGS = { n: 1, peers: 1, retentionSeconds: 2, writesHistory: true } as const

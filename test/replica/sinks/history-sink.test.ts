@@ -7,10 +7,10 @@ import type { SinkStatus } from '../../../src/lib/contract/status.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { encodeEpochFile, epochFileName } from '../../../src/lib/replica/history/epoch-file.js'
 import { diskOf } from '../../../src/lib/system/disk.js'
-import { type Scenario, scenario } from '../simulation/scenario.js'
-import type { Variation } from '../simulation/variation.js'
-import { File, Folder } from '../simulation/virtual-files.js'
-import { type Files, filesOf, verifyFiles, WrittenHistories } from '../simulation/written-histories.js'
+import { type Scenario, scenario } from '../../simulation/replicas/scenario.js'
+import type { Variation } from '../../simulation/replicas/variation.js'
+import { File, Folder } from '../../simulation/replicas/virtual-files.js'
+import { type Files, filesOf, verifyFiles, WrittenHistories } from '../../simulation/replicas/written-histories.js'
 
 const WRITER = 3
 const SETTINGS = { n: 4, tolerance: '1/3', retentionSeconds: 2, writesHistory: true } as const

@@ -2,7 +2,7 @@
 /** A signer that crashes while it installs a snapshot has either its old state or the new one. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { type Scenario, scenario } from '../simulation/scenario.js'
+import { type Scenario, scenario } from '../../simulation/replicas/scenario.js'
 
 const AWAY = 4
 /** The steps that must occur, in order, each with the state that a kill after it leaves. */

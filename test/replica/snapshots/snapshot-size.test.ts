@@ -2,9 +2,9 @@
 /** A node that starts from a snapshot does not receive the expired transactions of the period. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { resultAt } from '../simulation/client.js'
-import { scenario } from '../simulation/scenario.js'
-import { File } from '../simulation/virtual-files.js'
+import { resultAt } from '../../simulation/replicas/client.js'
+import { scenario } from '../../simulation/replicas/scenario.js'
+import { File } from '../../simulation/replicas/virtual-files.js'
 
 const PEER = 'peer 0'
 const LIFETIME_SECONDS = 8

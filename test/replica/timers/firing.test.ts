@@ -5,9 +5,9 @@ import { present } from '../../../src/lib/base/errors.js'
 import { isFiring } from '../../../src/lib/machines/timers.js'
 import { TIMER_INDEX } from '../../../src/lib/replica/timers/timer-index.js'
 import { TimerService } from '../../../src/lib/replica/timers/timer-service.js'
-import { type Scenario, scenario } from '../simulation/scenario.js'
-import type { TimerOrder } from '../simulation/timer-application.js'
-import { MISFIRINGS, misfire, submit, transactionOf } from '../simulation/timer-sweep.js'
+import { type Scenario, scenario } from '../../simulation/replicas/scenario.js'
+import type { TimerOrder } from '../../simulation/replicas/timer-application.js'
+import { MISFIRINGS, misfire, submit, transactionOf } from '../../simulation/replicas/timer-sweep.js'
 
 const FOUR = { n: 4, tolerance: '1/3', handlerMs: 1 }
 const namesOf = (prefix: string, length: number) => Array.from({ length }, (_, i) => `${prefix}${i}`)
