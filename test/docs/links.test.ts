@@ -14,6 +14,7 @@ const pages = [
   'examples/python/README.md',
   'scripts/benchmarks/README.md',
   'scripts/fault-tests/README.md',
+  'test/simulation/README.md',
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'SECURITY.md',

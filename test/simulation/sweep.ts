@@ -1,5 +1,5 @@
 /**
- * Runs a range of seeds of a simulator sweep (scripts/fault-tests/README.md), and prints a summary.
+ * Runs a range of seeds of a simulator sweep (test/simulation/README.md), and prints a summary.
  * Exits with 1 if a run was unsafe or stuck, and with 2 on a usage error. The seeds are fresh by
  * default, and the seeds that have failed before run first (`failed-seeds.ts`).
  *

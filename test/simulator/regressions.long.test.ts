@@ -1,5 +1,5 @@
 // runs in CI
-/** Runs that once failed, and that no scripted test replaces (scripts/fault-tests/README.md, *A failed seed*). */
+/** Runs that once failed, and that no scripted test replaces (test/simulation/README.md, *A failed seed*). */
 import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,5 +1,5 @@
 /**
- * One seeded run of real replicas (scripts/fault-tests/README.md, *Real replicas*).
+ * One seeded run of real replicas (test/simulation/README.md, *Real replicas*).
  *
  * Commits are delayed, so that batches overlap, and some fresh reads list no keys. In a fifth of
  * the runs, a Byzantine signer hides batches from readers, signs closing reports badly and offers

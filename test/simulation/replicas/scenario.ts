@@ -1,5 +1,5 @@
 /**
- * Short scripted tests of real replicas in virtual time (scripts/fault-tests/README.md,
+ * Short scripted tests of real replicas in virtual time (test/simulation/README.md,
  * *Scenarios*). The simulation's checkers of safety and durability run throughout.
  */
 import assert from 'node:assert/strict'

@@ -1,6 +1,6 @@
 /**
  * The runs of real replicas, with timers and a Byzantine signer that misfires them
- * (scripts/fault-tests/README.md).
+ * (test/simulation/README.md).
  */
 
 import { utf8 } from '../../../src/lib/base/bytes.js'

@@ -1,5 +1,5 @@
 /**
- * The programs that use the library's `Client` during a run (scripts/fault-tests/README.md, *Real
+ * The programs that use the library's `Client` during a run (test/simulation/README.md, *Real
  * clients*).
  */
 
