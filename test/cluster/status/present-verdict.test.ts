@@ -3,10 +3,12 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { healthOf } from '../../../src/lib/cluster/status/cluster-health.js'
 import type { MachineCall } from '../../../src/lib/contract/machine-status.js'
+import { KIND_OF_SUSPICION, type SuspicionCode } from '../../../src/lib/core/model/suspicion.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
 import { marginText } from '../../../src/lib/inspect/faults/describe-margin.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
 import { mergeFaultReports } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
+import type { NodeSuspicions } from '../../../src/lib/inspect/faults/observations.js'
 import { sampleOverview } from '../../explorer/sample-cluster.js'
 
 const MINUTE = 60_000
@@ -21,12 +23,15 @@ interface Omissions {
   idleMinutes?: number
   isAbsent?: boolean
   diskWaitMs?: number
+  suspicion?: NodeSuspicions['suspicion']
+  /** What signer 3 says about itself. Without a value, it gives no report of omissions. */
+  readyForMs?: number | undefined
 }
 
 function judged({ minutesAgo, witnesses = [0, 1, 2], hasResumed = false, idleMinutes = 0, ...signer3 }: Omissions) {
   const unanswered = { signer: 3, duty: 'answer', batchId: BATCH, isCertain: true, hasResumed } as const
   const reports = ALL.map((by) => ({
-    ...{ by: `signer ${by}`, isReady: true, suspicion: [], decisions: 32 },
+    ...{ by: `signer ${by}`, isReady: true, suspicion: signer3.suspicion ?? [], decisions: 32 },
     missing: signer3.isAbsent ? [{ signer: 3, missingInARow: 32 }] : [],
     diskWaitMs: by === 3 ? (signer3.diskWaitMs ?? 0) : 0,
     duties: {
@@ -35,7 +40,13 @@ function judged({ minutesAgo, witnesses = [0, 1, 2], hasResumed = false, idleMin
       missing: witnesses.includes(by) ? minutesAgo.map((ago) => ({ ...unanswered, ageMs: ago * MINUTE })) : [],
     },
   }))
-  const faults = mergeFaultReports([], reports, { maxByzantine: 1, silent: [] })
+  const told = reports.map(({ duties, ...report }, by) => {
+    if (by !== 3 || !('readyForMs' in signer3)) return { ...report, duties }
+    return signer3.readyForMs === undefined
+      ? report
+      : { ...report, duties: { ...duties, readyForMs: signer3.readyForMs } }
+  })
+  const faults = mergeFaultReports([], told, { maxByzantine: 1, silent: [] })
   return { ...healthOf({ ...sampleOverview(5), faults }), text: faultsText(faults, { color: false, width: 100 }) }
 }
 
@@ -83,6 +94,52 @@ test('a silent signer is no part of the margin, and stays in doubt for as long a
   assert.match(idle.text, /^No evidence.*but\ssigner\s3\sis\sunexamined/)
   for (const recovered of [{ minutesAgo: [500] }, { minutesAgo: [0.5], hasResumed: true }])
     assert.equal(judged(recovered).margin.doubtful, [])
+})
+
+test('a silent signer does not leave the doubt by keeping its report back, or by always saying that it has just started', () => {
+  assert.equal(judged({ minutesAgo: [5], readyForMs: undefined }).margin.doubtful, [3])
+  assert.equal(judged({ minutesAgo: [0.1], readyForMs: 0 }).margin.doubtful, [3])
+  // An honest signer that had to catch up blocks nothing once it answers, or after a minute.
+  assert.equal(judged({ minutesAgo: [0.1], readyForMs: 0, hasResumed: true }).margin.doubtful, [])
+  assert.equal(judged({ minutesAgo: [1.1], readyForMs: MINUTE }).margin.doubtful, [])
+})
+
+test('a signer that omits some messages gets no tick by saying that it started just before its latest batch', () => {
+  const textAfter = (minutes: number) => judged({ minutesAgo: [minutes], hasResumed: true, readyForMs: 1000 }).text
+  assert.match(textAfter(0.1), /^No evidence.*but\ssigner\s3\sis\sunexamined/)
+  assert.match(textAfter(1.1), /^✓/)
+})
+
+/** A report by all other signers, with its age in seconds. */
+type Report = readonly [signer: number, code: SuspicionCode, seconds: number, episodes?: number]
+
+function suspectsAfter(...all: Report[]): number[] {
+  const reports = ALL.map((by) => ({
+    ...{ by: `signer ${by}`, decisions: 0, missing: [] },
+    suspicion: all
+      .filter(([signer, code]) => signer !== by && (code === 'late-vote' || by === 0))
+      .map(([signer, code, seconds, episodes = 1]) => ({
+        ...{ signer, kind: KIND_OF_SUSPICION[code], code, reason: code, ageMs: 1000 * seconds, episodes },
+        ...{ count: 1, since: '', last: '', batchIds: [] },
+      })),
+  }))
+  const { suspicion } = mergeFaultReports([], reports, { maxByzantine: 1, silent: [] })
+  return suspicion.flatMap(({ signer, isDismissed }) => (isDismissed ? [] : signer))
+}
+
+test('a delay of the whole cluster excuses a report for as long as that report counts', () => {
+  const overload = (seconds: number) => [0, 1, 2, 4].map((signer): Report => [signer, 'late-vote', seconds])
+  assert.equal(suspectsAfter([3, 'late-vote', 58], ...overload(62)), [])
+  assert.equal(suspectsAfter([3, 'late-vote', 1800, 3], ...overload(1800)), [])
+  assert.equal(suspectsAfter([3, 'unknown-history', 300], ...overload(300)), [])
+  for (const code of ['late-vote', 'unknown-history'] as const)
+    assert.equal(suspectsAfter([3, code, 30], ...overload(300)), [3])
+})
+
+test('a delay that recurred long ago does not excuse a signer that is silent now', () => {
+  const late = { kind: 'late', reason: 'late', count: 3, since: '', last: '', batchIds: [], episodes: 3 } as const
+  const suspicion = ALL.map((signer) => ({ ...late, signer, ageMs: 50 * MINUTE }))
+  assert.is(judged({ minutesAgo: [1], witnesses: [0], isAbsent: true, suspicion }).verdict, 'Degraded')
 })
 
 test('the only signer that proposes batches puts a silent one in doubt, if no certificate has that one', () => {

@@ -141,7 +141,8 @@ class World {
         const hasResumed = !witness.isOldRelease && this.#chance(0.5)
         // Two liars, or a new fault, keep a missing message current for the usual time.
         const isBrief = hasResumed && this.byzantine.length < 2 && this.fault !== 'omits'
-        witness.suspect(signer, 'late-vote', briefMs)
+        // A signer that is late within 15 s of most others is excused, so that would be no current fault.
+        witness.suspect(signer, 'late-vote', briefMs + (this.fault === 'late' ? 5 * SECOND : 0))
         witness.miss(signer, isBrief ? briefMs : usualMs, hasResumed)
         witness.suspect(signer, this.random.pick(['unknown-history', 'stalled-batches']), usualMs)
       }
