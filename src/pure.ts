@@ -6,7 +6,7 @@
 
 export type { Id } from './lib/base/bytes.js'
 export type { Json } from './lib/base/canonical-json.js'
-export { type ErrorCode, MusigError } from './lib/base/errors.js'
+export { type ErrorCode, type ErrorDetail, MusigError } from './lib/base/errors.js'
 export type { Bls, Crypto, Ed25519, SignedBy } from './lib/bls/backend.js'
 export type { TreeParameters } from './lib/core/model/aggregation-tree.js'
 export type { EvidenceKind } from './lib/core/model/evidence.js'

@@ -1,9 +1,14 @@
 /** The schema of an error response (reference/errors.md). */
+import { ERROR_DETAILS } from '../../../src/lib/base/errors.js'
 import { HTTP_STATUS } from '../../../src/lib/contract/api-constants.js'
 import { boolean, count, id, list, oneOf, optional, text, untypedComponent } from './schema.js'
 
 const error = untypedComponent('ApiError', 'What failed.', {
   code: [oneOf(...Object.keys(HTTP_STATUS)), 'The [error code](docs/reference/errors.md#error-codes).'],
+  detail: optional(
+    text,
+    `What has happened, where a program needs to know more than the code: ${ERROR_DETAILS.map((one) => `\`${one}\``).join(', ')}. Later releases may add values.`,
+  ),
   message: [text, 'One line for people. Its wording can change.'],
   definite: [
     boolean,

@@ -260,7 +260,11 @@ export abstract class MusigCommand extends Command {
   protected override toErrorJson(error: unknown): unknown {
     const { code, message } = failureOf(error)
     const isUncertain = error instanceof MusigError && !error.definite
-    return { schema: JSON_SCHEMA, error: { code, message, ...(isUncertain && { definite: false }) } }
+    const detail = error instanceof MusigError ? error.detail : undefined
+    return {
+      schema: JSON_SCHEMA,
+      error: { code, ...(detail && { detail }), message, ...(isUncertain && { definite: false }) },
+    }
   }
 
   /** Warnings go to stderr, even with `--json`. */

@@ -1,5 +1,6 @@
 /** Describes why a node has stopped executing, and what its operators can do about it. */
 import type { Id } from '../base/bytes.js'
+import { type ErrorCode, MusigError } from '../base/errors.js'
 import type { FatalTransaction, Halt } from '../contract/machine-status.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { StartedBatch } from './started-batch.js'
@@ -28,10 +29,19 @@ function rankOf({ reconfiguration, executed: { batch } }: StartedBatch, index: n
   return batch.transactions[index]?.deps.length ? batch.time : Number.MAX_SAFE_INTEGER
 }
 
-/** Returns one clause that names the first fatal transaction and the way out. */
+/** Returns one clause that names the first fatal transaction and the way out. It is for operators. */
 export function describeHalt({ fatal, blocked }: Halt): string {
   const [first] = fatal
   if (blocked !== null || !first) return `execution has stopped: ${blocked ?? 'the reason is unknown'}`
   const others = fatal.length > 1 ? ` and ${fatal.length - 1} more` : ''
   return `the state machine has halted at the fatal transaction ${first.txId} (${first.reason})${others}; to resume, fix the state machine and run: musig machine repair FILE`
+}
+
+/**
+ * Returns the error for the `consequence` of a halt. Its cause names other customers' transactions
+ * and keys, and the error of a failed migration can quote their values.
+ */
+export function haltError(code: ErrorCode, consequence: string, halt: Halt, { isMaybe = false } = {}): MusigError {
+  const message = `${consequence}, because this node has halted`
+  return new MusigError(code, message, { isMaybe, detail: 'halted', forOperators: describeHalt(halt) })
 }

@@ -13,16 +13,10 @@ import type { Crypto } from '../bls/backend.js'
 import { ClusterFolder } from '../cluster/cluster-folder.js'
 import { type ClusterConnection, type ClusterLocation, openCluster } from '../cluster/open-cluster-client.js'
 import { refuseRunningCopy } from '../cluster/running-copy.js'
-import {
-  API_LIMITS,
-  checkOrigin,
-  errorResponse,
-  HttpError,
-  httpStatusOf,
-  READ_METHODS,
-  readBody,
-} from '../node/api/request-validation.js'
+import { errorResponse, httpStatusOf } from '../node/api/error-response.js'
+import { API_LIMITS, checkOrigin, HttpError, READ_METHODS, readBody } from '../node/api/request-validation.js'
 import { proofFileText } from '../protocols/results/proof-file.js'
+import { LOCAL_CALLER } from '../system/caller.js'
 import { packageFolder } from '../system/package-folder.js'
 import { writePrivateFile } from '../system/private-files.js'
 import { basePathOf, withBasePath } from './base-path.js'
@@ -293,7 +287,7 @@ export class Explorer {
       this.#cachedOverview = undefined
       return { headers, body: JSON.stringify(outcome) }
     } catch (error) {
-      const { status, document } = errorResponse(error)
+      const { status, document } = errorResponse(error, LOCAL_CALLER)
       return { status, headers, body: JSON.stringify({ error: 'INTERNAL', ...document }) }
     }
   }
@@ -336,7 +330,7 @@ function signInRequired(): Page {
 
 /** Returns an error as JSON, for a script that shows its message. */
 function jsonError(error: unknown): Page {
-  const { status, document } = errorResponse(error)
+  const { status, document } = errorResponse(error, LOCAL_CALLER)
   return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(document) }
 }
 

@@ -9,7 +9,7 @@ const MAX_CAUSE_CHARACTERS = 300
 /** Returns the error that a client gets if `keysOf` or `query` throws or exceeds a limit. */
 export function queryFailure(cause: unknown): MusigError {
   const message = `the state machine failed in a query: ${shorten(messageOf(cause), MAX_CAUSE_CHARACTERS)}`
-  return new MusigError('MACHINE_FAILED', message, { isMaybe: false })
+  return new MusigError('MACHINE_FAILED', message, { isMaybe: false, detail: 'query-failed' })
 }
 
 /** Copies what `query` returned. Throws if it is too large, or if JSON would drop its content. */

@@ -133,7 +133,9 @@ test('a fatal task is named exactly and holds its dependents, which a repair run
   assert.equal([[...first.fatal.keys()], runtime.held()], [[2], [first.txId(2)]])
   assert.match(first.fatal.get(2) ?? '', 'exited with code 7')
   for (const error of [await waiting, await errorOf(runtime.query('c*', undefined, OWN_WORK))])
-    assert.match(error, `MACHINE_FAILED cannot answer the query: it depends on transaction ${first.txId(2)}`)
+    assert.match(error, 'MACHINE_FAILED cannot answer the query: it depends on a transaction that is held')
+  const refusal = await runtime.query('c', undefined, OWN_WORK).catch((error: unknown) => error)
+  assert.match(Object(refusal).forOperators, first.txId(2))
   assert.ok(await runtime.query('d', undefined, OWN_WORK))
 
   assert.match(await errorOf(runtime.resume(await codeOf('export const apply = 1'), runtime.held())), 'BAD_INPUT')

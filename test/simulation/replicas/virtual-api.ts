@@ -8,15 +8,15 @@ import { REACHED_HEADER } from '../../../src/lib/contract/api-constants.js'
 import { CAPABILITIES_HEADER, OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'
 import { readCursor } from '../../../src/lib/contract/cursor.js'
 import { formatWatermark } from '../../../src/lib/contract/session-token.js'
+import { errorResponse } from '../../../src/lib/node/api/error-response.js'
 import { ReadConsistency } from '../../../src/lib/node/api/reads/read-consistency.js'
 import { reconfigurationsResponse } from '../../../src/lib/node/api/reads/serve-chain-of-reconfigurations.js'
-import { errorResponse } from '../../../src/lib/node/api/request-validation.js'
 import { BatchProofs } from '../../../src/lib/node/api/streams/prove-batches-for-subscribers.js'
 import type { SubscriberChannel } from '../../../src/lib/node/api/streams/subscriber-channel.js'
 import { ResultLines, SubscriberConnection } from '../../../src/lib/node/api/streams/subscriber-connection.js'
 import { findResumePoint } from '../../../src/lib/node/api/streams/subscription-resume-point.js'
 import type { Replica } from '../../../src/lib/replica/replica.js'
-import { OWN_WORK } from '../../../src/lib/system/caller.js'
+import { LOCAL_CALLER, OWN_WORK } from '../../../src/lib/system/caller.js'
 import { asJson, isServing, resultAt, stateOf } from './client.js'
 import type { Cluster } from './cluster.js'
 import type { Host } from './host.js'
@@ -120,7 +120,7 @@ export class VirtualApi {
     const reject = (error: unknown) => {
       if (!(error instanceof MusigError)) throw error
       if (error.code === 'UNREACHABLE') return end(error.message)
-      const { status, document } = errorResponse(error)
+      const { status, document } = errorResponse(error, LOCAL_CALLER)
       events.rejected(status, bodyOf(document))
     }
     cluster.spawn(serve().catch(reject))

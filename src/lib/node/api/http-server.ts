@@ -10,7 +10,8 @@ import { closeLateHandshakes } from '../links/link-tls.js'
 import { limitConnections } from './admission/connection-limit.js'
 import { LimitedRequest, limitFloods } from './admission/flood-limits.js'
 import { preferWebCertificate, type SniCallback } from './browser-tls-certificate.js'
-import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
+import { errorResponse } from './error-response.js'
+import { API_LIMITS, HttpError } from './request-validation.js'
 
 /**
  * A request that counts as an upgrade only if it asks for a WebSocket. Some clients offer other

@@ -1,13 +1,20 @@
 /** Answers a WebSocket handshake with an error, in the same form as for other requests. */
 import { STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
-import { errorResponse, HttpError } from './request-validation.js'
+import type { Caller } from '../../system/caller.js'
+import { errorResponse } from './error-response.js'
+import { HttpError } from './request-validation.js'
 
 /** How long a rejected caller has to read the response, in milliseconds. */
 const LINGER_MS = 500
 
-export function rejectUpgrade(socket: Duplex, error: unknown, common: Readonly<Record<string, string>>): void {
-  const { status, document } = errorResponse(error)
+export function rejectUpgrade(
+  socket: Duplex,
+  error: unknown,
+  caller: Caller,
+  common: Readonly<Record<string, string>>,
+): void {
+  const { status, document } = errorResponse(error, caller)
   const body = `${JSON.stringify(document)}\n`
   const headers = headerLines({
     ...common,

@@ -31,7 +31,7 @@ export class DivergenceState {
   /** Undefined unless the node has diverged. */
   report: DivergenceReport | undefined
   readonly #path: string
-  readonly #listeners: ((refusal: string) => void)[] = []
+  readonly #listeners: ((refusal: MusigError) => void)[] = []
   readonly #writes = createSerialQueue()
 
   /** Throws `STORE_FAILED` if the folder has a report that cannot be read. */
@@ -46,13 +46,12 @@ export class DivergenceState {
   }
 
   /** Why this node serves no results, or undefined if it does. */
-  get refusal(): string | undefined {
-    const difference = this.report && describeDifference(this.report)
-    return difference && `this node has diverged: ${difference} differs from the certified one; use another node`
+  get refusal(): MusigError | undefined {
+    return this.report && refusalFor(this.report)
   }
 
   /** Calls `listener` whenever the report changes, and at once if the node has diverged. */
-  watch(listener: (refusal: string) => void): void {
+  watch(listener: (refusal: MusigError) => void): void {
     this.#listeners.push(listener)
     if (this.refusal) listener(this.refusal)
   }
@@ -69,7 +68,7 @@ export class DivergenceState {
       (error: unknown) =>
         this.log.error({ err: error }, `cannot write ${this.#path}; a restart forgets the divergence`),
     )
-    for (const listener of this.#listeners) listener(this.refusal ?? '')
+    for (const listener of this.#listeners) listener(refusalFor(report))
   }
 
   /** Resolves when the report is stored. */
@@ -83,6 +82,13 @@ export class DivergenceState {
       `diverged: ${describeDifference(report)} differs from what a majority of the signers has certified. Fix the cause, rebuild this node’s state, and remove ${shellWord(this.#path)} (docs/operating/monitoring.md)`,
     )
   }
+}
+
+function refusalFor(report: DivergenceReport): MusigError {
+  return new MusigError('UNREACHABLE', 'this node has diverged; use another node', {
+    detail: 'diverged',
+    forOperators: `${describeDifference(report)} differs from the certified one`,
+  })
 }
 
 function readReport(path: string): DivergenceReport | undefined {

@@ -98,6 +98,11 @@ export class Admission {
     return admitted
   }
 
+  /** Until a request is admitted, its caller counts as a stranger. */
+  callerOf(request: RequestHead): Caller {
+    return this.#admitted.get(request)?.caller ?? strangerAt(request.socket.remoteAddress)
+  }
+
   of(request: RequestHead): AdmittedRequest {
     return present(this.#admitted.get(request), 'the admission of a request')
   }

@@ -10,7 +10,7 @@ import { parseWatermark } from '../../../contract/session-token.js'
 import type { ExecutedWatermark } from '../../../core/model/executed-batches-watermark.js'
 import { LIMITS } from '../../../core/model/protocol-limits.js'
 import type { Executor } from '../../../execution/executor.js'
-import { describeHalt } from '../../../execution/halt.js'
+import { haltError } from '../../../execution/halt.js'
 import { isDependencyKey } from '../../../machines/stored-values.js'
 import type { CallerController, CallerSignal } from '../../../system/caller.js'
 import { OWN_WORK } from '../../../system/caller.js'
@@ -228,8 +228,7 @@ export class ReadConsistency {
   #throwIfHalted(): void {
     const { queue } = this.#executor
     if (!queue.isHalted || queue.backlogSize === 0) return
-    const message = `this node cannot read the current state, because ${describeHalt(queue.halt)}`
-    throw new MusigError('MACHINE_FAILED', message, { isMaybe: false })
+    throw haltError('MACHINE_FAILED', 'this node cannot read the current state', queue.halt)
   }
 
   #hasStarted(watermark: ExecutedWatermark): boolean {

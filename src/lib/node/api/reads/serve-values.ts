@@ -7,7 +7,7 @@ import { API_LIMITS } from '../../../contract/api-constants.js'
 import type { KeyValue } from '../../../contract/proofs.js'
 import { MAX_KEYS_PER_READ, type ValuesResponse } from '../../../contract/proofs.js'
 import { LIMITS } from '../../../core/model/protocol-limits.js'
-import { describeHalt } from '../../../execution/halt.js'
+import { haltError } from '../../../execution/halt.js'
 import { keyedBuiltIn } from '../../../machines/built-in-machines.js'
 import { explainHidden } from '../../../machines/hidden-values.js'
 import { isDependencyKey, isStorableKey } from '../../../machines/stored-values.js'
@@ -178,9 +178,6 @@ export async function readStartedState(
   if (found) return found
   if (!isKeyed())
     throw new MusigError('UNSUPPORTED', 'only a keyed state machine has values by key; use /api/query instead')
-  if (queue.isHalted)
-    throw new MusigError('MACHINE_FAILED', `cannot read these keys, because ${describeHalt(queue.halt)}`, {
-      isMaybe: false,
-    })
+  if (queue.isHalted) throw haltError('MACHINE_FAILED', 'cannot read these keys', queue.halt)
   throw new MusigError('TIMED_OUT', 'the state machine is still executing transactions on these keys; try again later')
 }

@@ -15,6 +15,7 @@ import { sharesOf } from '../../../system/process-limits.js'
 import { MAX_FRAGMENTS } from '../../links/framing.js'
 import type { Revocations } from '../access/token-revocation.js'
 import { reserve } from '../admission/stream-places.js'
+import { messageFor } from '../error-response.js'
 import type { AwaitCaughtUp } from '../reads/read-consistency.js'
 import type { NodeState } from '../reads/response-builders.js'
 import { headerLines, rejectUpgrade } from '../reject-upgrade.js'
@@ -66,7 +67,7 @@ export class SubscriptionServer {
     clientTracking: false,
     autoPong: false,
   })
-  readonly #subscribers = new Set<SubscriberConnection>()
+  readonly #subscribers = new Map<SubscriberConnection, Caller>()
   readonly #places = new FairPool('subscribers', () =>
     Math.min(API_LIMITS.subscribers, Math.floor(sharesOf().apiConnections / 2)),
   )
@@ -84,19 +85,19 @@ export class SubscriptionServer {
     this.#proofs = new BatchProofs(state, options.certifier)
     this.#webSockets.on('headers', (lines) => lines.push(...headerLines(headers)))
     const wake = () => {
-      for (const subscriber of this.#subscribers) subscriber.wake()
+      for (const subscriber of this.#subscribers.keys()) subscriber.wake()
     }
     // The executor announces only batches with outcomes, but proofs cover the others too.
     const { executor } = state
     this.#unsubscribes = [executor.subscribe(wake), executor.queue.onCommit((_, { length }) => length === 0 && wake())]
     this.#pings = setInterval(() => {
-      for (const subscriber of this.#subscribers) subscriber.ping()
+      for (const subscriber of this.#subscribers.keys()) subscriber.ping()
     }, pingMs).unref()
   }
 
   /** Ends all current subscriptions. */
-  end(reason: string): void {
-    for (const subscriber of this.#subscribers) subscriber.close('unavailable', reason)
+  end(reason: MusigError | string): void {
+    for (const [subscriber, caller] of this.#subscribers) subscriber.close('unavailable', messageFor(caller, reason))
   }
 
   /** Ends all subscriptions and accepts no more. */
@@ -111,7 +112,7 @@ export class SubscriptionServer {
   /** Accepts a WebSocket handshake, or rejects it with the reason in the response body. */
   handleUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     socket.on('error', () => socket.destroy())
-    this.#upgrade(request, socket, head).catch((error: unknown) => this.#reject(socket, error))
+    this.#upgrade(request, socket, head).catch((error: unknown) => this.#reject(request, socket, error))
   }
 
   /**
@@ -167,7 +168,7 @@ export class SubscriptionServer {
   /** Starts a subscription, and returns the function to call when its connection has closed. */
   #add(request: IncomingMessage, channel: SubscriberChannel, { caller, options, point }: Admitted): () => void {
     const subscriber = new SubscriberConnection(channel, options, point)
-    this.#subscribers.add(subscriber)
+    this.#subscribers.set(subscriber, caller)
     const unwatch = this.options.revocations.watch(request, ({ message }) => subscriber.close('revoked', message))
     const leave = this.#places
       .open({ caller, evict: ({ message }) => subscriber.close('unavailable', message) })
@@ -179,9 +180,9 @@ export class SubscriptionServer {
     }
   }
 
-  #reject(socket: Duplex, error: unknown): void {
+  #reject(request: IncomingMessage, socket: Duplex, error: unknown): void {
     if (!(error instanceof MusigError) || error.code === 'INTERNAL') this.options.failed(error)
-    rejectUpgrade(socket, error, this.options.headers)
+    rejectUpgrade(socket, error, this.options.callerOf(request), this.options.headers)
   }
 }
 

@@ -20,12 +20,12 @@ import type { WatchOccupancy } from '../../process/measure-node-capacity-limits.
 import type { Revocations } from '../access/token-revocation.js'
 import type { AdmittedRequest } from '../admission/admission.js'
 import { reserve } from '../admission/stream-places.js'
+import { messageFor } from '../error-response.js'
 import type { AwaitCaughtUp } from '../reads/read-consistency.js'
 import { API_LIMITS, HttpError } from '../request-validation.js'
 import type { NodeStatusSource } from '../status/node-status.js'
 import { urlOf } from '../url-parameters.js'
 import { findHidden } from '../users/hidden-values.js'
-import { withoutDiagnostics } from '../users/hide-diagnostics.js'
 import { EventStreamChannel } from './event-stream-channel.js'
 import { findInputs, HintFeed, type PathInput } from './hint-feed.js'
 import { PageFeed } from './page-feed.js'
@@ -58,8 +58,8 @@ interface AdmittedWatch {
 }
 
 export class WatchServer {
-  /** The watchers, each with all that its grants must cover. */
-  readonly #watchers = new Map<WatcherConnection, readonly string[]>()
+  /** The watchers, each with its caller and all that its grants must cover. */
+  readonly #watchers = new Map<WatcherConnection, { caller: Caller; paths: readonly string[] }>()
   readonly #places = new FairPool('watchers', () =>
     Math.min(API_LIMITS.watchers, Math.floor(sharesOf().apiConnections / 4)),
   )
@@ -94,10 +94,10 @@ export class WatchServer {
   }
 
   /** Ends all current watches. */
-  end(reason: string): void {
-    for (const watcher of this.#watchers.keys()) {
+  end(reason: MusigError | string): void {
+    for (const [watcher, { caller }] of this.#watchers) {
       this.#feed.remove(watcher)
-      watcher.channel.close('unavailable', watcher.isUser ? withoutDiagnostics(reason) : reason)
+      watcher.channel.close('unavailable', messageFor(caller, reason))
     }
   }
 
@@ -173,7 +173,7 @@ export class WatchServer {
       this.options.admissionOf(request).user?.grants,
       isSameVersion,
     )
-    this.#watchers.set(watcher, [...keys, ...pages])
+    this.#watchers.set(watcher, { caller, paths: [...keys, ...pages] })
     const endHints = inputs && this.#hints.add(watcher, inputs)
     if (!inputs) this.#feed.add(watcher, caller)
     const endPages = pages.length > 0 ? this.#pages.add(watcher, caller, pages) : undefined
@@ -208,7 +208,7 @@ export class WatchServer {
       this.end(`this node cannot prove values: ${failure.reason}`)
     if (failure) return
     for (const some of inChunks([...this.#watchers], HEARTBEATS_PER_TURN)) {
-      for (const [watcher, paths] of some) if (watcher.checkGrants(paths)) watcher.sendHeartbeat()
+      for (const [watcher, { paths }] of some) if (watcher.checkGrants(paths)) watcher.sendHeartbeat()
       await awaitTurn(OWN_WORK)
     }
   }

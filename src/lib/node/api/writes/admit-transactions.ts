@@ -9,7 +9,7 @@ import { MusigError } from '../../../base/errors.js'
 import { isReconfiguration } from '../../../core/model/dependency-keys.js'
 import type { Transaction } from '../../../core/model/transaction.js'
 import type { ExecutionQueue } from '../../../execution/execution-queue.js'
-import { describeHalt } from '../../../execution/halt.js'
+import { haltError } from '../../../execution/halt.js'
 import type { CallerSignal } from '../../../system/caller.js'
 import type { User } from '../admission/user.js'
 import { recordRejection } from '../reads/pruned-transactions.js'
@@ -28,8 +28,7 @@ const MAX_SHARED_BACKLOG = 256
 export function whyClosed(queue: ExecutionQueue): MusigError | undefined {
   if (queue.isHalted) {
     const { halt } = queue
-    const message = `this signer accepts no transactions, because ${describeHalt(halt)}`
-    return new MusigError(halt.blocked === null ? 'MACHINE_FAILED' : 'BUSY', message, { isMaybe: false })
+    return haltError(halt.blocked === null ? 'MACHINE_FAILED' : 'BUSY', 'this signer accepts no transactions', halt)
   }
   if (!queue.isFull) return undefined
   return new MusigError(

@@ -4,9 +4,9 @@
  * at two checks in a row. Other transactions go on executing, and their clients keep waiting.
  */
 import type { Id } from '../../../base/bytes.js'
-import { MusigError } from '../../../base/errors.js'
+import type { MusigError } from '../../../base/errors.js'
 import type { Executor } from '../../../execution/executor.js'
-import { describeHalt } from '../../../execution/halt.js'
+import { haltError } from '../../../execution/halt.js'
 
 /** The interval between two checks, in milliseconds. */
 const CHECK_MS = 500
@@ -41,9 +41,10 @@ export function heldError({ queue }: Executor, txId: Id): MusigError | undefined
   if (!queue.isHalted || !queue.isOrdered(txId)) return undefined
   const { halt } = queue
   // Other nodes may not be blocked, so the client should try them.
-  return new MusigError(
+  return haltError(
     halt.blocked === null ? 'MACHINE_FAILED' : 'UNREACHABLE',
-    `transaction ${txId.slice(0, 12)} is ordered, and is held until execution resumes: ${describeHalt(halt)}`,
+    `transaction ${txId.slice(0, 12)} is ordered, and is held until execution resumes`,
+    halt,
     { isMaybe: true },
   )
 }

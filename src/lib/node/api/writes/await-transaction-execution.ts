@@ -29,6 +29,8 @@ export interface WaitOptions {
    * current state must then use another signer.
    */
   staleReason?: () => string | undefined
+  /** Returns the error of a node that has diverged, or undefined if it has not. */
+  divergenceError?: () => MusigError | undefined
 }
 
 /** The result or the error of each transaction, by transaction id. */
@@ -143,10 +145,12 @@ export class ExecutionWaits {
     if (rejection !== undefined) return new MusigError('REJECTED', `the transaction was rejected: ${rejection}`)
     const stale = this.options.staleReason?.()
     const revoked = typeof signal.reason === 'string' ? signal.reason : undefined
-    const ending = revoked ?? stale ?? (this.#isClosed ? 'the node is stopping' : undefined)
+    const cause = (revoked ?? stale) === undefined ? this.options.divergenceError?.() : undefined
+    const ending = revoked ?? stale ?? cause?.message ?? (this.#isClosed ? 'the node is stopping' : undefined)
     if (ending === undefined)
       return heldError(this.options.state.executor, txId) ?? this.options.timeoutError(txId, timeoutMs, isDropped)
     return new MusigError('UNREACHABLE', isDropped ? ending : `${ending}; ${unknownOutcomeAdvice(txId)}`, {
+      cause,
       isMaybe: !isDropped,
     })
   }

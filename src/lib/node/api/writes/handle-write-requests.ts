@@ -17,9 +17,10 @@ import { checkFaults, linkFaultsCodec, requireTestCluster } from '../../links/li
 import type { Authenticator } from '../access/authentication.js'
 import { type PacedClient, Pacing } from '../admission/pacing.js'
 import type { Slice } from '../admission/submission-pacer.js'
+import { errorResponse } from '../error-response.js'
 import { recordRejection } from '../reads/pruned-transactions.js'
 import { transactionResponse } from '../reads/response-builders.js'
-import { API_LIMITS, type ApiRequest, errorResponse, isCbor, readBody, readBytes } from '../request-validation.js'
+import { API_LIMITS, type ApiRequest, isCbor, readBody, readBytes } from '../request-validation.js'
 import type { JsonResponse, RequestContext, StreamedResponse, WriteHandler } from '../route-handlers.js'
 import type { SignerStatusSource } from '../status/signer-status.js'
 import { requireSender, restrictResult, userCertifier } from '../users/user-transactions.js'
@@ -235,7 +236,7 @@ export class SignerWriteHandler implements WriteHandler {
       // later.
       const { status, document } =
         result === undefined || result instanceof Error
-          ? errorResponse(result, { txId })
+          ? errorResponse(result, submitter.signal.caller, { txId })
           : { status: forExecution ? 200 : 202, document: result }
       const { clusterId } = this.#state.manifest
       return { status, document: submitter.user ? restrictResult(clusterId, slice.transactions, document) : document }
@@ -274,6 +275,7 @@ export class SignerWriteHandler implements WriteHandler {
     const places = new Map<Id, number[]>()
     for (const { txId, place, error } of submitted) if (!error) getOrAdd(places, txId, () => []).push(place)
     const state = this.#state
+    const { caller } = submitter.signal
     // A page holds the receipts of other clients.
     const allowsPages = url.searchParams.has('pages') && !submitter.user
     const restrict =
@@ -281,6 +283,7 @@ export class SignerWriteHandler implements WriteHandler {
     const isPaged = (batchId: Id) => allowsPages && state.results.isPaged(batchId)
     const parts = new PartWriter({
       state,
+      caller,
       send,
       places,
       certifier: this.#certifierFor(url, submitter),
@@ -294,7 +297,7 @@ export class SignerWriteHandler implements WriteHandler {
         ? [
             [
               place,
-              errorResponse(error, { txId, ...(error instanceof Rejection && { definite: true }) }).document,
+              errorResponse(error, caller, { txId, ...(error instanceof Rejection && { definite: true }) }).document,
             ] as const,
           ]
         : [],

@@ -2,8 +2,9 @@
 import type { Id } from '../../../base/bytes.js'
 import { getOrAdd } from '../../../base/collections.js'
 import { type PagedResults, packResults, type StreamedResults } from '../../../contract/packed-results.js'
+import type { Caller } from '../../../system/caller.js'
+import { errorResponse } from '../error-response.js'
 import { type Executed, executedResults, type NodeState, transactionResponse } from '../reads/response-builders.js'
-import { errorResponse } from '../request-validation.js'
 import { type Certifier, isExecuted, provePages, proveResults } from './add-proofs.js'
 
 /** A result or an error, and the index of its transaction in the request. */
@@ -11,6 +12,7 @@ type PlacedDocument = readonly [place: number, document: object]
 
 export interface PartWriterOptions {
   state: NodeState
+  caller: Caller
   send: (part: StreamedResults | PagedResults) => void
   /** The indexes of each admitted transaction in the request, which may contain it twice. */
   places: ReadonlyMap<Id, readonly number[]>
@@ -37,7 +39,7 @@ export class PartWriter {
   place(results: ReadonlyMap<Id, object>): PlacedDocument[] {
     const placed: PlacedDocument[] = []
     results.forEach((result, txId) => {
-      const document = result instanceof Error ? errorResponse(result, { txId }).document : result
+      const document = result instanceof Error ? errorResponse(result, this.options.caller, { txId }).document : result
       for (const place of this.options.places.get(txId) ?? []) placed.push([place, document])
     })
     return placed

@@ -6,7 +6,7 @@ import { MusigError } from '../../../base/errors.js'
 import { type ForgeryName, isForgery } from '../../../byzantine/forgery-catalog.js'
 import { type PackedResults, packResults, unpackResults } from '../../../contract/packed-results.js'
 import type { KeyValue, ProvedBatch } from '../../../contract/proofs.js'
-import { errorResponse } from '../../api/request-validation.js'
+import { errorResponse } from '../../api/error-response.js'
 import { type Document, type Forgery, ForgingProxy } from './forging-proxy.js'
 
 /** The receipt of every forged result. */
@@ -58,7 +58,7 @@ const FORGERIES: Readonly<Record<ForgeryName, () => Forgery>> = {
       const isSubmission = /^\/api\/transactions(\?|$)/.test(target)
       const reason = 'forged'
       const rejection = (txId: unknown) =>
-        errorResponse(new MusigError('REJECTED', `the transaction was rejected: ${reason}`), { txId })
+        errorResponse(new MusigError('REJECTED', `the transaction was rejected: ${reason}`), undefined, { txId })
       if (isSubmission && document['status'] === 'executed') return rejection(document['txId'])
       const forged = withResults(document, ({ txId, phases }) => {
         const unknown = { batchId: null, position: {}, index: null, receipt: null, phases }
