@@ -1,6 +1,6 @@
 /**
  * Writes templates/alerts.yml: the Prometheus alert rules, with one alert for each limit about
- * which a node warns. Also writes their table in docs/reference/alerts.md. A test fails when either
+ * which a node warns. Also writes their table in docs/reference/metrics.md. A test fails when either
  * is stale.
  *
  *   node --import tsx scripts/generators/alert-rules.ts
@@ -27,14 +27,18 @@ const VALUES: Record<LimitRule['unit'], string> = {
 const DISK = '{limit="disk-space"}'
 const ENOUGH_SIGNERS = 'quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))'
 
-/** A rule in the format of Prometheus, with its condition in words for the reference. */
-interface Alert {
+/** A rule in the format of Prometheus. */
+interface Rule {
   alert: string
-  condition: string
   expr: string
   for?: string
   labels: { severity: 'warning' | 'critical' }
   annotations: { summary: string; description: string }
+}
+
+/** A rule with its condition in words for the reference. */
+interface Alert extends Rule {
+  condition: string
 }
 
 /** The alerts that do not follow from a node's own warnings. */
@@ -271,35 +275,32 @@ export function alertNameOf(limit: string): string {
   return `Musig${limit.replace(/(?:^|-)(\w)/g, (_, letter: string) => letter.toUpperCase())}`
 }
 
-function allAlerts(): Alert[] {
-  const limitAlerts = Object.entries<LimitRule>(LIMIT_RULES).map(
-    ([limit, rule]): Alert => ({
-      alert: alertNameOf(limit),
-      condition: `A node warns about the limit \`${limit}\`.`,
-      expr: `musig_limit_used{limit="${limit}"} >= musig_limit_warning_threshold{limit="${limit}"}`,
-      for: '5m',
-      labels: { severity: 'warning' },
-      annotations: {
-        summary: `${NODE}: ${rule.describe(VALUES[rule.unit], '{{ $labels.subject }}')}`,
-        description: rule.advice,
-      },
-    }),
-  )
-  return [...limitAlerts, ...OTHER_ALERTS]
+function limitAlerts(): Rule[] {
+  return Object.entries<LimitRule>(LIMIT_RULES).map(([limit, rule]) => ({
+    alert: alertNameOf(limit),
+    expr: `musig_limit_used{limit="${limit}"} >= musig_limit_warning_threshold{limit="${limit}"}`,
+    for: '5m',
+    labels: { severity: 'warning' },
+    annotations: {
+      summary: `${NODE}: ${rule.describe(VALUES[rule.unit], '{{ $labels.subject }}')}`,
+      description: rule.advice,
+    },
+  }))
 }
 
 /** Returns the text of templates/alerts.yml. */
 export function alertRules(): string {
-  const rules = allAlerts().map(({ condition: _, ...rule }) => rule)
+  const rules = [...limitAlerts(), ...OTHER_ALERTS.map(({ condition: _, ...rule }) => rule)]
   return HEADER + stringify({ groups: [{ name: 'musig', rules }] }, { lineWidth: 0 })
 }
 
+/** Returns the reference's table. One sentence above it describes the alerts of all limits. */
 export function alertTable(): ReferenceTable {
-  const rows = allAlerts()
+  const rows = OTHER_ALERTS
     .map((one) => [`\`${one.alert}\``, one.labels.severity, one.condition, one.for ?? 'at once'])
     .sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
   return {
-    page: 'reference/alerts.md',
+    page: 'reference/metrics.md',
     name: 'alerts',
     header: ['Alert', 'Severity', 'Condition', 'Fires after'],
     rows,
