@@ -57,7 +57,7 @@ const OTHER_ALERTS: Alert[] = [
   },
   {
     alert: 'MusigMachineHalted',
-    condition: 'A signer or peer is [halted](../operating/monitoring.md#a-node-is-halted).',
+    condition: 'A signer or peer is [halted](../operating/runbook.md#a-node-is-halted).',
     expr: 'musig_machine_halted == 1',
     for: '1m',
     labels: { severity: 'critical' },
@@ -91,7 +91,7 @@ const OTHER_ALERTS: Alert[] = [
   },
   {
     alert: 'MusigDiverged',
-    condition: 'A signer or peer has [diverged](../operating/monitoring.md#a-node-has-diverged).',
+    condition: 'A signer or peer has [diverged](../operating/runbook.md#a-node-has-diverged).',
     expr: 'musig_diverged == 1',
     for: '1m',
     labels: { severity: 'critical' },
@@ -102,7 +102,7 @@ const OTHER_ALERTS: Alert[] = [
   },
   {
     alert: 'MusigClockSkew',
-    condition: 'A signer’s [clock](../operating/monitoring.md#a-clock-is-wrong) is a second or more from cluster time.',
+    condition: 'A signer’s [clock](../operating/runbook.md#a-clock-is-wrong) is a second or more from cluster time.',
     expr: `abs(musig_clock_skew_seconds) >= ${SKEW_WARNING_MS / 1000}`,
     for: '5m',
     labels: { severity: 'warning' },
@@ -150,7 +150,7 @@ const OTHER_ALERTS: Alert[] = [
   {
     alert: 'MusigStalled',
     condition:
-      'The cluster is [stalled](../operating/monitoring.md#the-cluster-is-stalled). The job must scrape enough signers to confirm that.',
+      'The cluster is [stalled](../operating/runbook.md#the-cluster-is-stalled). The job must scrape enough signers to confirm that.',
     // Each target counts once, whatever series it exports, and the threshold is their median.
     expr: `count by (job) (max by (job, instance) (musig_overdue) == 1) >= ${ENOUGH_SIGNERS}`,
     for: '1m',
@@ -185,8 +185,7 @@ const OTHER_ALERTS: Alert[] = [
   },
   {
     alert: 'MusigCostlyBatches',
-    condition:
-      'Enough signers [hold back](../operating/monitoring.md#a-signer-is-held-back) one root signer’s batches.',
+    condition: 'Enough signers [hold back](../operating/runbook.md#a-signer-is-held-back) one root signer’s batches.',
     expr: `count by (job, root) (max by (job, instance, root) (musig_root_held_back) == 1) >= on (job) group_left () ${ENOUGH_SIGNERS}`,
     for: '1m',
     labels: { severity: 'warning' },
@@ -296,9 +295,12 @@ export function alertRules(): string {
 
 /** Returns the reference's table. One sentence above it describes the alerts of all limits. */
 export function alertTable(): ReferenceTable {
-  const rows = OTHER_ALERTS
-    .map((one) => [`\`${one.alert}\``, one.labels.severity, one.condition, one.for ?? 'at once'])
-    .sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
+  const rows = OTHER_ALERTS.map((one) => [
+    `\`${one.alert}\``,
+    one.labels.severity,
+    one.condition,
+    one.for ?? 'at once',
+  ]).sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
   return {
     page: 'reference/metrics.md',
     name: 'alerts',

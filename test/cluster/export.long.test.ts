@@ -71,7 +71,7 @@ const exportOf = (cluster: string, ...more: string[]) =>
   run(cluster, 'state', 'export', fileOf(`${cluster}.jsonl`), '--force', ...more)
 
 test('the commands of the manual do what it says', () => {
-  const blocks = [...pageOf('operating/export.md').matchAll(/^```sh\n(.*?)^```$/gms)].map(([, code]) => code)
+  const blocks = [...pageOf('operating/backups.md').matchAll(/^```sh\n(.*?)^```$/gms)].map(([, code]) => code)
   mkdirSync(fileOf('bin'))
   bench.file('bin/musig', `#!/bin/sh\nexec '${process.execPath}' '${BIN}' "$@"\n`, 0o700)
   const env = { ...process.env, MUSIG_HOME: bench.home, PATH: `${fileOf('bin')}${delimiter}${process.env['PATH']}` }

@@ -21,7 +21,7 @@ import { commandIn, Party } from './party.js'
 const DEPLOYMENT = 'operating/deployment.md'
 const NETWORK = 'operating/network.md'
 const RECONFIGURATION = 'operating/reconfiguration.md'
-const HISTORY = 'operating/history.md'
+const HISTORY = 'operating/backups.md'
 const ARCHIVE = 'bank.cluster.tar'
 const DISTANCE_MS = 20
 

@@ -1,5 +1,5 @@
 // runs in CI
-/** The lines for nginx in docs/operating/network.md, in front of a signer whose API has TLS. */
+/** The lines for nginx in docs/reference/connections.md, in front of a signer whose API has TLS. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -16,7 +16,7 @@ import { skipped } from '../skip.js'
 import { until } from '../until.js'
 
 const NGINX = process.env['MUSIG_NGINX'] ?? '/usr/sbin/nginx'
-const manual = readFileSync(new URL('../../docs/operating/network.md', import.meta.url), 'utf8')
+const manual = readFileSync(new URL('../../docs/reference/connections.md', import.meta.url), 'utf8')
 const lines = (manual.match(/^ {4}proxy_.*$/gm) ?? []).join('\n')
 
 if (!existsSync(NGINX)) skipped(1, 'no nginx on this machine (apt-get install nginx-light)', 'nginx')

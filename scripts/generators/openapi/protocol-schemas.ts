@@ -134,7 +134,7 @@ export const manifest = untypedComponent(
     ],
     window: [count, 'The most undecided batches that one signer may have proposed.'],
     timing: [mapOf(count), 'The timeouts of the protocol in milliseconds, by name.'],
-    retentionSeconds: optional(count, 'The [retention period](docs/operating/retention.md).'),
+    retentionSeconds: optional(count, 'The [retention period](docs/operating/storage.md).'),
     timeBoundMs: optional(count, 'The [time bound](docs/operating/sizing.md#the-time-bound).'),
     order: optional(oneOf('fair'), 'Present with [fair order](docs/operating/fair-order.md).'),
     priority: optional(

@@ -1,4 +1,4 @@
-/** One run of the verifier over a history (operating/history.md, *What is verified*). */
+/** One run of the verifier over a history (reference/stores.md, *What an audit verifies*). */
 import { writeFile } from 'node:fs/promises'
 import { MusigError, reasonOf } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'

@@ -58,7 +58,7 @@ export class HistoryFiles {
   requireAny(): void {
     if (this.lastEpoch >= 0 || this.#bases.size > 0) return
     const advice =
-      this.#suggestSubfolder() ?? 'a node writes one after the epoch has closed (docs/operating/history.md)'
+      this.#suggestSubfolder() ?? 'a node writes one after the epoch has closed (docs/operating/backups.md)'
     throw new MusigError('NOT_FOUND', `there is no file of an epoch in ${this.folders.join(', ')}; ${advice}`)
   }
 

@@ -117,7 +117,7 @@ export interface FatalTransaction {
 export interface Halt {
   /**
    * Up to 256 transactions that have [halted the
-   * node](docs/operating/monitoring.md#a-node-is-halted).
+   * node](docs/operating/runbook.md#a-node-is-halted).
    */
   fatal: FatalTransaction[]
   /** What else execution waits for, such as the file of an upgrade. */

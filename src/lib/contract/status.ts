@@ -140,7 +140,7 @@ export interface NodeStatus {
   /** A digest of the state. */
   machineDigest: Id
   /**
-   * The [head](docs/operating/history.md#the-head) of the last closed epoch; null if the node did not
+   * The [head](docs/operating/backups.md#the-head) of the last closed epoch; null if the node did not
    * execute the end of one. Earlier releases omit it.
    */
   head?: string | null

@@ -1,6 +1,6 @@
 /**
  * The exchange in which a node on loopback proves that it knows its token, before a client sends that
- * token (docs/operating/network.md, *Other users of a machine*). Any user can listen on the port of a
+ * token (reference/connections.md, *Other users of a machine*). Any user can listen on the port of a
  * node that is down. The proof covers a nonce and both ends of the connection, so such a listener can
  * neither replay an old proof nor get one from a node that is up.
  */

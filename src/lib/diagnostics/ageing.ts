@@ -1,5 +1,5 @@
 /**
- * For how long a suspicion counts (docs/operating/faults.md). An accident must not mark a signer
+ * For how long a suspicion counts (docs/reference/health.md). An accident must not mark a signer
  * until its reporters restart, but a fault must not escape by pausing between its episodes either.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Carries the connections of watches to one node: over a WebSocket, and as Server-Sent Events where a
- * proxy drops, refuses or swallows the upgrade (operating/network.md, *WebSockets*).
+ * proxy drops, refuses or swallows the upgrade (reference/connections.md, *WebSockets*).
  */
 import { VERSION_HEADER } from '../../contract/capabilities.js'
 import { platform } from '../platform/node.js'

@@ -142,7 +142,7 @@ export function divergedWarnings(status: NodeStates): string[] {
       ({ nodes, value }) =>
         `Results have DIVERGED at ${describeNodes(nodes)}: ${value} differs from the certified one.`,
     ),
-    `A diverged node serves no results, but a signer keeps voting. Fix the cause, rebuild the node’s state, and remove ${DIVERGENCE_FILE} from its store (docs/operating/monitoring.md).`,
+    `A diverged node serves no results, but a signer keeps voting. Fix the cause, rebuild the node’s state, and remove ${DIVERGENCE_FILE} from its store (docs/operating/runbook.md).`,
   ]
 }
 

@@ -118,7 +118,7 @@ function safeWayOut({ cluster, signers }: ClusterStatus, attackers: readonly num
     .filter(({ index, lie }) => attackers.includes(index) && lie)
     .map(({ index }) => `musig cluster restart ${index} --byzantine none${clusterFlagSuffix(cluster)}`)
   const how = commands.length > 0 ? ` (${commands.join('; ')})` : ''
-  return `the safe way out is to ${bringBack}have ${signersText(attackers)} run correctly until the epoch has ended, with one process on the present store${how}, and to follow this status. If that is impossible, start a new cluster from an export (docs/operating/export.md)`
+  return `the safe way out is to ${bringBack}have ${signersText(attackers)} run correctly until the epoch has ended, with one process on the present store${how}, and to follow this status. If that is impossible, start a new cluster from an export (docs/operating/backups.md)`
 }
 
 /**

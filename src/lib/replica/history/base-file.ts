@@ -1,4 +1,4 @@
-/** The format of a base, the snapshot of an epoch's end (reference/files.md, *A base*). */
+/** The format of a base, the snapshot of an epoch's end (protocol/histories.md, *A base*). */
 import { type Decoded, fromCbor, id, list, object, toCbor, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'

@@ -1,4 +1,4 @@
-/** The format of the file that holds one epoch (reference/files.md, *An epoch's file*). */
+/** The format of the file that holds one epoch (protocol/histories.md, *An epoch's file*). */
 import { gzipSync } from 'node:zlib'
 import type { Id } from '../../base/bytes.js'
 import { fromJson, id, object, quoted } from '../../base/codec.js'

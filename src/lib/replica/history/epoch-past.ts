@@ -27,7 +27,7 @@ interface EntryCollector {
   close(): void
 }
 
-/** Computes the last part of a full head (reference/files.md, *The head*). */
+/** Computes the last part of a full head (protocol/histories.md, *The head*). */
 export class PastDigest implements EntryCollector {
   readonly #file: TemporaryFile
   readonly #entries: HistoryDigest

@@ -1,6 +1,6 @@
 /**
  * The head of a history: an epoch, with the digests of the order and of the state at its end
- * (reference/files.md, *The head*). A closing certificate binds neither digest, so without
+ * (protocol/histories.md, *The head*). A closing certificate binds neither digest, so without
  * a head, the retired keys of an epoch could give its batches another order.
  */
 import type { Id } from '../../base/bytes.js'

@@ -79,7 +79,7 @@ export class DivergenceState {
   #logReport(report: DivergenceReport): void {
     this.log.error(
       report,
-      `diverged: ${describeDifference(report)} differs from what a majority of the signers has certified. Fix the cause, rebuild this node’s state, and remove ${shellWord(this.#path)} (docs/operating/monitoring.md)`,
+      `diverged: ${describeDifference(report)} differs from what a majority of the signers has certified. Fix the cause, rebuild this node’s state, and remove ${shellWord(this.#path)} (docs/operating/runbook.md)`,
     )
   }
 }

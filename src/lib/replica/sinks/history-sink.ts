@@ -1,5 +1,5 @@
 /**
- * Runs the writer of a history, and reports its status (operating/history.md). The writer reads the
+ * Runs the writer of a history, and reports its status (operating/backups.md). The writer reads the
  * journal in short slices, and queues nothing: an epoch that cannot be written stays in the store.
  */
 import { MusigError } from '../../base/errors.js'

@@ -1,6 +1,6 @@
 /**
  * Finds the work that has waited longest at a signer, and defines when such waits mean that
- * the cluster is stalled (operating/monitoring.md, *The cluster is stalled*).
+ * the cluster is stalled (reference/health.md, *Stalls*).
  */
 
 import type { Id } from '../../../base/bytes.js'
