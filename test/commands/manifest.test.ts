@@ -28,6 +28,21 @@ test.before(async () => {
 
 const create = (...args: string[]) => bench.musig(['manifest', 'create', 'bank', ...args])
 
+test('a proposal of schema 1, with its two steps, is shown but not approved', async () => {
+  const out = join(bench.home, 'replaced')
+  assert.is((await create(...far, '--out', out)).code, 0)
+  const manifest = JSON.parse(readFileSync(join(out, 'manifest.json'), 'utf8'))
+  const [signer] = manifest.signers
+  const steps = [
+    { type: 'evict', publicKey: signer.publicKey },
+    { type: 'admit', signer },
+  ]
+  const file = bench.file('schema-1.json', JSON.stringify({ schema: 1, why: 'moved', steps, addresses: [], manifest }))
+  const { stdout } = await bench.musig(['manifest', 'show', file])
+  assert.match(stdout, /leaves.*joins.*Reason: moved.*Afterwards: 4 signers.*no approval counts/s)
+  await bench.refused(['manifest', 'approve', file, '--keys', keys, '--all'], 2, 'BAD_ENCODING', /propose it again/)
+})
+
 test('a manifest for distant signers has longer timeouts, and an address for each signer', async () => {
   const out = join(bench.home, 'far')
   const made = await create(...distant, '--distance', '80', '--out', out, '--json')

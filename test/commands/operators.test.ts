@@ -248,8 +248,8 @@ longTest('an address that a remaining signer has is rejected by propose, approve
   edit({ ...joiner, url: 'wss://0.0.0.0:7000' })
   await bench.refused(changing, 2, 'BAD_INPUT', /does not identify a host/)
   edit(joiner, joiner)
-  await bench.refused(changing, 2, 'BAD_INPUT', /has two addresses for grace/)
-  edit(joiner, { publicKey: proposal.manifest.signers[0].publicKey, url: 'wss://127.0.0.1:1' })
+  await bench.refused(changing, 2, 'BAD_ENCODING', /addresses/)
+  edit({ publicKey: proposal.manifest.signers[0].publicKey, url: 'wss://127.0.0.1:1' })
   await bench.refused(approving, 2, 'BAD_INPUT', /does not admit that key as a signer/)
 })
 

@@ -14,7 +14,7 @@ import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { allowUnsandboxedFlag } from '../../lib/cli/state-machine-flag.js'
-import { manifestAtEnd, readApprovalSubject } from '../../lib/cluster/reconfiguration/proposal-file.js'
+import { nextManifestOf, readApprovalSubject } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { checkWithOwnSigner } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { checkJoinerAddresses } from '../../lib/cluster/reconfiguration/validate-address-of-new-signer.js'
 import { refuseLeavingSandbox } from '../../lib/cluster/require-sandbox.js'
@@ -84,9 +84,9 @@ export default class ManifestApprove extends MusigCommand {
     const keys = flags.all ? await allKeysFor(matter, ring) : [await ring.find(flags.key, 'signer')]
     const client = keys.find(({ kind }) => kind !== 'signer')
     if (client) throw new MusigError('BAD_INPUT', `${client.name} is a client’s key; an approval needs a signer’s key`)
-    if (proposal?.steps.some(isMachineStep)) {
-      const next = manifestAtEnd(proposal)
-      for (const line of reconfigurationLines({ ...proposal, next })) this.log(line)
+    if (proposal && isMachineStep(proposal.step)) {
+      const next = nextManifestOf(proposal)
+      for (const line of reconfigurationLines({ ...proposal, steps: [proposal.step], next })) this.log(line)
       refuseLeavingSandbox(proposal.manifest.machine, next.machine, { allowUnsandboxed: flags['allow-unsandboxed'] })
       const target = { home: this.home(flags), cluster: flags.cluster, api: flags.api, tokenFile: flags['token-file'] }
       for (const { publicKey } of flags.force ? [] : keys) {
@@ -94,7 +94,7 @@ export default class ManifestApprove extends MusigCommand {
         if (warning !== undefined) this.warn(warning)
       }
     }
-    const weakness = proposal && evictionWarning(proposal.manifest, manifestAtEnd(proposal))
+    const weakness = proposal && evictionWarning(proposal.manifest, nextManifestOf(proposal))
     if (weakness) this.warn(weakness)
     const stem = basename(nameOf(args.file), '.json')
     const files: string[] = []

@@ -25,7 +25,7 @@ import { writeDocument } from '../../lib/system/private-files.js'
 export default class ManifestChange extends MusigCommand {
   static override summary = 'Submit a reconfiguration that a quorum of signers has approved.'
   static override description =
-    'The reconfiguration is ordered like any transaction, and the current epoch ends when the reconfiguration is executed. No acknowledged transaction is lost, and running signers move to the new epoch automatically. Anyone who has the approvals and may submit transactions can run this command, and it needs to run only once. It refuses an upgrade or repair while signers lack the new file or run an earlier release, unless --force is given. Before an upgrade, it waits until the signers have prepared it, rehearses it again if too few of them do, and orders nothing if the migration would fail. Afterwards it waits until the signers have executed the step.'
+    'The reconfiguration is ordered like any transaction, and the current epoch ends when the reconfiguration is executed. No acknowledged transaction is lost, and running signers move to the new epoch automatically. Anyone who has the approvals and may submit transactions can run this command, and it needs to run only once. It refuses an upgrade or repair while signers lack the new file, unless --force is given. Before an upgrade, it waits until the signers have prepared it, rehearses it again if too few of them do, and orders nothing if the migration would fail. Afterwards it waits until the signers have executed the step.'
   static override examples = [
     '<%= config.bin %> manifest change evict-bob.json evict-bob.*.json --cluster bank',
     '<%= config.bin %> manifest change admit-eve.json approvals --api http://127.0.0.1:7443 --token-file token',
@@ -60,7 +60,7 @@ export default class ManifestChange extends MusigCommand {
     const paths = argv.slice(1).map((typed) => pathOf(String(typed)))
     const approvals = await readApprovals(paths, approvalSubjectOf(proposal), crypto.bls)
     const target = { home: this.home(flags), cluster, api, tokenFile }
-    const step = proposal.steps.find(isMachineStep)
+    const step = isMachineStep(proposal.step) ? proposal.step : undefined
     if (step && flags.machine !== undefined)
       await requireSandbox(flags.machine, { allowUnsandboxed: flags['allow-unsandboxed'] })
     const file =
@@ -84,7 +84,7 @@ export default class ManifestChange extends MusigCommand {
       // The reconfiguration has been applied anyway, so this is only a warning.
       this.warn(`the new manifest was not written: ${error instanceof Error ? error.message : error}`)
     }
-    const next = nextStepsText(proposal)
+    const next = nextStepsText(proposal.manifest, proposal.step)
     if (next !== undefined) this.log(next)
     if (
       api === undefined &&

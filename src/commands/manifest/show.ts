@@ -8,18 +8,18 @@ import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { withClusterFiles } from '../../lib/cluster/deployment/cluster-archive.js'
 import { readClusterInputs, readGenesisManifest, summarize } from '../../lib/cluster/deployment/cluster-inputs.js'
 import { findGenesisState, initialValueLines } from '../../lib/cluster/deployment/genesis-review.js'
+import { readVersion1Proposal } from '../../lib/cluster/formats/version-1-proposal.js'
 import {
   approvalSubjectOf,
   isProposal,
-  manifestAtEnd,
+  nextManifestOf,
   missingApprovals,
   readProposal,
-  stagesOf,
 } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { loadManifest, type Manifest, manifestToJson } from '../../lib/core/model/manifest.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { manifestLines, signerRows, spellingWarning } from '../../lib/inspect/manifest/format-manifest.js'
-import { approvalText, reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
+import { approvalText, type DescribedReconfiguration, reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
 import { isMachineFile, sandboxOf } from '../../lib/machines/state-machine-versions.js'
 import { type Approvals, genesisSubject, readApprovals } from '../../lib/node/keys/manifest-approvals.js'
 
@@ -99,24 +99,26 @@ export default class ManifestShow extends MusigCommand {
 
   private async showChange(json: unknown, paths: readonly string[]): Promise<object> {
     const crypto = loadCrypto()
-    const proposal = readProposal(json, crypto)
-    const { manifest, why } = proposal
-    const next = manifestAtEnd(proposal)
-    for (const line of reconfigurationLines({ ...proposal, next })) this.log(line)
-    const approvals = await readApprovals(paths, approvalSubjectOf(proposal), crypto.bls)
-    const { approved } = splitByApproval(approvals, manifest)
-    const { missing, of } = missingApprovals(stagesOf(proposal, approvals))
-    this.log(approvalText(approved, missing, of))
-    const { clusterId, quorum } = next
-    return {
-      clusterId,
-      quorum,
-      manifest: manifestToJson(next),
-      sandbox: sandboxOf(next.machine) ?? null,
-      why,
-      approved,
-      missing,
+    const stored = readVersion1Proposal(json, crypto.bls)
+    if (stored) {
+      const document = this.describeChange(stored)
+      this.log('This is a version 1 proposal, for which no approval counts. To make the change, propose it again.')
+      return { ...document, approved: [], missing: stored.manifest.quorum }
     }
+    const proposal = readProposal(json, crypto)
+    const document = this.describeChange({ ...proposal, steps: [proposal.step], next: nextManifestOf(proposal) })
+    const approvals = await readApprovals(paths, approvalSubjectOf(proposal), crypto.bls)
+    const { approved } = splitByApproval(approvals, proposal.manifest)
+    const { missing, of } = missingApprovals(proposal.manifest, approvals)
+    this.log(approvalText(approved, missing, of))
+    return { ...document, approved, missing }
+  }
+
+  private describeChange(change: DescribedReconfiguration): object {
+    for (const line of reconfigurationLines(change)) this.log(line)
+    const { next, why } = change
+    const { clusterId, quorum } = next
+    return { clusterId, quorum, manifest: manifestToJson(next), sandbox: sandboxOf(next.machine) ?? null, why }
   }
 }
 

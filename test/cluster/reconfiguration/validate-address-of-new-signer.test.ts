@@ -19,7 +19,7 @@ const [old, joiner] = [entry('a'), entry('b')]
 function check(oldUrl: string, url: string): void {
   const addresses = [{ publicKey: joiner.publicKey, url }]
   checkJoinerAddresses(
-    { manifest: testManifest([old]), version: 2, steps: [{ type: 'admit', signer: joiner }], why: '', addresses },
+    { manifest: testManifest([old]), step: { type: 'admit', signer: joiner }, why: '', addresses },
     new Map([[toHex(old.publicKey), oldUrl]]),
   )
 }

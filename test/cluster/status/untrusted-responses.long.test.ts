@@ -184,14 +184,13 @@ test('the status does not show the manifest of a single signer', async () => {
 test('a signer that alone responds is not believed by propose or change', async () => {
   const proposal: Proposal = {
     manifest: invented,
-    version: 1,
-    steps: [{ type: 'renew', time: 0 }],
+    step: { type: 'renew', time: 0 },
     why: '',
     addresses: [],
   }
   const key = await openKeyFile(folder.resolve('signers/4/key.json'), crypto)
   assert.ok(key.kind === 'signer')
-  const approvals = new Map([[0, signApproval(crypto.bls, approvalSubjectOf(proposal), key).signatures]])
+  const approvals = new Map([[0, signApproval(crypto.bls, approvalSubjectOf(proposal), key).signature]])
   overrides = [DOWN, DOWN, DOWN, DOWN, claims(4, nextEpochManifest(invented, invented.signers))]
   const changed = applyProposal(target, { proposal, approvals, crypto }, new AbortController().signal)
   assert.is.not(await changed.then(() => 'changed', String), 'changed')
@@ -213,12 +212,12 @@ test('a manifest of few signers needs an approved chain, and is confirmed only b
   const manifests = [genesis]
   for (const { publicKey } of genesis.signers.slice(3).reverse()) {
     const step = { type: 'evict', publicKey } as const
-    const subject = approvalSubjectOf({ manifest, version: 2, steps: [step] })
+    const subject = approvalSubjectOf({ manifest, step })
     const approvals = new Map<number, Uint8Array>()
     for (const { index, key: path } of record.signers.slice(0, manifest.n)) {
       const key = await openKeyFile(folder.resolve(path), crypto)
       assert.ok(key.kind === 'signer')
-      for (const signature of signApproval(crypto.bls, subject, key).signatures) approvals.set(index, signature)
+      approvals.set(index, signApproval(crypto.bls, subject, key).signature)
     }
     const transaction = makeReconfigurationTransaction(crypto, manifest, step, approvals, new Uint8Array(16), 2)
     assert.ok(transaction)
@@ -302,16 +301,15 @@ test('a cluster is halted only if too few signers are ready, and its warnings na
 test('an error or a malformed status of one signer does not block a proposal', async () => {
   const proposal: Proposal = {
     manifest: genesis,
-    version: 2,
-    steps: [{ type: 'renew', time: 0 }],
+    step: { type: 'renew', time: 0 },
     why: '',
     addresses: [],
   }
-  const approvals = new Map<number, readonly Uint8Array[]>()
+  const approvals = new Map<number, Uint8Array>()
   for (const { index, key: path } of record.signers) {
     const key = await openKeyFile(folder.resolve(path), crypto)
     if (key.kind === 'signer')
-      approvals.set(index, signApproval(crypto.bls, approvalSubjectOf(proposal), key).signatures)
+      approvals.set(index, signApproval(crypto.bls, approvalSubjectOf(proposal), key).signature)
   }
   for (const status of [failure('BAD_INPUT'), statusOf(4, { health: { toString: 1 } })]) {
     await folder.write(record)

@@ -90,7 +90,7 @@ export async function recordSuccessors(
     const record = folder.read()
     if (!isRemoteCluster(record)) return true
     const known = new Map(record.signers.map(({ publicKey, url }) => [toHex(publicKey), new URL(url)]))
-    const vacant = leavingKeysOf(proposal.steps).flatMap((key) => known.get(key) ?? [])
+    const vacant = leavingKeysOf(proposal.step).flatMap((key) => known.get(key) ?? [])
     for (const { publicKey, url } of proposal.addresses) {
       const api = vacant.find(({ hostname }) => hostname === new URL(url).hostname)
       if (api && !known.has(toHex(publicKey))) known.set(toHex(publicKey), api)

@@ -48,15 +48,12 @@ export const stepCodec = tagged({
   repair: repairCodec,
 })
 
-/** The maximum number of steps in one proposal. Under version 1, a replacement takes two steps. */
-export const MAX_STEPS = 2
-
 /** One step of a reconfiguration, which leads from one epoch's manifest to the next. */
 export type ReconfigurationStep = Decoded<typeof stepCodec>
 
 /**
- * The version of a reconfiguration. The cost of version 1 grows with the number of keys, and nodes
- * of earlier releases cannot decode version 2.
+ * The version of a reconfiguration. Commands submit only version 2, because the cost of version 1 grows
+ * with the number of keys. Stores, chains and histories hold both, and release 0.10.0 can submit both.
  */
 export type ReconfigurationVersion = 1 | 2
 
@@ -255,7 +252,7 @@ export function validateReconfiguration(
     const version = isFence(transaction.deps) ? 2 : 1
     const stepError = validateStepVersion(step, version) ?? validateStep(crypto, manifest, step)
     if (stepError !== undefined) return stepError
-    // The approvals do not cover the keys, which decide whether earlier releases stop.
+    // The approvals do not cover the keys, so a submitter could otherwise add or leave out one of them.
     if (transaction.deps.length !== keysOfStep(step, version).length)
       return `the step “${step.type}” needs the dependency keys ${keysOfStep(step, version).join(', ')}`
     const next = manifestAfter(manifest, step)

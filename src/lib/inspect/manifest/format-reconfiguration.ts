@@ -16,8 +16,8 @@ import { displayName } from '../../machines/state-machine-versions.js'
 import { boundsText } from './format-fault-bounds.js'
 import { sandboxLines } from './format-manifest.js'
 
-/** A reconfiguration from one manifest to the next, in one or two steps. */
-interface Reconfiguration {
+/** A reconfiguration from one manifest to the next, which has two steps only in a file of schema 1. */
+export interface DescribedReconfiguration {
   manifest: Manifest
   next: Manifest
   steps: readonly ReconfigurationStep[]
@@ -30,7 +30,7 @@ interface Reconfiguration {
 const SHOWN_DIGITS = 12
 
 /** Describes a reconfiguration and the resulting fault bounds, one line per item. */
-export function reconfigurationLines(reconfiguration: Reconfiguration): string[] {
+export function reconfigurationLines(reconfiguration: DescribedReconfiguration): string[] {
   const { manifest, next, steps, why } = reconfiguration
   const { name, clusterId, epoch } = manifest
   const { n, quorum } = next
@@ -43,7 +43,7 @@ export function reconfigurationLines(reconfiguration: Reconfiguration): string[]
   ]
 }
 
-function stepLines({ manifest, addresses }: Reconfiguration, step: ReconfigurationStep): string[] {
+function stepLines({ manifest, addresses }: DescribedReconfiguration, step: ReconfigurationStep): string[] {
   const shown = (publicKey: Uint8Array) => `public key ${toHex(publicKey).slice(0, SHOWN_DIGITS)}…`
   const leaves = (publicKey: Uint8Array) => `${signerName(manifest, publicKey)} leaves (${shown(publicKey)})`
   function joins({ name, publicKey }: SignerEntry): string {
@@ -98,18 +98,14 @@ function signerName(manifest: Manifest, publicKey: Uint8Array): string | undefin
  * Describes in one line what operators must do after a reconfiguration. Returns undefined if there
  * is nothing to do.
  */
-export function nextStepsText({ manifest, steps }: Pick<Reconfiguration, 'manifest' | 'steps'>): string | undefined {
-  const tasks = steps.flatMap((step) => {
-    const [removed, added] = [removedKeyOf(step), addedSignerOf(step)]
-    return [
-      ...(removed ? [`stop ${signerName(manifest, removed)}’s signer`] : []),
-      ...(added
-        ? [
-            `start ${added.name}’s signer with the cluster’s genesis manifest and the new addresses (with the steps that musig deploy prints, such as pods.sh replace, or with musig signer init and then musig signer start --joins)`,
-          ]
-        : []),
-    ]
-  })
+export function nextStepsText(manifest: Manifest, step: ReconfigurationStep): string | undefined {
+  const [removed, added] = [removedKeyOf(step), addedSignerOf(step)]
+  const tasks: string[] = []
+  if (removed) tasks.push(`stop ${signerName(manifest, removed)}’s signer`)
+  if (added)
+    tasks.push(
+      `start ${added.name}’s signer with the cluster’s genesis manifest and the new addresses (with the steps that musig deploy prints, such as pods.sh replace, or with musig signer init and then musig signer start --joins)`,
+    )
   return tasks.length === 0 ? undefined : `Next: ${tasks.join('; ')}`
 }
 

@@ -12,36 +12,39 @@ import { listOf } from '../../base/normalize-user-input.js'
 import { readJsonText } from '../../base/text-decoding.js'
 import type { Bls } from '../../bls/backend.js'
 import { genesisDigest, type Manifest, type SignerEntry } from '../../core/model/manifest.js'
-import { MAX_STEPS } from '../../core/model/reconfiguration.js'
 import { readPrivateFile, systemCode } from '../../system/private-files.js'
 
 /** The genesis manifest or reconfiguration that signers are asked to approve. */
 export interface ApprovalSubject {
   /** A description for messages, such as `the manifest of “bank”`. */
   name: string
-  /** The digests that each approving signer signs. */
-  digests: readonly Uint8Array[]
+  /** What each approving signer signs. */
+  digest: Uint8Array
   signers: readonly Pick<SignerEntry, 'name' | 'publicKey'>[]
 }
 
+/** Each list has one entry. An approval of a version 1 proposal may have two, and may lie in the same folder. */
 const approvalCodec = object({
-  approves: list(bytes(32), MAX_STEPS),
+  approves: list(bytes(32), 2),
   publicKey: bytes(48),
-  /** One signature for each digest in `approves`. */
-  signatures: list(bytes(96), MAX_STEPS),
+  signatures: list(bytes(96), 2),
 })
 
-/** The content of a signer's approval file. */
-export type Approval = Decoded<typeof approvalCodec>
-/** The signatures of the approving signers, by index in the subject's signer list. */
-export type Approvals = ReadonlyMap<number, readonly Uint8Array[]>
+/** A signer's signature of a digest. */
+export interface Approval {
+  message: Uint8Array
+  publicKey: Uint8Array
+  signature: Uint8Array
+}
 
-/** An approval that was read, before its signatures are verified. */
-interface UnverifiedApproval {
+/** The signatures of the approving signers, by index in the subject's signer list. */
+export type Approvals = ReadonlyMap<number, Uint8Array>
+
+/** An approval that was read, in the form in which its signature is verified. */
+interface UnverifiedApproval extends Omit<Approval, 'publicKey'> {
   file: string
   signerIndex: number
-  signatures: readonly Uint8Array[]
-  signed: Parameters<Bls['verifyAll']>[0][number][]
+  publicKeys: Uint8Array[]
 }
 
 /**
@@ -55,7 +58,7 @@ export function genesisSubject(manifest: Manifest): ApprovalSubject {
       'BAD_INPUT',
       `cannot approve manifest “${name}”: it belongs to epoch ${epoch}, and only the genesis manifest (epoch 0) is approved directly; to change the signers, approve the file written by musig manifest propose`,
     )
-  return { name: `the manifest of “${name}”`, digests: [genesisDigest(manifest)], signers }
+  return { name: `the manifest of “${name}”`, digest: genesisDigest(manifest), signers }
 }
 
 /** Signs an approval. Throws `BAD_INPUT` if the key does not belong to a signer of the subject. */
@@ -65,12 +68,12 @@ export function signApproval(
   { publicKey, secretKey }: { publicKey: Uint8Array; secretKey: Uint8Array },
 ): Approval {
   signerIndexIn(subject, publicKey)
-  const { digests } = subject
-  return { approves: [...digests], publicKey, signatures: digests.map((digest) => bls.sign(secretKey, digest)) }
+  return { message: subject.digest, publicKey, signature: bls.sign(secretKey, subject.digest) }
 }
 
 /** Returns the JSON content of an approval file. */
-export function approvalJson(approval: Approval): object {
+export function approvalJson({ message, publicKey, signature }: Approval): object {
+  const approval = { approves: [message], publicKey, signatures: [signature] }
   return { schema: 1, ...(toJson(approvalCodec, approval) as object) }
 }
 
@@ -81,30 +84,26 @@ export function approvalJson(approval: Approval): object {
  * approves something else, comes from an unknown signer or has an invalid signature.
  */
 export async function readApprovals(paths: readonly string[], subject: ApprovalSubject, bls: Bls): Promise<Approvals> {
-  const { digests, name } = subject
+  const { digest: message, name } = subject
   const read: UnverifiedApproval[] = []
   for (const path of paths)
     for (const file of await filesAt(path)) {
       const { approves, publicKey, signatures } = await readApproval(file)
-      if (approves.map(toHex).join() !== digests.map(toHex).join()) {
+      if (approves.map(toHex).join() !== toHex(message)) {
         if (file !== path) continue
         throw new MusigError('BAD_INPUT', `${file} approves something other than ${name}; omit this file`)
       }
-      const signed = digests.map((message, i) => ({
-        message,
-        publicKeys: [publicKey],
-        signature: signatures[i] ?? new Uint8Array(),
-      }))
-      read.push({ file, signerIndex: signerIndexIn(subject, publicKey, file), signatures, signed })
+      const [signature = new Uint8Array()] = signatures
+      read.push({ file, signerIndex: signerIndexIn(subject, publicKey, file), message, publicKeys: [publicKey], signature })
     }
-  if (!bls.verifyAll(read.flatMap(({ signed }) => signed))) {
-    const bad = read.find(({ signed }) => !bls.verifyAll(signed))
+  if (!bls.verifyAll(read)) {
+    const bad = read.find((signed) => !bls.verifyAll([signed]))
     throw new MusigError(
       'BAD_INPUT',
       `the signature in ${bad?.file} is invalid; ask the signer’s operator for a new approval`,
     )
   }
-  return new Map(read.map(({ signerIndex, signatures }) => [signerIndex, signatures]))
+  return new Map(read.map(({ signerIndex, signature }) => [signerIndex, signature]))
 }
 
 /**
@@ -129,7 +128,7 @@ function signerIndexIn({ name, signers }: ApprovalSubject, publicKey: Uint8Array
   throw new MusigError('BAD_INPUT', `${whose} does not belong to any signer that can approve ${name}`)
 }
 
-async function readApproval(file: string): Promise<Approval> {
+async function readApproval(file: string): Promise<Decoded<typeof approvalCodec>> {
   const json = readJsonText(await readPrivateFile(file, { loose: true }), file)
   if (typeof json !== 'object' || json === null) throw new MusigError('BAD_ENCODING', `${file}: not an object`)
   const { schema, ...rest } = json as Record<string, unknown>
