@@ -13,7 +13,6 @@ export type { EvidenceKind } from './lib/core/model/evidence.js'
 export {
   type Bounds,
   type Manifest,
-  type ManifestArgument,
   type ManifestContent,
   manifestToJson,
   readManifest,
@@ -89,7 +88,6 @@ export {
   type Manifests,
   nobleCrypto,
   type ProvedManifest,
-  type ProvedManifestArgument,
   readBatch,
   type SignatureClaim,
   type SignatureOptions,
@@ -110,14 +108,12 @@ export {
   transactionId,
   transactionToJson,
 } from './lib/library/transactions.js'
-export { Append } from './lib/machines/append-log.js'
 export type { DocumentChange } from './lib/machines/apply-document-change.js'
 export { machineByName } from './lib/machines/built-in-machines.js'
 export { inMemory } from './lib/machines/in-memory-keyed-machine.js'
 export {
   allPayload,
   createPayload,
-  Documents,
   deletePayload,
   documentKey,
   patchPayload,
@@ -135,7 +131,7 @@ export type {
   Timer,
   TimerSettings,
 } from './lib/machines/keyed-state-machine.js'
-export { accountKey, Ledger, openPayload, transferPayload } from './lib/machines/ledger.js'
+export { accountKey, openPayload, transferPayload } from './lib/machines/ledger.js'
 export type { Draft } from './lib/machines/parse-operation-payloads.js'
 export type { Position, Receipt, StateMachine } from './lib/machines/state-machine.js'
 export type { Disclosure, ProvedSealedValue } from './lib/protocols/results/disclosed-values.js'

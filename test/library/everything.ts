@@ -27,7 +27,7 @@ export function everything(library: typeof pure, { manifest: json, fast, slow, v
   const tampered = JSON.parse(JSON.stringify(slow))
   tampered.certificate.ballot = 1
   tampered.certificateId = undefined
-  const ledger = new library.Ledger()
+  const ledger = library.machineByName('ledger/4')
   const secretKey = Uint8Array.from({ length: 32 }, (_, i) => i)
   const unsigned = {
     deps: ['acct:a'],

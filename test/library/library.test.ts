@@ -13,8 +13,7 @@ const {
   buildTree,
   countVotes,
   deriveOrder,
-  Documents,
-  Ledger,
+  machineByName,
   loadCrypto,
   loadManifest,
   MusigError,
@@ -208,7 +207,7 @@ test('transactions are unique, owned by their key, and unchanged by a JSON round
   assert.is.not(transactionId(manifest, one), transactionId(manifest, other))
   assert.ok((one.expiry ?? 0) > Date.now() / 1000)
   assert.equal(one.client, other.client)
-  assert.is(new Ledger().check(one), undefined)
+  assert.is(machineByName('ledger/4').check(one), undefined)
   const again = readTransaction(JSON.parse(JSON.stringify(transactionToJson(one))))
   assert.equal(again, one)
   assert.equal(signTransaction(manifest, { ...one, signature: null }, secretKey).signature, one.signature)
@@ -232,10 +231,10 @@ test('transactions are unique, owned by their key, and unchanged by a JSON round
 })
 
 test('a state machine runs standalone', () => {
-  const documents = new Documents()
+  const documents = machineByName('documents/4')
   const put = newTransaction(manifest, putPayload('a', { is: 1 }))
   const txId = transactionId(manifest, put)
-  assert.equal(documents.apply(put), { ok: true, result: { id: 'a', version: 1 } })
+  assert.equal(documents.apply(put, { txId, batchId: txId, index: 0, heights: new Map() }), { ok: true, result: { id: 'a', version: 1 } })
   assert.equal(documents.query('doc:a'), { id: 'a', version: 1, document: { is: 1 } })
   assert.is(txId.length, 64)
 })

@@ -70,12 +70,4 @@ test('trees and verdicts follow a changed manifest', () => {
   assert.not.ok(musig.verifyCertificate(changed, example('slow'), { crypto }).valid)
 })
 
-test('a manifest object of release 0.3.0, which has only the bounds, gives the same verdict', () => {
-  const { fastQuorum: _, resultThreshold: __, fairThreshold: ___, hasLockRound: ____, ...old } = manifest
-  const verdictWith = (given: musig.ProvedManifestArgument) =>
-    musig.verifyCertificate(given, example('fast'), { crypto })
-  assert.ok(verdictWith(old).valid)
-  assert.equal(verdictWith(old), verdictWith(manifest))
-})
-
 test.run()

@@ -22,7 +22,7 @@ const TSC = fileURLToPath(new URL('../../node_modules/typescript/bin/tsc', impor
  */
 const PURE = `
 import {
-  boundsOf, buildTree, type CertificateVerdict, countVotes, deriveOrder, drawOrderSvg, drawTreeSvg, Ledger, loadManifest, type Manifest, manifestToJson, MusigError,
+  boundsOf, buildTree, type CertificateVerdict, countVotes, deriveOrder, drawOrderSvg, drawTreeSvg, machineByName, loadManifest, type Manifest, manifestToJson, MusigError,
   newTransaction, type ProvedManifest, readManifest, type Receipt, simulate, type StateMachine, transferPayload, verifyCertificate, verifySignature, signatureClaim,
 } from 'musig-paxos/pure'
 
@@ -36,7 +36,7 @@ export function check(manifest: ProvedManifest, json: unknown): CertificateVerdi
 }
 const manifest = loadManifest({})
 const svg: string = drawOrderSvg(deriveOrder({ n: 4, batches: { A: ['k'] }, arrivals: [['A'], ['A'], ['A'], ['A']] })) + drawTreeSvg(buildTree(manifest, '', 0))
-const machine: StateMachine = new Ledger()
+const machine: StateMachine = machineByName('ledger/4')
 const transaction = newTransaction(manifest, { ...transferPayload('alice', 'bob', 1), secretKey: new Uint8Array(32) })
 const reason: string | undefined = machine.check(transaction)
 const quorum: number = boundsOf(7).quorum + countVotes([{ signer: 0, before: [] }], manifest).votes

@@ -2,10 +2,10 @@
 import { MusigError } from '../base/errors.js'
 import {
   checkProofs,
-  type ManifestArgument,
+  type Manifest,
   manifestToJson,
   readManifest,
-  withThresholds,
+  copyManifest,
 } from '../core/model/manifest.js'
 import { loadCrypto } from '../crypto/load-crypto.js'
 import type { HistoryOptions, HistoryVerdict } from './history-verdict.js'
@@ -23,14 +23,14 @@ import type { HistoryOptions, HistoryVerdict } from './history-verdict.js'
  * const verdict = await verifyHistory(manifest, ['history'], { head, key: 'lot:vase' })
  */
 export async function verifyHistory(
-  genesis: ManifestArgument,
+  genesis: Manifest,
   folders: string | readonly string[],
   options: HistoryOptions = {},
 ): Promise<HistoryVerdict> {
   const { crypto = loadCrypto() } = options
   if (typeof genesis?.clusterId !== 'string')
     throw new MusigError('BAD_INPUT', 'the first argument is not a manifest; pass the result of loadManifest')
-  const manifest = checkProofs(readManifest(manifestToJson(withThresholds(genesis))), crypto.bls)
+  const manifest = checkProofs(readManifest(manifestToJson(copyManifest(genesis))), crypto.bls)
   // A program that only uses the client must not load a whole node.
   const { auditHistory } = await import('./history-audit.js')
   return auditHistory(manifest, [folders].flat(), { ...options, crypto })

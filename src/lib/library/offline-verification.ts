@@ -13,8 +13,7 @@ import type { Certificate } from '../core/model/certificate.js'
 import {
   loadManifest as loadProved,
   type Manifest,
-  type ManifestArgument,
-  withThresholds,
+  copyManifest,
 } from '../core/model/manifest.js'
 import { readOrderFile } from '../core/model/order-file.js'
 import { acceptDigest, valueDigest } from '../core/model/signed-statement-digests.js'
@@ -36,18 +35,13 @@ export interface ProvedManifest extends Manifest {
   readonly proved: true
 }
 
-/** A `ProvedManifest` of this or an earlier release. */
-export interface ProvedManifestArgument extends ManifestArgument {
-  readonly proved: true
-}
-
 /**
  * One manifest, or the manifests of several epochs. Each certificate or piece of evidence is
  * verified against the manifest of its own epoch. Every reconfiguration starts a new epoch with a
  * new manifest. The folder of a local cluster holds them all: `manifest.json` for epoch 0, and
  * `manifest-N.json` for each later epoch.
  */
-export type Manifests = ProvedManifestArgument | readonly ProvedManifestArgument[]
+export type Manifests = ProvedManifest | readonly ProvedManifest[]
 
 /** Selects the cryptography backend. */
 export interface CryptoOptions {
@@ -62,7 +56,7 @@ export interface CryptoOptions {
  * The options of `verifySignature`. If `manifest` is given, all keys must belong to its signers.
  */
 export interface SignatureOptions extends CryptoOptions {
-  manifest?: ProvedManifestArgument | undefined
+  manifest?: ProvedManifest | undefined
   /** Asks for no proofs of possession, because you have verified them in another way. */
   trustKeys?: boolean | undefined
 }
@@ -117,21 +111,21 @@ export function loadManifest(json: unknown, { crypto = nobleCrypto }: CryptoOpti
  */
 function requireProved(manifests: Manifests): readonly [Manifest, ...Manifest[]] {
   const [first, ...others] = Array.isArray(manifests)
-    ? (manifests as readonly ProvedManifestArgument[])
-    : [manifests as ProvedManifestArgument]
+    ? (manifests as readonly ProvedManifest[])
+    : [manifests as ProvedManifest]
   if (!first) throw new MusigError('BAD_INPUT', 'cannot verify without a manifest: the list of manifests is empty')
   return [copyProved(first), ...others.map(copyProved)]
 }
 
 /** Returns a copy, because the core caches by object, and the caller may change its manifest. */
-function copyProved(manifest: ProvedManifestArgument): Manifest {
+function copyProved(manifest: ProvedManifest): Manifest {
   const { proved, name } = manifest
   if (proved !== true)
     throw new MusigError(
       'BAD_INPUT',
       `cannot verify with the manifest of “${name}”, because its proofs of possession were not checked: use loadManifest`,
     )
-  return withThresholds(manifest)
+  return copyManifest(manifest)
 }
 
 /**
@@ -148,7 +142,7 @@ function copyProved(manifest: ProvedManifestArgument): Manifest {
  * if (verdict.valid && verdict.type === 'receipt') receipts.set(verdict.txId, verdict.receipt)
  */
 export function verifyProof(
-  genesis: ProvedManifestArgument,
+  genesis: ProvedManifest,
   proofFile: unknown,
   { crypto = nobleCrypto }: CryptoOptions = {},
 ): ProofVerdict {
@@ -168,7 +162,7 @@ export function verifyProof(
  * const transactions = verdict.valid ? verdict.batches.flatMap((batch) => batch.transactions) : []
  */
 export function verifyOrder(
-  genesis: ProvedManifestArgument,
+  genesis: ProvedManifest,
   orderFile: unknown,
   { crypto = nobleCrypto }: CryptoOptions = {},
 ): OrderVerdict {
@@ -248,9 +242,9 @@ export function verifySignature(
  * @example
  * verifySignature(signatureClaim(manifest, certificate), { manifest }).reachesQuorum
  */
-export function signatureClaim(manifest: ManifestArgument, certificate: unknown): SignatureClaim {
+export function signatureClaim(manifest: Manifest, certificate: unknown): SignatureClaim {
   const read = readCertificateFile(certificate, 'the document')
-  const { entries, signature } = multiSignatureIn(withThresholds(manifest), read.certificate)
+  const { entries, signature } = multiSignatureIn(copyManifest(manifest), read.certificate)
   const signed = entries.flatMap(({ message, signers }) =>
     setBitsOf(signers).map((signer) => ({ message: `0x${toHex(message)}`, signer })),
   )
