@@ -38,7 +38,6 @@ test('the order is shown, and cannot be changed or combined with --time-bound of
   await cluster.refused(['cluster', 'up', '--order', 'default'], 2, 'BAD_INPUT', /exists with --order fair/)
   const other = ['cluster', 'up', '--cluster', 'other', '--order', 'fair']
   await cluster.refused([...other, '--time-bound', 'off'], 2, 'BAD_INPUT', /leave out --time-bound off/)
-  await cluster.refused([...other, '--machine', 'ledger/1'], 2, 'BAD_INPUT', /add --time-bound 10s/)
 })
 
 test('commands submit, and receipts and values have proofs', async () => {

@@ -19,9 +19,9 @@ test('the default is ten seconds, and grows with the distance between signers', 
   assert.is(fieldsOf('ledger', undefined, 1010).timeBoundMs, 21_000)
 })
 
-test('a cluster for earlier releases has no time bound, and no version that needs one', () => {
+test('a cluster without a time bound gets no version that needs one', () => {
   assert.equal(fieldsOf('documents', 0), { machine: 'documents/5' })
-  assert.equal(fieldsOf('ledger/1'), { machine: 'ledger' })
+  assert.equal(fieldsOf('ledger/1'), { machine: 'ledger', timeBoundMs: 10_000 })
   assert.equal(fieldsOf('documents/4', 2000), { machine: 'documents/4', timeBoundMs: 2000 })
   assert.throws(() => fieldsOf('documents/6', 0), /documents\/6 needs a time bound/)
   assert.throws(() => timeBoundFields({ timeBoundMs: 0, distanceMs: 0 }, 'documents/6', true), /needs a time bound/)

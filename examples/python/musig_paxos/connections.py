@@ -93,17 +93,14 @@ class Signer:
         self._is_tls, self._token, self._manifest, self._tls = url.scheme == 'https', token, manifest, tls
         self._listed_key = listed_key
 
-    def call(self, path: str, parameters: dict[str, Any], deadline: float, body: Any = None,
-             needs: str | None = None) -> Any:
+    def call(self, path: str, parameters: dict[str, Any], deadline: float, body: Any = None) -> Any:
         """Returns the JSON document of a successful response."""
-        connection, response = self.open(path, parameters, deadline, body, needs)
+        connection, response = self.open(path, parameters, deadline, body)
         with connection: return self._read(response)
 
-    def open(self, path: str, parameters: dict[str, Any], deadline: float, body: Any = None,
-             needs: str | None = None) -> tuple[Connection, http.client.HTTPResponse]:
-        """Returns a successful response unread. The caller closes the connection.
-
-        `needs` is a capability without which the signer would misunderstand the request."""
+    def open(self, path: str, parameters: dict[str, Any], deadline: float,
+             body: Any = None) -> tuple[Connection, http.client.HTTPResponse]:
+        """Returns a successful response unread. The caller closes the connection."""
         content = b'' if body is None else canonical_json(body).encode()
         method = 'GET' if body is None else 'POST'
         lines = [f'{method} {path}?{urlencode(parameters, doseq=True)} HTTP/1.1', f'Host: {self._netloc}', 'Connection: close']
@@ -119,9 +116,6 @@ class Signer:
                 response.begin()
             except (OSError, http.client.HTTPException) as error:
                 raise lost(error) from error
-            capabilities = response.getheader('musig-capabilities', '').replace(' ', '').split(',')
-            if needs and needs not in capabilities and response.status in (200, 404):
-                raise Unsupported(f'the signer lacks the capability {needs!r}; upgrade it', definite=body is None)
             if response.status >= 300: raise self._error_of(response)
             return connection, response
         except BaseException:

@@ -36,7 +36,7 @@ class NotFound(MusigError):
 
 
 class Unsupported(MusigError):
-    """The signers run a release or a state machine that cannot serve the request."""
+    """The signers run a state machine that cannot serve the request."""
     code = 'UNSUPPORTED'
 
 

@@ -99,7 +99,7 @@ class Subscription(Iterator[Result]):
     def _open(self, signer: Signer, deadline: float) -> EventStream:
         parameters: dict[str, Any] = {'after': self.cursor, 'key': self._keys, 'prefix': self._prefixes}
         if self._verifier.is_on: parameters['prove'] = ''
-        stream = EventStream(signer, *signer.open('/api/events', parameters, deadline, needs='subscribe-filter'))
+        stream = EventStream(signer, *signer.open('/api/events', parameters, deadline))
         try:
             kind, cursor, _ = stream.read()
             require(kind == 'cursor' and cursor, 'the stream does not begin with a cursor')

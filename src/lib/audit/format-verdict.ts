@@ -20,8 +20,7 @@ export function verdictLines(verdict: HistoryVerdict, { txId }: HistoryOptions):
     field('batches', verdict.batches + since),
     field('transactions', verdict.transactions + since),
     field('state digest', verdict.stateDigest),
-    field('head', verdict.head),
-    ...(verdict.fullHead === null ? [] : [field('full head', verdict.fullHead)]),
+    field('head', verdict.fullHead ?? verdict.head),
     `Later transactions are not included: the audit ends with epoch ${epoch}, and the open epoch has no file yet.`,
     ...verdict.caveats,
   ]

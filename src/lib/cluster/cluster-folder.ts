@@ -102,7 +102,7 @@ const recordFields = {
   liars: list(object({ signers: list(uint(LIMITS.signers), LIMITS.signers), ...attackFields }), LIMITS.signers),
   createdAt: text(40, 1),
 }
-/** These fields are written only if they are set, so that older releases can read other records. */
+/** The settings without a default, which a record has only if they are set. */
 const optionalFields = codecsOf(lacking(SHARED_SETTINGS, 'default'))
 const recordCodec = (source: unknown) => objectWith(recordFields, optionalFields, source)
 
@@ -293,9 +293,7 @@ export class ClusterFolder {
   }
 
   async write(record: ClusterRecord): Promise<void> {
-    const { archive, ...fields } = toJson(recordCodec(record), record) as Record<string, unknown>
-    // Release 0.1.0 rejects the field `archive`, so the file has it only if it lists a signer.
-    await writeJson(this.file, { schema: 1, ...fields, ...(record.archive.length > 0 && { archive }) })
+    await writeJson(this.file, { schema: 1, ...(toJson(recordCodec(record), record) as object) })
   }
 
   /** Returns the path of the latest saved manifest, or of the latest one up to `epoch`. */

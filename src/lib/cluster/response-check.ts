@@ -53,8 +53,7 @@ function schemaOf(name: string): Schema {
 }
 
 function fieldFits(name: string, value: unknown, schema: Schema, required: readonly string[] = []): boolean {
-  // A suspicion of release 0.1.0 has no kind.
-  if (value === undefined) return name === 'kind' || !required.includes(name)
+  if (value === undefined) return !required.includes(name)
   // A node reports a digest that it cannot compute as an empty text or, in its status, as null.
   if (typeof value === 'string' ? /digest$/i.test(name) : value === null && name.endsWith('Digest')) return true
   return fits(value, schema)

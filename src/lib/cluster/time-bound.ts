@@ -1,19 +1,11 @@
 /** Chooses a new cluster's time bound, and the state machine version that suits it. */
 import { MusigError } from '../base/errors.js'
 import type { Manifest } from '../core/model/manifest.js'
-import { isBuiltInVersion, nameWithoutTimeBound, newestName } from '../machines/state-machine-versions.js'
+import { nameWithoutTimeBound } from '../machines/state-machine-versions.js'
 
 const DEFAULT_TIME_BOUND_MS = 10_000
 /** The default leaves a batch time for this many hops between the two most distant signers. */
 const HOPS = 20
-
-/**
- * Whether an earlier version of a built-in state machine was asked for. That is how a cluster is
- * made for earlier releases, which cannot read a time bound.
- */
-function isEarlierVersion(typed = ''): boolean {
-  return isBuiltInVersion(typed) && typed !== newestName(typed.replace(/\/\d+$/, ''))
-}
 
 /** What the creator of a cluster has chosen. */
 interface Choices {
@@ -36,7 +28,7 @@ export function timeBoundFields(
   isFixed: boolean,
 ): Pick<Manifest, 'machine' | 'timeBoundMs'> {
   const defaultMs = Math.max(DEFAULT_TIME_BOUND_MS, 1000 * Math.ceil((HOPS * distanceMs) / 1000))
-  const boundMs = timeBoundMs ?? (isEarlierVersion(typed) ? 0 : defaultMs)
+  const boundMs = timeBoundMs ?? defaultMs
   if (boundMs > 0) return { machine, timeBoundMs: boundMs }
   const earlier = nameWithoutTimeBound(machine)
   if (earlier === machine || !(isFixed || typed === machine)) return { machine: earlier }

@@ -139,7 +139,7 @@ export interface DivergenceReport {
   since: string
 }
 
-/** The state machine section of a status. Nodes of earlier releases omit the optional fields. */
+/** The state machine section of a status. */
 export interface MachineStatus extends MachineReport, Partial<Halt> {
   /** The number of ordered batches whose execution has not finished. */
   lag?: number

@@ -114,8 +114,8 @@ export interface NodeStatus {
   order?: 'fair'
   /** The indexes of the signers to which the node has a link. */
   connected: number[]
-  /** Why links to signers are missing. Nodes of earlier releases do not report it. */
-  linkProblems?: LinkProblem[]
+  /** Why links to signers are missing. */
+  linkProblems: LinkProblem[]
   /**
    * A batch that this node lacks and all connected signers have pruned. While there is such a
    * batch, the node executes nothing more.
@@ -129,8 +129,8 @@ export interface NodeStatus {
   storeBytes: number
   /** For how long the node has waited for its current durable write, or 0. Nodes of release 0.10.0 omit it. */
   diskWaitMs?: number
-  /** How much of each limit the node has used. Nodes of earlier releases do not report it. */
-  limits?: LimitUsage[]
+  /** How much of each limit the node has used. */
+  limits: LimitUsage[]
   /** A [digest](docs/api.md#comparing-nodes) of the order on every key. */
   orderDigest: Id
   /** A digest of the order of the current epoch’s batches. */
@@ -141,15 +141,15 @@ export interface NodeStatus {
   machineDigest: Id
   /**
    * The [head](docs/operating/backups.md#the-head) of the last closed epoch; null if the node did not
-   * execute the end of one. Earlier releases omit it.
+   * execute the end of one.
    */
-  head?: string | null
+  head: string | null
   /** The same head with a fourth part, from which an audit can start; null until it is computed. */
-  fullHead?: string | null
+  fullHead: string | null
   /** A report on the node's state machine. */
   machine: MachineStatus
-  /** The digests of the state machine files in the node's store. Earlier releases omit them. */
-  machineFiles?: string[]
+  /** The digests of the state machine files in the node's store. */
+  machineFiles: string[]
   /** The implementation of BLS signatures. */
   bls: string
   /** Suspicious behaviour of signers that the node observed but cannot prove. */
@@ -247,8 +247,8 @@ export interface SignerStatusResponse extends NodeStatus {
   evictedIn: number | null
   /** The number of peers that are connected to this signer. */
   peers: number
-  /** Those of these peers that say that they are halted. Peers of release 0.8.0 and earlier do not say so. */
-  haltedPeers?: HaltedPeer[]
+  /** Those of these peers that say that they are halted. */
+  haltedPeers: HaltedPeer[]
   /** Whether this signer can commit now, and if not, why. */
   health: Health
   /** The connected signers that do not vote, and so do not count towards this signer's quorum. */
@@ -262,23 +262,20 @@ export interface SignerStatusResponse extends NodeStatus {
   returning: StateRecoveryProgress | null
   /** The progress of state sync; null if no state sync is running. */
   beginning: StateSyncProgress | null
-  /**
-   * By how many batches this signer trails the others; null until enough of them have reported.
-   * Earlier releases omit it.
-   */
-  behind?: number | null
+  /** By how many batches this signer trails the others; null until enough of them have reported. */
+  behind: number | null
   /** The number of batches that are received, but not committed. */
   undecided: number
-  /** The work that has waited longest; null if nothing waits. Earlier releases omit it. */
-  oldestWait?: Wait | null
+  /** The work that has waited longest; null if nothing waits. */
+  oldestWait: Wait | null
   /**
    * The undecided or missing batch for which a committed one has waited longest; null if there is
-   * none, or the wait has just begun. Earlier releases omit it.
+   * none, or the wait has just begun.
    */
-  awaitedBatch?: AwaitedBatch | null
-  /** Stalls and ignored signers. Earlier releases omit it. */
+  awaitedBatch: AwaitedBatch | null
+  /** Stalls and ignored signers. */
   backstop?: BackstopStatus
-  /** What each root signer's batches cost this signer. Earlier releases omit it. */
+  /** What each root signer's batches cost this signer. */
   rootUsage?: RootUsage[]
   /** The number of executed batches of which only the summary and the receipts are kept. */
   pruned: number
@@ -286,14 +283,14 @@ export interface SignerStatusResponse extends NodeStatus {
   evidence: EvidenceSummary[]
   /** The faults that were injected into this signer's links for testing. */
   faults: LinkFault[]
-  /** Cluster time, and how far each signer's clock is from it. Earlier releases omit it. */
-  clock?: ClockStatus
+  /** Cluster time, and how far each signer's clock is from it. */
+  clock: ClockStatus
   /**
    * With the synchrony guard: how many milliseconds a round trip to each of two other signers has
    * taken in the last minute, if that is more than the 2Δ that the guard assumes. Otherwise it is
-   * null. Earlier releases omit it.
+   * null.
    */
-  slowRoundTripMs?: number | null
+  slowRoundTripMs: number | null
 }
 
 /**

@@ -55,6 +55,8 @@ test('a step is valid only for a file, and an upgrade never turns keyed state in
     [file('a', '2'), repair(B, 1, 2), /^valid$/],
     [A, repair(A, 1), /^valid$/],
     [KEYED, repair(file('d', 'keyed'), 1), /^valid$/],
+    [KEYED, upgrade(file('d', 'quickjs4-1000-32-1024/keyed')), /^valid$/],
+    [KEYED, upgrade(file('d', 'quickjs5-1000-32-1024/keyed')), /must be a file/],
     [A, upgrade(A), /runs this state machine already/],
     [A, upgrade('ledger/3'), /must be a file/],
     [A, upgrade(file('b', '2')), /must be a file/],

@@ -100,7 +100,7 @@ function forkDangerOf(
   const attackers = current.map(({ index }) => index).filter((index) => proved.includes(index))
   const others = current.filter(({ index }) => !attackers.includes(index))
   const lost = others.filter(({ state }) => state === 'returns' || state === 'follows')
-  const accepting = lost.filter(({ returning }) => returning && (returning.stage ?? 'statements') === 'statements')
+  const accepting = lost.filter(({ returning }) => returning?.stage === 'statements')
   const needed = Math.min(lost.length, quorum - (others.length - lost.length))
   const faults = attackers.length + Math.max(1, needed, accepting.length)
   if (attackers.length === 0 || faults <= syncByzantineBound) return undefined

@@ -25,8 +25,9 @@ export type MachineStep = UpgradeStep | RepairStep
 
 /**
  * The names that a step may set: a keyed file, or a whole-state file with version 3 of the rules.
+ * Commands spell every engine as `quickjs1` (SANDBOX-14), because nodes and clients of 0.10.0 refuse the others.
  */
-const NAME_IN_STEP = /^sha256:[0-9a-f]{64}\/((([45]|quickjs1(-[1-9]\d{0,9}){3})\/)?keyed|3)$/
+const NAME_IN_STEP = /^sha256:[0-9a-f]{64}\/((([45]|quickjs[1-4](-[1-9]\d{0,9}){3})\/)?keyed|3)$/
 
 /** The versions of the built-in state machines that are keyed. */
 const KEYED_BUILT_IN = ['ledger/4', 'documents/5', 'documents/6']

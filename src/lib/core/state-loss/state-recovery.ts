@@ -23,13 +23,13 @@ import { RecordRebuilder } from './record-rebuilder.js'
 /** What a signer is still waiting for while it recovers from state loss. */
 export interface StateRecoveryProgress {
   /**
-   * Absent in the status of earlier releases, where it is always `statements`.
+   * The stage of the recovery:
    * - `epoch-check`: the signer catches up, and enough others must confirm the current epoch.
    * - `next-epoch`: the signer waits for the others to end the epoch.
    * - `statements`: the operator has accepted the risk of a fork, and every other signer must
    *   return this signer's earlier statements.
    */
-  stage?: 'epoch-check' | 'next-epoch' | 'statements'
+  stage: 'epoch-check' | 'next-epoch' | 'statements'
   /** The signers whose response is still incomplete. Empty if only batches are missing. */
   awaits: number[]
   /** The number of additional signers with intact records that recovery requires. */
