@@ -19,6 +19,6 @@ export function readTimeBound(typed: string): number {
 export const timeBoundFlag = Flags.custom<number>({
   helpValue: 'DURATION',
   description:
-    'How far the timestamp of a batch may be from the other signers’ time, such as 2s or 1m. A batch that takes longer to reach them is proposed again. With off, nobody checks timestamps, and state machines get no time (default: 10s, or off if --machine names an earlier version).',
+    'How far the timestamp of a batch may be from the other signers’ time, such as 2s or 1m. A batch that takes longer to reach them is proposed again. With off, nobody checks timestamps, and state machines get no time (default: 10s).',
   parse: async (typed) => readTimeBound(typed),
 })

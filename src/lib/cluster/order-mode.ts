@@ -15,14 +15,10 @@ export function orderModeOf({ order }: Pick<Manifest, 'order'>): OrderMode {
  * Throws `BAD_INPUT` if fair order is chosen without a time bound.
  */
 export function orderField(
-  chosen: { order?: OrderMode | undefined; timeBoundMs?: number | undefined; machine?: string | undefined },
+  chosen: { order?: OrderMode | undefined },
   { timeBoundMs }: Pick<Manifest, 'timeBoundMs'>,
 ): Pick<Manifest, 'order'> {
   if (chosen.order !== 'fair') return {}
   if (timeBoundMs !== undefined) return { order: 'fair' }
-  const remedy =
-    chosen.timeBoundMs === 0
-      ? 'leave out --time-bound off'
-      : `--machine ${chosen.machine} has none by default, so add --time-bound 10s`
-  throw new MusigError('BAD_INPUT', `--order fair needs a time bound, because it compares arrival times; ${remedy}`)
+  throw new MusigError('BAD_INPUT', '--order fair needs a time bound, because it compares arrival times; leave out --time-bound off')
 }
