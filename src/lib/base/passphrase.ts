@@ -3,8 +3,8 @@
  * the passphrase file that it was encrypted with, even if earlier versions read that file
  * differently.
  */
-import { concat, TextDecoder } from './bytes.js'
 import { MusigError, shellWord } from './errors.js'
+import { earlierReadingsOf, withByteOrderMark } from './formats/passphrase-readings.js'
 import { firstLine, readText } from './text-decoding.js'
 
 /** A passphrase that the user typed, or one that was read from a file. */
@@ -31,9 +31,8 @@ export interface LockedKey {
 /** The minimum length of a new passphrase. */
 export const MIN_PASSPHRASE_CHARACTERS = 8
 
-/** The character that terminals and earlier versions substitute for bytes that are not UTF-8. */
+/** The character that terminals substitute for bytes that are not UTF-8. */
 const REPLACEMENT_CHARACTER = '\u{fffd}'
-const lenient = new TextDecoder('utf-8', { ignoreBOM: true })
 
 /**
  * Reads the passphrase from the bytes of a file. `warn` is called if the key opens only with an
@@ -47,9 +46,7 @@ export function readFilePassphrase(
 ): FilePassphrase {
   const text = attempt(() => passphraseIn(bytes, file))
   const known = new Set(['', typeof text === 'string' ? normalizePassphrase(text) : ''])
-  const whole = lenient.decode(bytes)
-  // In earlier versions, commands read the first line and signers read the whole file.
-  const earlier = [whole.split(/\r?\n/, 1)[0] ?? '', whole].filter(
+  const earlier = earlierReadingsOf(bytes).filter(
     (reading) => !known.has(normalizePassphrase(reading)) && known.add(normalizePassphrase(reading)),
   )
   const command = `musig keys passwd ${shellWord(key.path)} --passphrase-file ${shellWord(file)}`
@@ -77,17 +74,6 @@ export function passphraseIn(bytes: Uint8Array, file: string): string {
   const text = firstLine(readText(withByteOrderMark(bytes), file))
   if (text === '') throw new MusigError('BAD_INPUT', `the first line of the passphrase file ${file} is empty`)
   return text
-}
-
-/**
- * Stored keys are encrypted with passphrases that were read as UTF-16 if exactly one of their first two
- * bytes was zero, and as UTF-8 if both were. Without a mark, `readText` refuses both.
- */
-function withByteOrderMark(bytes: Uint8Array): Uint8Array {
-  const [first, second] = bytes
-  if (first !== 0 && second !== 0) return bytes
-  if (!first && !second) return concat(Uint8Array.of(0xef, 0xbb, 0xbf), bytes)
-  return concat(first === 0 ? Uint8Array.of(0xfe, 0xff) : Uint8Array.of(0xff, 0xfe), bytes)
 }
 
 /** Throws `BAD_INPUT` if a new passphrase is too short or contains an undecodable character. */

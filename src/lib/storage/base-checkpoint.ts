@@ -9,7 +9,7 @@ import { systemCode } from '../system/private-files.js'
 import type { YieldPoint } from './background-task-scheduler.js'
 import type { BaseStatements } from './base-statements.js'
 import type { CheckpointFiles, StoredBase } from './checkpoint-files.js'
-import { deleteLegacyBase, hasLegacyBase, migrateLegacyBase } from './legacy-store-migration.js'
+import { deleteLegacyBase, hasLegacyBase, migrateLegacyBase } from './formats/legacy-store-migration.js'
 import { DamagedFile } from './leveldb-files.js'
 import { chainKey, countIn, type Database } from './record-chain.js'
 

@@ -33,7 +33,7 @@ import { openIndexes } from './index-file.js'
 import type { RecordReader } from './indexes/archive.js'
 import type { Indexes } from './indexes/indexes.js'
 import type { Store } from './interfaces.js'
-import { deleteLegacyFiles } from './legacy-store-migration.js'
+import { deleteLegacyFiles } from './formats/legacy-store-migration.js'
 import { ManifestReader } from './leveldb-manifest.js'
 import { areLogsIntact, liveTables, scrubDatabase, verifyDatabase } from './leveldb-verification.js'
 import {

@@ -1,5 +1,5 @@
 /** Decides whether a signer may accept a new transaction from a client, apart from its load. */
-import { validateVersion1Limits } from '../journal/legacy-reconfiguration-limits.js'
+import { validateVersion1Limits } from '../formats/version-1-limits.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import {
   addedSignerOf,

@@ -2,7 +2,7 @@
  * The tables of a PostgreSQL sink: the schema and its migrations, the SQL statements, and the
  * conversion of records to rows. `postgres-sink.ts` manages the position.
  */
-import type { KeyNames, SinkRecord } from './sink-interface.js'
+import type { SinkRecord } from './sink-interface.js'
 
 /**
  * One migration for each schema version. `$P` stands for the table prefix. Never change a released
@@ -115,15 +115,6 @@ function jsonbText(value: unknown): string {
   const text = JSON.stringify(value)
   const escaped = storedJson(text)
   return escaped === storedText(text) ? text : escaped
-}
-
-/**
- * Maps keys to their stored names. In rows written by musig 0.1.0, NUL is stored as U+FFFD and `␀`
- * is not escaped.
- */
-export const KEY_NAMES: KeyNames = {
-  of: (key) => [storedText(key), key.replaceAll('\0', '\ufffd')],
-  keyOf: (name) => (/[\ufffd␀]/.test(name) ? undefined : name),
 }
 
 /** The maximum nesting depth of a value, because PostgreSQL's JSON parser has a limited stack. */

@@ -4,7 +4,7 @@
  */
 import { heightBytesOf } from '../model/arrival-view.js'
 import { LIMITS } from '../model/protocol-limits.js'
-import type { Journal } from './journal.js'
+import type { Journal } from '../journal/journal.js'
 
 /** The most keys that may have a history. */
 const MAX_VERSION_1_KEYS = LIMITS.keysPerChange / 2

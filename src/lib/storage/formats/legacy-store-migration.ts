@@ -7,14 +7,14 @@
  */
 
 import { join } from 'node:path'
-import { equalBytes } from '../base/bytes.js'
-import { bytes, fromCbor, list, object } from '../base/codec.js'
-import { digestOf, sha256 } from '../base/hash.js'
-import { rmSync } from '../system/disk.js'
-import type { CheckpointFiles, MachineState } from './checkpoint-files.js'
-import { MAX_BYTES } from './checkpoint-format.js'
-import { decodeHead, HEAD_BYTES, type Head } from './head-file.js'
-import { chainKey, type Database, valueIn } from './record-chain.js'
+import { equalBytes } from '../../base/bytes.js'
+import { bytes, fromCbor, list, object } from '../../base/codec.js'
+import { digestOf, sha256 } from '../../base/hash.js'
+import { rmSync } from '../../system/disk.js'
+import type { CheckpointFiles, MachineState } from '../checkpoint-files.js'
+import { MAX_BYTES } from '../checkpoint-format.js'
+import { decodeHead, HEAD_BYTES, type Head } from '../head-file.js'
+import { chainKey, type Database, valueIn } from '../record-chain.js'
 
 /**
  * The database keys under which musig 0.1.0 stores the parts of its base checkpoint: the batch
