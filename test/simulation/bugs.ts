@@ -115,7 +115,7 @@ export const BUGS: readonly Bug[] = [
   [
     'deadlock: a stale vote blocks its key',
     'core/recovery/stale-votes.ts',
-    'ballot > LAST_COMPATIBLE_BALLOT',
+    'ballot > LAST_SELECTIVE_BALLOT',
     'false',
     'replicas',
   ],

@@ -5,7 +5,7 @@ import type { SigningKey } from '../client/signing-key.js'
 import { recordDeletedKey } from './deleted-keys.js'
 
 type PrivateKey = Parameters<typeof crypto.subtle.sign>[1]
-/** `path` is that of the login server, of which an origin can have several. Release 0.9.0 stored none. */
+/** `path` is that of the login server, of which an origin can have several. A stored key may lack it. */
 type StoredKey = { publicKey: string; privateKey: PrivateKey; path?: string }
 
 /** Whose key it is. A key belongs to one account for ever, so people who share a browser need one each. */

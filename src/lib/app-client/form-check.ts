@@ -148,7 +148,7 @@ export class FormCheck {
     }
   }
 
-  /** A bundle of release 0.9.0 lacks the query, but a reader that is no user can read its layout. */
+  /** A stored bundle of release 0.9.0 lacks the query, but a reader that is no user can read its layout. */
   async #deriveForms(subject: Subject): Promise<DataForms | undefined> {
     if (this.#isLayoutRefused) return undefined
     try {

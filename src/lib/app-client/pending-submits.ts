@@ -5,7 +5,7 @@ export interface PendingSubmit {
   id: string
   input: unknown
   startedAtMs: number
-  /** Grows with each click, even within a millisecond. Pages of release 0.9.0 store none. */
+  /** Grows with each click, even within a millisecond. A call in a browser's storage may lack it. */
   position?: number
   /** Set while a function prepares the input, so that a reload does not end the call unnoticed. */
   lacksInput?: true

@@ -129,7 +129,7 @@ export interface CertificateResponse {
   value: unknown
   /**
    * The chain from the genesis manifest to the certificate’s epoch, as `GET /api/reconfigurations`
-   * returns it. It is absent in epoch 0, and earlier releases omit it. @schema Reconfiguration
+   * returns it. It is absent in epoch 0. @schema Reconfiguration
    */
   reconfigurations?: unknown[]
 }

@@ -1,6 +1,6 @@
 /**
  * Parses and formats the cursor from which a subscription resumes:
- * `REACHED[~HISTORY[~BATCH.INDEX]…]`. A bare executed watermark, which earlier releases issued, is
+ * `REACHED[~HISTORY[~BATCH.INDEX]…]`. A bare executed watermark, which a subscriber may have stored, is
  * also a valid cursor.
  */
 import type { Id } from '../base/bytes.js'

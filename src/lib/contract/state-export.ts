@@ -88,7 +88,7 @@ const headerFields = {
   }),
 }
 
-/** Only files have these fields, because clients of earlier releases reject them in a response. */
+/** Only files have these fields, because the exporting command adds them to a node's response. */
 const fileFields = {
   settings: list(object({ name: text(64, 1), value: text(64, 1) }), 64),
   confirmation: object({ signers: list(uint(), LIMITS.signers), needed: uint(LIMITS.signers) }),

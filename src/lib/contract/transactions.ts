@@ -75,7 +75,7 @@ export interface TransactionPage {
   next: Id | null
   /**
    * True on the last page if this node has pruned older transactions, which may have belonged in the
-   * list. Otherwise absent, and always at nodes up to 0.5.0.
+   * list. Otherwise absent.
    */
   isCutByPruning?: boolean
 }

@@ -40,7 +40,7 @@ export async function newMachineName(file: string): Promise<string> {
     await thread.ready.finally(() => thread.close())
     return keyedName(code.digest, code.sandbox)
   }
-  // The whole-state interface is tried first, because older programs do not know `describe`.
+  // The whole-state interface is tried first, because a whole-state program need not know `describe`.
   const trial = new MachineThread<WholeStateCalls>(code, 'whole-state')
   const digest = trial.call('initialDigest').finally(() => trial.close())
   if (!(await digest.catch(() => undefined)) && (await isKeyed(code)))

@@ -80,7 +80,7 @@ export class StoredData {
     return indexes || (await this.#hasLayout()) ? this.#searchTables() : undefined
   }
 
-  /** A bundle of 0.8.0 does not name its tables, and a cluster without a quorum may not answer the query. */
+  /** A stored bundle of 0.8.0 does not name its tables, and a cluster without a quorum may not answer the query. */
   async #searchTables(): Promise<Tables> {
     const search = (prefix: string) => this.client.entries({ prefix, part: TABLE_PART, limit: MAX_TABLES })
     const { entries, next } = await search(SCOPED_PREFIX)

@@ -59,8 +59,8 @@ export interface OperatorPorts {
   timeline: Timeline
   random: SeededRandom
   /**
-   * With version 1, operators neither poll nor choose a signer by its epoch, so that the traces of
-   * earlier releases replay unchanged.
+   * With version 1, operators neither poll nor choose a signer by its epoch, so that stored traces
+   * replay unchanged.
    */
   version: Scenario['reconfigurationVersion']
   crypto: Crypto

@@ -48,7 +48,7 @@ export class Pseudonyms {
    * Compares the enrolled accounts with the links. A link is stored before its account is enrolled, so
    * reading the accounts first reports nobody who registers meanwhile.
    *
-   * A pseudonym of release 0.9.0 has no checksum, and looks like the `formerUser` of a person who has
+   * A stored pseudonym of release 0.9.0 has no checksum, and looks like the `formerUser` of a person who has
    * not come back yet. It counts only if it is among `owners`, whose values a row has, and if this
    * server uses pseudonyms at all.
    */

@@ -83,7 +83,7 @@ export class SubscriptionProgress {
     const isNew = result.txId !== undefined && !this.#isKnown(result, this.cursor?.partial)
     if (result.txId !== undefined) this.#remember(result)
     if (next && typeof result.batchId === 'string') this.cursor?.partial.delete(prefixOf(result.batchId))
-    // An older node that confirms the watermark does not invalidate the history that goes with it.
+    // A message that repeats the watermark without a history does not invalidate the history that goes with it.
     if (next && (next.history !== undefined || next.reached !== this.cursor?.reached))
       this.cursor = { ...next, partial: this.cursor?.partial ?? new Map() }
     return isNew ? this.withCursor({ ...result, verified: false }, next !== undefined) : undefined

@@ -161,7 +161,7 @@ function differ(a: ExecutedWatermark, b: ExecutedWatermark): boolean {
   return isAhead(a, b) || isAhead(b, a)
 }
 
-/** What a node reports about itself. Older nodes report no watermark. */
+/** What a node reports about itself. A Byzantine node may leave out its watermark. */
 interface ReportedHealth {
   status: unknown
   watermark: ExecutedWatermark | undefined

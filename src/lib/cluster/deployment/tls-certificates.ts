@@ -21,7 +21,7 @@ export interface TlsCertificate {
    * changes.
    */
   pin: string
-  /** The host names and IP addresses in the certificate. Earlier releases have none. */
+  /** The host names and IP addresses in the certificate. */
   hosts: string[]
   /** The certificate in PEM. */
   certificate: string

@@ -84,7 +84,7 @@ export async function checkSameMachine(file: string, { name, machine: inManifest
 
 /**
  * Returns the signers' regions in order, or `none`. The text is normalized to NFC, because
- * manifests of 0.1.0 may contain composed or decomposed letters.
+ * a stored manifest may contain composed or decomposed letters.
  */
 function regionList(regions: readonly string[]): string {
   return regions.every((region) => region === '') ? 'none' : regions.join().normalize('NFC')

@@ -27,7 +27,7 @@ const NAME = /^[a-z][a-z0-9-]{0,63}$/
 const MAX_LINES_PER_LIMIT = 5
 
 /**
- * Returns the limits that a node reported, or null if it reported none, as in earlier releases. The
+ * Returns the limits that a node reported, or null if it reported none. The
  * node may be Byzantine, so malformed and repeated entries are dropped.
  */
 export function readLimits(reported: unknown): LimitUsage[] | null {

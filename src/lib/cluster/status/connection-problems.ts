@@ -11,7 +11,7 @@ import { formatSignerRanges } from '../local/saved-network-faults.js'
 export interface ConnectionProblems {
   /** Why the command got no status from the node; null if it got one, or did not ask. */
   unreachable: string | null
-  /** Why the node has no link to some signers, as it reports. Earlier releases report nothing. */
+  /** Why the node has no link to some signers, as it reports. */
   linkProblems: LinkProblem[]
 }
 

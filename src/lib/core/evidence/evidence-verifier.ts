@@ -92,7 +92,7 @@ export class EvidenceVerifier {
   verifyAndReport(evidence: Evidence, isForwarded = false): boolean {
     const { crypto, manifest, faultySigners } = this.ctx
     const verdict = verifyEvidence(crypto, manifest, evidence)
-    // An honest signer of an earlier release may send votes that a rollback explains (EVID-21).
+    // An honest signer may have stored, as evidence, votes that a rollback explains (EVID-21).
     if (verdict.type === 'fault')
       return verdict.fault === EXPLAINED_BY_ROLLBACK || this.#isValidInEarlierEpoch(evidence)
     const { signers, batchIds } = verdict

@@ -430,8 +430,8 @@ export class LogVerification {
           : 0
         if (at > this.ctx.now - timeoutMs - digestMs) continue
         this.#requestTimes.delete(signer)
-        // Fall back to comparing the logs key by key, because the signer may run an older version
-        // that does not support LOGS-REQUEST.
+        // Fall back to comparing the logs key by key, because a slow or Byzantine signer may never
+        // respond to LOGS-REQUEST.
         this.#comparisonWith(signer).keys ??= this.#heights
       }
       for (const signer of this.ctx.connected) this.#sendRequest(signer)

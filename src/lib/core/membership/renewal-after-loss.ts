@@ -10,7 +10,7 @@ import type { SignerContext } from '../shared-signer-state.js'
 
 /** In RENEWAL-REQUEST, this time asks the receiver to end the epoch. No signer approves it. */
 export const END_EPOCH = 2 ** 40
-/** The same request from a signer that has lost its records. Earlier releases ignore it. */
+/** The same request from a signer that has lost its records. */
 export const END_EPOCH_AFTER_LOSS = END_EPOCH - 1
 /** A wish lapses unless it is repeated within this many times `hopTimeoutMs`. */
 const WISH_HOPS = 8

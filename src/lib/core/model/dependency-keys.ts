@@ -13,14 +13,11 @@ export const EPOCH_KEY = 'musig:epoch'
 
 /**
  * The dependency keys of a version 2 reconfiguration, which acts as a fence (protocol/epochs.md).
- * Earlier releases cannot decode a transaction that has another key beside `musig:epoch`, so they
- * stop at a fence instead of executing it by the wrong rules.
  */
 export const FENCE_KEYS: readonly string[] = [EPOCH_KEY, 'musig:fence']
 
 /**
- * The dependency keys of a fence that changes the state machine (protocol/upgrades.md). Releases
- * that know fences but not these steps cannot decode the third key, and so stop before the step.
+ * The dependency keys of a fence that changes the state machine (protocol/upgrades.md).
  */
 export const MACHINE_FENCE_KEYS: readonly string[] = [...FENCE_KEYS, 'musig:machine']
 

@@ -33,7 +33,7 @@ export function findPadding(manifest: Manifest, { id, keys }: BatchSummary, orde
     const reported = new Set(statements.map(({ accepted }) => accepted?.valueDigest))
     if (!values.every((value) => reported.delete(valueDigest(manifest.clusterId, value))))
       return 'a value that is repeated, or that no promise reports'
-    // Releases up to 0.3.0 attach every reported value, so small ones are no padding.
+    // A stored ORDER of release 0.3.0 or earlier has every reported value, so small ones are no padding.
     const forced = forcedValue({ manifest }, proof.promises, countSigners(statements))
     const unusedBytes = values.reduce(
       (sum, value) => sum + (value === forced ? 0 : toCbor(valueCodec, value).length),

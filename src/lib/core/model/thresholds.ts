@@ -66,7 +66,7 @@ export const THRESHOLDS = {
   staleTimers: 1024,
   /**
    * How many of the latest batches are searched too if the recorded ones do not explain a cursor. An
-   * earlier release recorded none, and another node may have stopped tracking other gaps.
+   * old store has recorded none, and another node may have stopped tracking other gaps.
    */
   batchesSearchedForCursor: 64,
 } as const

@@ -5,7 +5,7 @@
  * withheld or forged signature only costs those two hops.
  *
  * The root signer decides whether a batch is worth the extra messages: the other signers send theirs
- * only once they hold its endorsement. A root signer of an earlier release never sends that.
+ * only once they hold its endorsement.
  */
 import { bitmapOf, setBitsOf } from '../../base/bitmap.js'
 import { equalBytes } from '../../base/bytes.js'

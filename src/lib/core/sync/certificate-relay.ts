@@ -20,7 +20,7 @@ export const RELAY_MS = 5000
  */
 export const LONG_WAITS = { count: 4, windowMs: 20_000, minGapMs: 250 } as const
 const MAX_MISSING_BATCHES = 4096
-/** Earlier releases take this for a request for no batch, and do nothing. */
+/** A FETCH without ids stands for the request to relay certificates. */
 const REQUEST: MessageOf<'fetch'> = { type: 'fetch', ids: [] }
 
 export class CertificateRelay {

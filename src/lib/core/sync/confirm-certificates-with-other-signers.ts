@@ -74,7 +74,7 @@ export class CertificateAttestations {
 
   /**
    * Asks about a fast certificate that this signer rejects, and calls `onAttested` if enough signers
-   * have executed it all the same. Releases up to 0.3.0 accepted some such certificates (CERT-8).
+   * have executed it all the same. A store of release 0.3.0 or earlier can hold such a certificate (CERT-8).
    */
   askAbout(from: number, certificate: Certificate, onAttested: () => void): void {
     const { manifest, connected } = this.ctx

@@ -179,7 +179,7 @@ export function orderDataOf(batches: readonly DescribedBatch[], bounds: Bounds):
   for (const batch of batches) {
     if (batch.status === 'pending') continue
     const tally = tallies.get(batch.batchId)
-    // A description without `tallies` comes from a votes file or from a node of 0.2.0.
+    // A description without `tallies` comes from a votes file.
     const isCounted = batch.tallies === undefined ? batch.path === 'slow' && batch.votes : batch.tallies
     const agreed = isCounted && tally ? { m: tally.votes, inc: tally.inc } : null
     decided.set(batch.batchId, {

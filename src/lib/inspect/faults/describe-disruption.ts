@@ -57,7 +57,7 @@ export function disruptionLines({ disruption, evidence, evicted = [] }: Disrupti
     lines.push(
       `That is a measured cost, and no proof of a fault: a client, a slow link or a small machine can cause it too. Compare the signers’ costs (musig inspect faults${at}), and see “Shutting a signer out” in docs/operating/faults.md.`,
     )
-  // Signers of earlier releases report no reason.
+  // Too few signers may have given a reason.
   else if (costs.some(isHeldBack))
     lines.push(
       `Some batches are held back, because they ${costs.some(({ isShrunk }) => isShrunk) ? 'are slow to execute' : 'fill the disks'}. A faulty signer, a client or a small machine can cause that. Compare the signers’ costs (musig inspect faults${at}), and see “Shutting a signer out” in docs/operating/faults.md.`,

@@ -128,7 +128,7 @@ export function mergeDisruption(
   }
 }
 
-/** A signer gives no reason for a debt that has just begun. Earlier releases omit the field. */
+/** A signer gives no reason for a debt that has just begun. */
 function isLasting({ fields }: Entry): boolean {
   return fields['heldBackFor'] !== null
 }

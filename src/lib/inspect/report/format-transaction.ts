@@ -30,7 +30,7 @@ export interface TransactionData {
   /** The ordering score as a fraction of all signers, from 0 to 1. */
   readonly score: number | null
   readonly votes: number | null
-  /** The number of signers in the batch's epoch. Nodes of 0.3.0 and earlier omit it. */
+  /** The number of signers in the batch's epoch. */
   readonly n?: number
   /** The thresholds of that epoch, which `withThresholds` adds. */
   readonly [THRESHOLDS]?: Pick<BatchScore, 'n' | 'fastQuorum' | 'hasLockRound'>

@@ -125,7 +125,7 @@ export async function unlockKey(
   return key
 }
 
-/** Earlier releases treated a byte-order mark in a passphrase file as part of the passphrase. */
+/** A stored key may be encrypted with a passphrase that includes the byte-order mark of its file. */
 const BYTE_ORDER_MARK = '\ufeff'
 
 async function decrypt(keystore: IKeystore, passphrase: Passphrase | undefined, what: string): Promise<Uint8Array> {

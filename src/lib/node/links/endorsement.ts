@@ -1,7 +1,7 @@
 /**
  * Endorsements of temporary keys (protocol/links.md, *Admitting peers*). A node opens additional
  * peer links under a temporary key, and signs that key with its own link key, so that a signer can
- * tell whose link it is. The endorsement travels in an HTTP header, which older signers ignore.
+ * tell whose link it is. The endorsement travels in an HTTP header.
  */
 import type { IncomingHttpHeaders } from 'node:http'
 import { fromHex, type Id, toHex } from '../../base/bytes.js'

@@ -19,7 +19,7 @@ export interface SignerAddresses {
 
 /**
  * Checks a signer's addresses file and listeners, and throws `BAD_INPUT` if they are invalid. A
- * signer that has run before only gets a warning, because earlier releases accepted such files and
+ * signer that has run before only gets a warning, because it may have run with such a file, and
  * an upgrade must not stop a working cluster.
  */
 export async function checkSignerAddresses(

@@ -1,7 +1,7 @@
 /** The response of a signer that cannot serve a snapshot (protocol/peers.md, SNAP-21). */
 import type { MessageOf } from '../../core/model/message.js'
 
-/** An empty part of no snapshot. Nodes of earlier releases decode it and ignore it. */
+/** An empty part of no snapshot. */
 export const SNAPSHOT_REFUSAL: MessageOf<'part'> = {
   type: 'part',
   snapshot: '0'.repeat(64),

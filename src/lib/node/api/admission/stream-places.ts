@@ -4,7 +4,7 @@ import { type Caller, type CallerSignal, controllerFor } from '../../../system/c
 import type { FairPool } from '../../../system/fair-shares.js'
 import { HttpError } from '../request-validation.js'
 
-/** Holds a place while `prepare` runs. Clients of earlier releases expect the status 503. */
+/** Holds a place while `prepare` runs. A caller that loses its place gets the status 503. */
 export function reserve<T>(pool: FairPool, caller: Caller, prepare: (signal: CallerSignal) => Promise<T>): Promise<T> {
   const controller = controllerFor(caller)
   return new Promise((resolve, reject) => {

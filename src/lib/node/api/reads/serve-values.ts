@@ -59,7 +59,7 @@ async function readAndProve(context: RequestContext, held: HeldValues): Promise<
   if (context.user) {
     const stored = read.values.flatMap(({ key, text }) => (text === null ? [] : [key]))
     const hidden = await findHidden(runtime, version, stored, context.caller().signal)
-    // With this code, and no other, a client of 0.6.0 goes on to ask for the query.
+    // With this code, and no other, a client goes on to ask for the query.
     if (hidden) throw new MusigError('UNSUPPORTED', explainHidden(hidden))
   }
   if (!wantsProof(url) || read.values.length === 0) return read

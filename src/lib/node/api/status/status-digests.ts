@@ -58,7 +58,7 @@ export class StatusDigests {
   async read(isIncremental: boolean): Promise<Digests> {
     if (isIncremental) return this.#readIncremental()
     if (!hasIncrementalDigests(parseMachineName(this.state.manifest.machine))) return this.#readAll()
-    // No earlier release can run such a cluster, so no node reports the digest over all keys.
+    // No node of such a cluster reports the digest over all keys.
     const digests = await this.#readIncremental()
     return { ...digests, orderDigest: digests.epochOrderDigest }
   }

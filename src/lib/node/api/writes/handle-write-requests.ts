@@ -290,8 +290,8 @@ export class SignerWriteHandler implements WriteHandler {
       isPaged,
       restrict,
     })
-    // Here `definite` covers only this copy. Clients up to 0.5.0 turn the rejection of a resubmitted
-    // transaction into an unknown outcome only if it is definite.
+    // Here `definite` covers only this copy. A client that has sent another copy must take
+    // the rejection for an unknown outcome.
     const errors = submitted.flatMap(({ txId, error, place }) =>
       error
         ? [
