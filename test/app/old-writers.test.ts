@@ -53,7 +53,7 @@ function connect(dataVersion: number | [number, number], options: object = {}): 
 
 /** The first bundle is a stored one, which knows nothing of its callers' versions. */
 async function startCluster(): Promise<{ page: AppClient<App>; backEnd: AppClient<App> }> {
-  const stored = bundle(1, join(sourcesOfRelease(bench, '0.10.0'), 'app.ts'))
+  const stored = bundle(1, join(sourcesOfRelease(bench), 'app.ts'))
   const values = bench.file('values.json', JSON.stringify({ issuers: { north: publicKeyOf('staff') } }))
   await musig('cluster', 'up', '-n', '4', '--pack', '4', '--machine', stored, '--initial-values', values)
   const tokenFile = join(bench.folder, 'page.token')
@@ -155,7 +155,7 @@ test.after(async () => {
   bench.remove()
 })
 
-if (hasRelease('0.10.0', 1))
+if (hasRelease(1))
   test('no old writer stores a value in the wrong unit, and operations on other tables go on', changeUnit)
 
 test.run()

@@ -1,5 +1,5 @@
 // time limit: 300 s
-/** A cluster of release 0.6.0 that has pruned is upgraded, and then begins a history. */
+/** A stored cluster of release 0.6.0, which has pruned its first epochs, begins a history. */
 import assert from 'node:assert/strict'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import { epochFileName } from '../../src/lib/replica/history/epoch-file.js'
 import { LiveCluster } from '../commands/live-cluster.js'
-import { hasRelease, startOldCluster } from '../old-release.js'
+import { unpackStoredCluster } from '../stored-clusters.js'
 import { until } from '../until.js'
 
 const cluster = new LiveCluster()
@@ -32,12 +32,7 @@ async function closePeriod(account: string): Promise<string> {
 }
 
 test('its later periods verify, also before and after a deleted file', async () => {
-  if (!hasRelease('0.6.0', 1)) return
-  startOldCluster(cluster, '0.6.0', '-n 4 --pack 4 --tolerance 1/3 --retention 2s --peers 1'.split(' '))
-  const client = cluster.client()
-  for (let i = 0; (await client.briefStatus({ from: 0 })).epoch < 5; i++) await cluster.tx(['open', `early${i}`, '1'])
-  client.close()
-  await cluster.good(['cluster', 'down'])
+  unpackStoredCluster(7, 'default', join(cluster.home, 'clusters'))
   await cluster.good(['cluster', 'up', '--sink', `history:${folder},base-every=1s`])
   await cluster.good(['cluster', 'renew', '--retention', '1d'])
   const [first, second, lost, last] = [

@@ -19,6 +19,7 @@ for (const [format, name, transaction] of [
   [8, 'renewed', ['submit', 'later', '--deps', 'tally:later,musig:reader:all']],
   [9, 'replaced', ['submit', 'later', '--deps', 'tally:later,musig:reader:all']],
   [10, 'guarded', ['open', 'later', '1']],
+  [11, 'published', ['submit', 'later', '--deps', 'tally:later,musig:reader:all']],
 ] as const)
   test(`a cluster of format ${format} has its digests and values, and executes a new transaction`, () =>
     withCounters(name, async (cluster) => {

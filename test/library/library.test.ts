@@ -234,7 +234,10 @@ test('a state machine runs standalone', () => {
   const documents = machineByName('documents/4')
   const put = newTransaction(manifest, putPayload('a', { is: 1 }))
   const txId = transactionId(manifest, put)
-  assert.equal(documents.apply(put, { txId, batchId: txId, index: 0, heights: new Map() }), { ok: true, result: { id: 'a', version: 1 } })
+  assert.equal(documents.apply(put, { txId, batchId: txId, index: 0, heights: new Map() }), {
+    ok: true,
+    result: { id: 'a', version: 1 },
+  })
   assert.equal(documents.query('doc:a'), { id: 'a', version: 1, document: { is: 1 } })
   assert.is(txId.length, 64)
 })

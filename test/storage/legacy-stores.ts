@@ -2,11 +2,10 @@
  * Stores of version 0.1.0 are migrated completely, wherever the process is killed. The tests use
  * stores that this release wrote.
  */
-import { execFileSync, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import fs, { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { ClassicLevel } from 'classic-level'
 import { test } from 'uvu'
@@ -21,11 +20,6 @@ import { type Database, genesisOf } from '../../src/lib/storage/record-chain.js'
 import { unpackStoredCluster } from '../stored-clusters.js'
 import { rejects } from './store-compliance.js'
 
-/**
- * A cluster that is too large for the repository. Without it, a small one takes its place.
- * CONTRIBUTING.md, *Test data*, says where it comes from.
- */
-const LONG = fileURLToPath(new URL('../../../shared/released/5426816/long/cluster.tgz', import.meta.url))
 const STORE = new URL('../../dist/lib/storage/leveldb-record-store.js', import.meta.url).href
 const [PAST, ANCHOR, SNAPSHOT, GROUND, IDENTITY] = [0xf0, 0xf1, 0xf2, 0xf3, 0xff]
 const any = bytes({ max: MAX_BYTES })
@@ -212,9 +206,8 @@ export function declareMigrationTests(): void {
   })
 
   test('an unpruned store keeps all its records, also if its process died while writing its first base', async () => {
-    if (existsSync(LONG)) execFileSync('tar', ['xzf', LONG, '-C', home])
     for (const hasDied of [false, true]) {
-      const folder = released(existsSync(LONG) ? 'long' : 'changed', 'signers/0/store')
+      const folder = released('changed', 'signers/0/store')
       const identity = await identityOf(folder)
       const records = await inDatabase(folder, async (database) => {
         const content = new Uint8Array(5 * 40 + 32)
@@ -223,8 +216,8 @@ export function declareMigrationTests(): void {
         if (hasDied) await database.put(Uint8Array.of(PAST, 0, 0, 0, 0, 0, 0, 0, 0), new Uint8Array(99))
         return (await database.keys({ lt: Uint8Array.of(PAST) }).all()).length
       })
-      // Only the long cluster has run long enough to write this file, which the migration removes.
-      assert.is(existsSync(join(folder, 'state')), existsSync(LONG))
+      // A store that has run for long has this file, which the migration removes without reading it.
+      fs.writeFileSync(join(folder, 'state'), new Uint8Array(99))
       for (const _ of [1, 2]) {
         const store = await openStore(folder, identity)
         assert.equal([(await store.load()).length, store.takeBase()], [records, undefined])

@@ -12,14 +12,18 @@ import { readVersion1Proposal } from '../../lib/cluster/formats/version-1-propos
 import {
   approvalSubjectOf,
   isProposal,
-  nextManifestOf,
   missingApprovals,
+  nextManifestOf,
   readProposal,
 } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { loadManifest, type Manifest, manifestToJson } from '../../lib/core/model/manifest.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { manifestLines, signerRows, spellingWarning } from '../../lib/inspect/manifest/format-manifest.js'
-import { approvalText, type DescribedReconfiguration, reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
+import {
+  approvalText,
+  type DescribedReconfiguration,
+  reconfigurationLines,
+} from '../../lib/inspect/manifest/format-reconfiguration.js'
 import { isMachineFile, sandboxOf } from '../../lib/machines/state-machine-versions.js'
 import { type Approvals, genesisSubject, readApprovals } from '../../lib/node/keys/manifest-approvals.js'
 

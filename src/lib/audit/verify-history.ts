@@ -1,12 +1,6 @@
 /** The library's function for verifying a history. */
 import { MusigError } from '../base/errors.js'
-import {
-  checkProofs,
-  type Manifest,
-  manifestToJson,
-  readManifest,
-  copyManifest,
-} from '../core/model/manifest.js'
+import { checkProofs, copyManifest, type Manifest, manifestToJson, readManifest } from '../core/model/manifest.js'
 import { loadCrypto } from '../crypto/load-crypto.js'
 import type { HistoryOptions, HistoryVerdict } from './history-verdict.js'
 

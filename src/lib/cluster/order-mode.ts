@@ -20,5 +20,8 @@ export function orderField(
 ): Pick<Manifest, 'order'> {
   if (chosen.order !== 'fair') return {}
   if (timeBoundMs !== undefined) return { order: 'fair' }
-  throw new MusigError('BAD_INPUT', '--order fair needs a time bound, because it compares arrival times; leave out --time-bound off')
+  throw new MusigError(
+    'BAD_INPUT',
+    '--order fair needs a time bound, because it compares arrival times; leave out --time-bound off',
+  )
 }

@@ -10,11 +10,7 @@ import type { Crypto } from '../bls/backend.js'
 import type { MultiSignature } from '../bls/multi-signature.js'
 import { noble, nobleEd25519 } from '../bls/noble-backend.js'
 import type { Certificate } from '../core/model/certificate.js'
-import {
-  loadManifest as loadProved,
-  type Manifest,
-  copyManifest,
-} from '../core/model/manifest.js'
+import { copyManifest, loadManifest as loadProved, type Manifest } from '../core/model/manifest.js'
 import { readOrderFile } from '../core/model/order-file.js'
 import { acceptDigest, valueDigest } from '../core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch } from '../core/model/transaction.js'

@@ -2,9 +2,10 @@
  * The limits of version 1 reconfigurations (protocol/epochs.md). Each vote on one states the log
  * height of every dependency key and lists the epoch's batches without keys.
  */
+
+import type { Journal } from '../journal/journal.js'
 import { heightBytesOf } from '../model/arrival-view.js'
 import { LIMITS } from '../model/protocol-limits.js'
-import type { Journal } from '../journal/journal.js'
 
 /** The most keys that may have a history. */
 const MAX_VERSION_1_KEYS = LIMITS.keysPerChange / 2

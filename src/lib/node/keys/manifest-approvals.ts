@@ -94,7 +94,13 @@ export async function readApprovals(paths: readonly string[], subject: ApprovalS
         throw new MusigError('BAD_INPUT', `${file} approves something other than ${name}; omit this file`)
       }
       const [signature = new Uint8Array()] = signatures
-      read.push({ file, signerIndex: signerIndexIn(subject, publicKey, file), message, publicKeys: [publicKey], signature })
+      read.push({
+        file,
+        signerIndex: signerIndexIn(subject, publicKey, file),
+        message,
+        publicKeys: [publicKey],
+        signature,
+      })
     }
   if (!bls.verifyAll(read)) {
     const bad = read.find((signed) => !bls.verifyAll([signed]))
