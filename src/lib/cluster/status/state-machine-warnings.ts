@@ -73,7 +73,7 @@ export function engineWarnings(status: NodeStates & Pick<ClusterStatus, 'machine
     ? 'musig manifest propose --machine FILE'
     : `musig machine upgrade FILE${clusterFlagSuffix(status.cluster)}`
   return [
-    'The application runs in the sandbox engine quickjs1, which can give wrong results. Check its code and its values if it compares a negative bigint with a number, or uses BigInt.asUintN, async functions, closures in a loop with continue or catch, localeCompare, toLocale… methods or a library that needs URL (docs/reference/earlier-releases.md has the full list).',
+    'The application runs in the sandbox engine quickjs1, which can give wrong results. Check its code and its values if it compares a negative bigint with a number, or uses BigInt.asUintN, async functions, closures in a loop with continue or catch, localeCompare, toLocale… methods or a library that needs URL (docs/reference/stored-formats.md has the full list).',
     `The next upgrade moves it to quickjs4, even with the same file: ${upgrade}`,
   ]
 }
