@@ -297,7 +297,7 @@ export class CrashBench {
       const { random } = Math
       Math.random = () => 0
       try {
-        await reconfiguration.apply([step])
+        await reconfiguration.apply(step)
       } finally {
         Math.random = random
       }

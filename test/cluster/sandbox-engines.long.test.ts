@@ -46,7 +46,7 @@ test('an application in quickjs1 is told to upgrade, and its history keeps its r
     ]
     const { digest } = await installMachineFile(store, file)
     await withReconfiguration(bench.home, cluster.name, { signal: new AbortController().signal }, (local) =>
-      local.apply([{ type: 'upgrade', machine: `${digest}/quickjs1-200000000-32-1024/keyed` }]),
+      local.apply({ type: 'upgrade', machine: `${digest}/quickjs1-200000000-32-1024/keyed` }),
     )
     assert.equal(await behaviour(), [true, true])
     assert.match((await status()).health.warnings.join(), /engine quickjs1.*musig machine upgrade FILE/)
