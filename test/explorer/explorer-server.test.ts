@@ -153,6 +153,7 @@ test('another user of the machine sees nothing, and the cookie of a visitor allo
       assert.equal([status, text.includes(txId)], [401, false], path)
     }
     assert.is((await page('/sign-in', { method: 'POST', headers })).status, 401)
+    assert.not.match((await page('/', { method: 'PUT', headers })).text, 'data-run="')
   }
   assert.match((await page(`${await overviewOf(opened)}tx/${txId}`, { headers: { cookie } })).text, 'Succeeded')
   for (const base of ['', `/~${'0'.repeat(32)}`])
@@ -196,6 +197,30 @@ if (chromiumPath === undefined) {
       assert.not.match(received.join('\n'), /^cookie$|\/~/im)
     }
     await withChromium(work, { offline: false }).finally(() => other.close().closeAllConnections())
+  })
+
+  test('a tab that stays open lets the next server at the port plant no page in the browser', async () => {
+    const stopping = new Explorer({ home: cluster.home, cluster: 'default' }, loadCrypto())
+    const address = await stopping.listen(0)
+    const paths: string[] = []
+    const next = createServer(({ url: path = '' }, response) => {
+      if (path === '/favicon.ico') return void response.end()
+      if (paths.push(path) > 1) return void response.writeHead(302, { location: '/planted' }).end()
+      response.end('<div id="content" data-live><meta http-equiv="refresh" content="0;url=/planted"></div>')
+    })
+    const work = async (browser: BrowserContext) => {
+      const tab = await browser.newPage()
+      await signIn(tab, address)
+      stopping.close()
+      await once(next.listen(Number(new URL(address).port), '127.0.0.1'), 'listening')
+      await until('three requests of the tab', () => paths.length >= 3)
+      assert.not.match(paths.join(), 'planted')
+      await tab.getByText('The explorer has stopped').waitFor()
+    }
+    await withChromium(work, { offline: false }).finally(() => {
+      stopping.close()
+      next.close().closeAllConnections()
+    })
   })
 
   longTest(

@@ -81,14 +81,18 @@ const replaceContent = (content, next) => {
     if (isFocused) after[i].focus({ preventScroll: true })
   })
 }
+// Any user can take the port of an explorer that has stopped. A page that it got into this tab or into
+// the cache could steal the secret of the next explorer at that port.
+const runOf = (page) => page.getElementById('content')?.dataset.run
 const refresh = async () => {
   if (!document.querySelector('[data-live]') || isInUse()) return
-  const html = await fetch(location.href).then((response) => response.text()).catch(() => undefined)
-  const alarm = html ? '' : 'The explorer has stopped, so this page is out of date. Start it again with musig explorer.'
+  const html = await fetch(location.href, { redirect: 'error', cache: 'no-store' }).then((response) => response.text()).catch(() => '')
+  const next = new DOMParser().parseFromString(html, 'text/html')
+  const isRunning = runOf(next) !== undefined && runOf(next) === runOf(document)
+  const alarm = isRunning ? '' : 'The explorer has stopped, so this page is out of date. Start it again with musig explorer.'
   const stopped = document.getElementById('stopped')
   if (stopped.textContent !== alarm) stopped.textContent = alarm
-  if (!html || isInUse()) return
-  const next = new DOMParser().parseFromString(html, 'text/html')
+  if (!isRunning || isInUse()) return
   document.title = next.title
   replaceContent(document.getElementById('content'), next.getElementById('content'))
   // The forms stay, with their input and outcomes. Only their consequences depend on the cluster.

@@ -184,7 +184,10 @@ export class Explorer {
       ...page.headers,
     })
     // Downloads, scripts and the Play page have headers of their own, and must stay as they are.
-    const body = typeof page.body === 'string' && !page.headers ? withBasePath(page.body, base) : page.body
+    const body =
+      typeof page.body === 'string' && !page.headers
+        ? this.#visitors.mark(withBasePath(page.body, base), request, base)
+        : page.body
     response.end(request.method === 'HEAD' ? undefined : body)
   }
 

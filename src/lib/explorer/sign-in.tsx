@@ -35,12 +35,11 @@ signIn()
 const SCRIPT_DIGEST = createHash('sha256').update(SCRIPT).digest('base64')
 export const SIGN_IN_POLICY = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${SCRIPT_DIGEST}'; connect-src 'self'; base-uri 'none'`
 
-/** A tab of an earlier run of the explorer replaces its content with the element `content`. */
 export function signInPage(): string {
   return renderDocument(
     { title: 'Sign in · MuSig Paxos', policy: SIGN_IN_POLICY, style: PAGE_STYLE, script: SCRIPT },
     <main>
-      <div id="content" data-live>
+      <div id="content">
         <Card class="empty">
           <h1>Sign in</h1>
           <p>
@@ -58,6 +57,8 @@ export class Visitors {
   readonly #base = newBasePath()
   /** Every tab of the browser has the cookie, so it allows no actions. */
   readonly #cookie = randomBytes(24).toString('hex')
+  /** A browser never sends this, so the next server at the port cannot pass its pages off as these. */
+  readonly #run = randomBytes(16).toString('hex')
   readonly #secretCheck = new TokenCheck(this.secret)
   readonly #cookieCheck = new TokenCheck(this.#cookie)
 
@@ -72,6 +73,11 @@ export class Visitors {
     const accepts = (check: TokenCheck, given: string | undefined) =>
       given !== undefined && check.matches(check.digestOf(request, given))
     return (accepts(this.#cookieCheck, cookie) && base === this.#base) || accepts(this.#secretCheck, tokenOf(request))
+  }
+
+  /** Marks a visitor's page, because an open tab takes over only content that has the mark of its own. */
+  mark(html: string, request: IncomingMessage, base: string): string {
+    return this.mayRead(request, base) ? html.replace(' id="content"', `$& data-run="${this.#run}"`) : html
   }
 
   /** Returns the response that gives the browser its cookie and its base path. Throws like `checkSecret`. */
