@@ -12,7 +12,7 @@ import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import { voteDigest } from '../../src/lib/core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch, makeBatch } from '../../src/lib/core/model/transaction.js'
 import { voteSetOf } from '../../src/lib/core/model/vote-set.js'
-import { OMISSION_LIMITS, OmissionTracker } from '../../src/lib/diagnostics/omission-tracker.js'
+import { OMISSION_LIMITS, OmissionTracker, PATIENCE_HOPS } from '../../src/lib/diagnostics/omission-tracker.js'
 import { coverageOf, findOmissions, isOmissionReport } from '../../src/lib/inspect/faults/find-omissions.js'
 import { FAKE, HOP_MS, type Sent, SmallCluster, START_MS } from '../core/small-cluster.js'
 
@@ -65,6 +65,37 @@ test('a withheld certificate is blamed on the signer that had it, and not on tho
   delayIf(({ from, to, message }) => from === inner && to === lower && message.type === 'certificate')
   cluster.run(2 * SETTLE_MS)
   assert.equal(omissions(), [[inner, 'certificate', lower]])
+})
+
+test('an inner signer that gets the certificate late has time to pass it on', () => {
+  const { cluster, omissions, propose, delayIf } = clusterWithTrackers()
+  const { id, inner, lower } = propose()
+  delayIf(({ from, to, message }) => from === 0 && to === inner && message.type === 'certificate')
+  // The child gets the certificate from another signer's log, and then waits for its parent's copy.
+  assert.ok(cluster.runUntil(() => cluster.recordsOf(lower, 'certificate').length > 0))
+  cluster.run(PATIENCE_HOPS * cluster.manifest.timing.hopTimeoutMs)
+  const { certificate } = present(cluster.recordsOf(0, 'certificate')[0], 'a certificate')
+  cluster.inject(0, inner, { type: 'certificate', certificate })
+  assert.ok(cluster.sentOf('certificate', id).some(({ from, to }) => from === inner && to === lower))
+  assert.equal(omissions(), [])
+})
+
+test('a signer blames nobody for messages that may wait in its own backlog', () => {
+  const { cluster, trackers, omissions, propose, delayIf } = clusterWithTrackers()
+  const { inner, lower } = propose()
+  const startedAt = cluster.now
+  delayIf(
+    ({ from, to, message }) =>
+      from === inner && (to === 0 ? message.type === 'vote' : to === lower && message.type === 'certificate'),
+  )
+  cluster.run(3 * SETTLE_MS)
+  const dutiesWithBacklogSince = (waitingSince: number) => {
+    for (const tracker of trackers) tracker.recordStep({ type: 'tick', now: cluster.now, waitingSince }, [])
+    return omissions().map(([, duty]) => duty)
+  }
+  assert.equal(dutiesWithBacklogSince(cluster.now - HOP_MS), ['answer', 'certificate'])
+  assert.equal(dutiesWithBacklogSince(cluster.now - SETTLE_MS), ['answer'])
+  assert.equal(dutiesWithBacklogSince(startedAt), [])
 })
 
 test('a root signer is not blamed if it got the certificate of a recovery, and the others a fast one', () => {

@@ -21,7 +21,7 @@ export interface Duties {
     /** The milliseconds since its latest batch arrived. */
     ageMs: number
   }[]
-  /** The messages that this signer had to pass on to its children. */
+  /** The messages that this signer had to pass on to its children, and that should have arrived by now. */
   held: {
     /** The ids of the batches whose proposal it had. */
     proposal: string[]

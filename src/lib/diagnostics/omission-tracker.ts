@@ -75,6 +75,8 @@ export class OmissionTracker {
   readonly #latenessMs = new Map<number, number>()
   #readyAt = 0
   #steppedAt = 0
+  /** For how long the oldest unhandled message of this process had waited at the latest step. */
+  #backlogMs = 0
   /** The end of the latest pause of this process. */
   #resumedAt = Number.NEGATIVE_INFINITY
   /** The wall clock minus the monotonic clock. */
@@ -87,6 +89,7 @@ export class OmissionTracker {
     if ('time' in event && event.time !== undefined) this.#wallOffsetMs = 1000 * event.time - now
     if (this.#wasPausedUntil(now)) this.#resumedAt = now
     this.#steppedAt = now
+    this.#backlogMs = now - (event.waitingSince ?? now)
     if (event.type === 'start') this.#clear(now)
     else if (event.type === 'connected') this.#onConnected(event.signer, now)
     else if (event.type === 'disconnected') this.#liableFrom.delete(event.signer)
@@ -259,7 +262,7 @@ export class OmissionTracker {
       readyForMs: isResuming ? 0 : Math.round(now - this.#readyAt),
       batches: decided.length,
       roots: [...roots].map(([signer, ageMs]) => ({ signer, ageMs })),
-      held: { proposal: this.#heldBatchIds('proposal'), certificate: this.#heldBatchIds('certificate') },
+      held: { proposal: this.#heldBatchIds('proposal', now), certificate: this.#heldBatchIds('certificate', now) },
       missing: isResuming
         ? []
         : decided.flatMap(([batchId, tracked]) => this.#overdueIn(batchId, tracked, now, deliveredAt)),
@@ -287,10 +290,13 @@ export class OmissionTracker {
   }
 
   /** Leaves out a batch if the link to a child has opened since, because that child got nothing. */
-  #heldBatchIds(duty: 'proposal' | 'certificate'): Id[] {
+  #heldBatchIds(duty: 'proposal' | 'certificate', now: number): Id[] {
+    const patienceMs = PATIENCE_HOPS * this.signer().journal.manifest.timing.hopTimeoutMs
     return [...this.#batches].flatMap(([batchId, { heldAt, children }]) => {
       const at = heldAt[duty]
       if (at === undefined || children.length === 0) return []
+      // A child can have waited since long before this signer got the message, which is now on its way.
+      if (now - at < patienceMs) return []
       return children.some((child) => (this.#liableFrom.get(child) ?? at) > at) ? [] : batchId
     })
   }
@@ -320,7 +326,9 @@ export class OmissionTracker {
       const slowestMs = Math.max(this.#latenessMs.get(signer) ?? 0, duty === 'answer' ? decision.at - arrivedAt : 0)
       const patienceMs = Math.max(PATIENCE_HOPS * hopTimeoutMs, Math.min(OMISSION_LIMITS.patienceMs, 2 * slowestMs))
       const owedAt = duty === 'answer' ? arrivedAt : proposedAt
-      if (now - decision.at < patienceMs || !this.#isLiableSince(signer, owedAt)) return []
+      // An inner signer may have sent the message at any time, so it can be anywhere in the backlog.
+      if (!isCertain && this.#backlogMs > hopTimeoutMs) return []
+      if (now - this.#backlogMs - decision.at < patienceMs || !this.#isLiableSince(signer, owedAt)) return []
       const hasResumed = (deliveredAt.get(taskOf(signer, duty, root)) ?? arrivedAt) > arrivedAt
       return [{ signer, duty, batchId, ageMs: Math.round(now - owedAt), isCertain, hasResumed }]
     }
