@@ -7,14 +7,20 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import { Client } from '../../src/lib/client/client.js'
 import { ListMachine } from '../../src/lib/client/watching/list-machine.js'
 import { formatTraceLine } from '../../src/lib/simulator/format-event-trace.js'
-import { simulateReplicas, sweptVariation } from '../simulation/replicas/run.js'
+import { simulateReplicas } from '../simulation/replicas/run.js'
+import { type Variation, variationOf, withClientFocus } from '../simulation/replicas/variation.js'
 import { replaceProperties } from '../simulation/replicas/virtual-globals.js'
 
-const SEED = 4_000_000_029
+/** The final outage outlasts the time for which a watch may be stale, whatever else the seed chooses. */
+const RUN: Variation = {
+  ...withClientFocus(variationOf(1)),
+  ...{ n: 4, tolerance: '1/3', isFair: false, timeBoundMs: 10_000, retentionSeconds: 3600 },
+  ...{ lateShare: 0, stallShare: 0, endsWithOutage: true },
+}
 
 async function tracedRun() {
   const lines: string[] = []
-  const outcome = await simulateReplicas(sweptVariation(SEED), {
+  const outcome = await simulateReplicas(RUN, {
     trace: (line) => lines.push(formatTraceLine(line)),
   })
   return { outcome, lines }
@@ -48,7 +54,7 @@ const FAULTS: [found: RegExp, methods: Partial<Client>][] = [
 for (const [found, methods] of FAULTS)
   test(`a run finds a faulty client: ${found.source}`, async () => {
     const restore = replaceProperties(Client.prototype, methods)
-    const { violations } = await simulateReplicas(sweptVariation(SEED)).finally(restore)
+    const { violations } = await simulateReplicas(RUN).finally(restore)
     assert.match(violations[0] ?? '', found)
   })
 
@@ -59,7 +65,7 @@ test('a run finds a list that is stale without a warning', async () => {
       return step.apply(this, input).filter(({ type }) => type !== 'report')
     },
   })
-  const { violations } = await simulateReplicas(sweptVariation(SEED)).finally(restore)
+  const { violations } = await simulateReplicas(RUN).finally(restore)
   assert.match(violations[0] ?? '', /the list .* is stale for \d+ ms without a warning/)
 })
 

@@ -76,6 +76,8 @@ export function variationOf(seed: number) {
     hasRealClients: false,
     /** `withClientFocus` chooses this. */
     hasClientFocus: false,
+    /** If set, the viewers' long trouble is that all signers are down. Otherwise the seed chooses it. */
+    endsWithOutage: false,
     /** Whether each honest node has a history sink. */
     writesHistory: false,
     /** Tables of the product, each with the entries that this run replaces. */

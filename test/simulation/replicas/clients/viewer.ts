@@ -47,7 +47,7 @@ export class Viewer {
     ]
     while (goesOn()) await this.#haveTrouble(() => cluster.within(dice.pick(TROUBLES_MS), () => !goesOn()))
     await Promise.all(opening)
-    if (hasLongTrouble) await this.#haveTrouble(() => cluster.sleep(LONG_TROUBLE_MS))
+    if (hasLongTrouble) await this.#haveTrouble(() => cluster.sleep(LONG_TROUBLE_MS), cluster.variation.endsWithOutage)
     this.client.habits.faultShare = 0
     this.hasTroubles = false
   }
@@ -59,13 +59,14 @@ export class Viewer {
     }
   }
 
-  async #haveTrouble(wait: () => Promise<unknown>): Promise<void> {
+  async #haveTrouble(wait: () => Promise<unknown>, isOutage = false): Promise<void> {
     const { cluster, dice } = this
     const { habits } = this.client
     await cluster.sleep(dice.pick([1_000, 3_000, 8_000]))
     const { members } = cluster
-    const common = dice.pick([undefined, undefined, 'down', 'silent', ...TROUBLES] as const)
-    const count = dice.pick([1, 2, members.length - 2, members.length - 1, members.length, members.length])
+    const common = isOutage ? 'down' : dice.pick([undefined, undefined, 'down', 'silent', ...TROUBLES] as const)
+    const n = members.length
+    const count = isOutage ? n : dice.pick([1, 2, n - 2, n - 1, n, n])
     for (const host of dice.shuffled(members).slice(0, count)) {
       const trouble = common ?? dice.pick(TROUBLES)
       cluster.log(habits, `finds ${host.name} ${trouble}`)
