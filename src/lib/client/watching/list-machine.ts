@@ -84,6 +84,10 @@ export class ListMachine {
     this.#signers = new PageSigners(settings.spread, this.#effects)
   }
 
+  get state(): State['type'] {
+    return this.#state.type
+  }
+
   step(event: ListEvent, now: number): ListEffect[] {
     if (this.#state.type === 'outage') countOutage(this.#state, this.#signers, now)
     if ('signer' in event) this.#signers.record(event, now)
