@@ -1,20 +1,20 @@
 /**
  * The bugs that `npm run sweep:bugs` plants. The bugs of one sweep were planted together, and none
- * that was found took more than 350 seeds. The run of a seed changes with the code, so the number
- * of seeds does too.
+ * that was found took more than 350 seeds. The table has the results from the time when each group
+ * was added. The run of a seed changes with the code, so the number of seeds does too.
  *
- *   Bugs                                                   Sweep     --first     Found
- *   the first seven: a quorum, a wait or a comparison      general   1           7
- *   six rules of the synchrony guard                       general   1           4
- *   an endless chain of predecessors                       general   1           1
- *   four deadlocks after crashes                           replicas  1           4
- *   14 whose names begin with `0.3.0`                      general   2000000000  9
- *   six further ones                                       replicas  2000000000  4
- *   the reordered snapshot, one of those six               replicas  2000001000  1
- *   leaving a ballot that no quorum has requested          general   4000000000  1
- *   two whose names begin with `0.5.0`                     prepared  1000        2
- *   four whose names begin with `client:`, odd seeds only  replicas  4000000001  4
- *   seven whose names begin with `list,`                   replicas  4000000201  6
+ *   Bugs                                                   Sweep     Found
+ *   the first seven: a quorum, a wait or a comparison      general   7
+ *   six rules of the synchrony guard                       general   4
+ *   an endless chain of predecessors                       general   1
+ *   four deadlocks after crashes                           replicas  4
+ *   14 whose names begin with `0.3.0`                      general   9
+ *   six further ones                                       replicas  4
+ *   the reordered snapshot, one of those six, later        replicas  1
+ *   leaving a ballot that no quorum has requested          general   1
+ *   two whose names begin with `0.5.0`                     prepared  2
+ *   four whose names begin with `client:`, odd seeds only  replicas  4
+ *   seven whose names begin with `list,`                   replicas  6
  *
  * The two missed rules of the guard each fail a scripted test. Of the bugs named `0.3.0`, four are
  * found by the check of a rule before they cause harm, and three need a lowered limit. Two are out

@@ -31,8 +31,6 @@ export interface Outcome {
   traits?: Record<string, boolean>
   /** Why the verdict is `unknown`. */
   reasons?: readonly string[]
-  /** A command that repeats the run, other than `npm run sweep`. */
-  command?: string
 }
 
 /** Which runs of a sweep to make, and how. */
@@ -62,7 +60,7 @@ export interface SweepSummary {
   /** The number of inconclusive runs for each reason. A run can have several reasons. */
   reasons: Record<string, number>
   inconclusiveSeeds: number[]
-  failures: { seed: number; verdict: Verdict; violations: string[]; command: string | undefined }[]
+  failures: { seed: number; verdict: Verdict; violations: string[] }[]
 }
 
 function increment(counts: Record<string, number>, names: readonly string[]): void {
@@ -85,11 +83,11 @@ async function outcomeOf(sweep: Sweep, seed: number, options: SweepOptions): Pro
 }
 
 function addOutcome(summary: SweepSummary, sweep: Sweep, seed: number, outcome: Outcome): void {
-  const { verdict, violations, command, count, reasons = [], traits = {}, totals = {} } = outcome
+  const { verdict, violations, count, reasons = [], traits = {}, totals = {} } = outcome
   for (const [name, total] of Object.entries(totals)) summary.totals[name] = (summary.totals[name] ?? 0) + total
   if (verdict === 'unsafe' || verdict === 'stuck') {
     summary.verdicts[verdict]++
-    summary.failures.push({ seed, verdict, violations: violations.slice(0, 3), command })
+    summary.failures.push({ seed, verdict, violations: violations.slice(0, 3) })
   } else if (verdict === 'unknown' || count === 0) {
     summary.verdicts.unknown++
     summary.inconclusiveSeeds.push(seed)

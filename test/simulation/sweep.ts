@@ -8,7 +8,6 @@
  *   npm run sweep -- NAME --without RULE                 stops at the first run that needs the rule
  *   npm run sweep -- NAME --first 42 --seeds 1 --trace   lists every step of one run
  */
-import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import { chosenSeed, SEED_VARIABLE } from '../../scripts/test-runner/seed.mjs'
 import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
@@ -19,13 +18,10 @@ import { USER_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { FailedSeeds } from './failed-seeds.js'
 import { runSweep, type Sweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
 import { SWEEPS } from './sweeps.js'
-import { FIRST_SEED_WITH_VARIED_TREES } from './tree-variation.js'
 
 const RULES = Object.keys({ ...ALL_RULES, ...ALL_RESULT_RULES })
 /** How many runs pass between two progress lines. */
 const PROGRESS_RUNS = 100
-/** Lower seeds lack some variations. */
-const FIRST_FRESH_SEED = FIRST_SEED_WITH_VARIED_TREES
 
 function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions; json: boolean } {
   const { values, positionals } = parseArgs({
@@ -47,7 +43,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   const minutes = Number(values.minutes ?? Number.POSITIVE_INFINITY)
   if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes} must be a positive number`)
   const [first, seeds] = [
-    Number(values.first ?? chosenSeed(randomInt(FIRST_FRESH_SEED, 2 * FIRST_FRESH_SEED))),
+    Number(values.first ?? chosenSeed()),
     Number(values.seeds ?? (values.minutes ? 2 ** 32 : 100)),
   ]
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || first < 0 || seeds < 1)
@@ -101,7 +97,8 @@ async function main(): Promise<number> {
     const failure = partial.failures.at(-1)
     if (!json && failure?.seed === seed) {
       const flags = `--first ${seed} --seeds 1 --priority ${options.priority}${options.isOneThird ? ' --tolerance 1/3' : ''}`
-      const { verdict, violations, command = `npm run sweep -- ${name} ${flags}` } = failure
+      const command = `npm run sweep -- ${name} ${flags}`
+      const { verdict, violations } = failure
       console.log([`${SEED_VARIABLE}=${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
     }
     if (++runs % PROGRESS_RUNS === 0 && runs < options.seeds) console.error(`${name}: ${formatVerdicts(partial)}`)

@@ -2,17 +2,18 @@
 import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { isFence } from '../../src/lib/simulator/reference-ordering.js'
+import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulateGeneral, simulateStaying } from './core/core-cluster.js'
 import { coreSweep, type SweepPlan, sweepOfSizes } from './core/core-sweep.js'
 import { fairOrderRun } from './core/fair-order-scenarios.js'
-import { drawsPacer, drawsPreparer, nthPreparedSeed, withFocus } from './core/focus.js'
+import { generalVariationOf, PREPARED_EVERY } from './core/focus.js'
 import { orderingScenario } from './core/ordering-scenarios.js'
 import { reconfigurationRun } from './core/reconfiguration-scenarios.js'
 import { resultRun } from './core/result-scenarios.js'
 import { type StayingPlan, stayingPlanOf, stayingVariationOf } from './core/staying-course.js'
 import { timeRun } from './core/time-scenarios.js'
-import { variationOf } from './core/variation.js'
-import { drawsOneThird, LARGE_SIZES, MEDIUM_SIZES } from './one-third.js'
+import type { Variation } from './core/variation.js'
+import { drawsOneThird, LARGE_SIZES, MEDIUM_SIZES, ONE_THIRD_SIZES } from './one-third.js'
 import { replicaSweep } from './replicas/run.js'
 import { timerSweep } from './replicas/timer-sweep.js'
 import { MUTATING, type Sweep } from './sweep-runner.js'
@@ -96,23 +97,32 @@ const results: SweepPlan = {
   }),
 }
 
+/** Returns the settings from which the sweep `general` has taken a scenario. */
+function generalVariationFor(scenario: Scenario): Variation {
+  const isOneThird = scenario.tolerance === '1/3'
+  const size = isOneThird && !ONE_THIRD_SIZES.includes(scenario.n) ? scenario.n : undefined
+  return { ...generalVariationOf(scenario.seed, isOneThird, size), scenario }
+}
+
 const general: SweepPlan = {
   description: 'Varied features and thresholds, an adversarial scheduler, and only a quorum healed',
   runOf: (seed, isOneThird = drawsOneThird(seed), size) => ({
-    scenario: withFocus(variationOf(seed, isOneThird, size), size).scenario,
+    scenario: generalVariationOf(seed, isOneThird, size).scenario,
     rules: {},
   }),
-  simulate: simulateGeneral,
+  simulate: (scenario, options) => simulateGeneral(generalVariationFor(scenario), options),
   goal: 'executed batches',
-  evaluate: ({ scenario }, history) => ({
-    count: executedBatches(history).size,
-    traits: {
-      'an attacker that plays with time': scenario.liars > 0 && drawsPacer(scenario.seed),
-      'an attacker that prepares': drawsPreparer(scenario.seed),
-      [MUTATING]:
-        scenario.liars > 0 && withFocus(variationOf(scenario.seed, scenario.tolerance === '1/3')).moves.hasMutations,
-    },
-  }),
+  evaluate({ scenario }, history) {
+    const { hasPacer = false, hasPreparer = false, moves } = generalVariationFor(scenario)
+    return {
+      count: executedBatches(history).size,
+      traits: {
+        'an attacker that plays with time': scenario.liars > 0 && hasPacer,
+        'an attacker that prepares': hasPreparer,
+        [MUTATING]: scenario.liars > 0 && moves.hasMutations,
+      },
+    }
+  },
 }
 
 /** A test passes `planOf` to repeat a run with stored settings. */
@@ -181,7 +191,7 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
     description: 'Only the runs of the general sweep in which the attackers prepare, and then leave',
     goal: general.goal,
     run: (index, options) =>
-      coreSweep(general).run(nthPreparedSeed(index), { ...options, ...(index % 2 === 0 && { isOneThird: true }) }),
+      coreSweep(general).run(PREPARED_EVERY * index, { ...options, ...(index % 2 === 0 && { isOneThird: true }) }),
   },
   staying: stayingSweep(),
   replicas: replicaSweep,

@@ -2,9 +2,6 @@
 import { THRESHOLDS } from '../../src/lib/core/model/thresholds.js'
 import { Dice } from './dice.js'
 
-/** Random seeds begin here. Lower ones keep their trees, because tests refer to their runs. */
-export const FIRST_SEED_WITH_VARIED_TREES = 10_000_000_000
-
 /** A simulated batch has a few hundred bytes, so these give one run trees of several widths. */
 const TREE_BYTES = [700, 1000, 2000, 4000, 8000]
 
@@ -16,7 +13,6 @@ export interface TreeVariation {
 }
 
 export function treeVariationOf(seed: number): TreeVariation {
-  if (seed < FIRST_SEED_WITH_VARIED_TREES) return { isWide: false, treeBytes: undefined, thresholds: {} }
   const dice = new Dice(`trees/${seed}`)
   const shape = dice.pick(['own', 'own', 'flat', 'sized', 'sized'])
   return {

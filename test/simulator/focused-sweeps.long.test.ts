@@ -1,47 +1,50 @@
 // runs in CI
-/** One run of each focus, which the low seeds of the other short sweeps never draw. None is a regression test. */
+// time limit: 400 s
+/** One run of each focus, which the few seeds of the other short sweeps may miss. None is a regression test. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../src/lib/base/errors.js'
-import { FIRST_FOCUSED_SEED, withFocus } from '../simulation/core/focus.js'
-import { variationOf } from '../simulation/core/variation.js'
+import { generalVariationOf } from '../simulation/core/focus.js'
 import { drawsOneThird } from '../simulation/one-third.js'
+import { sweptVariation } from '../simulation/replicas/run.js'
 import { runSweep } from '../simulation/sweep-runner.js'
 import { SWEEPS } from '../simulation/sweeps.js'
 
-const RUNS = [
-  ['general', 14, 'new epochs'],
-  ['general', 18, 'recovery'],
-  ['general', 22, 'a lost store'],
-  ['general', 59, 'rollbacks'],
-  ['replicas', 1, 'operators and joining peers'],
-] as const
+const SEEDS = Array.from({ length: 200 }, (_, i) => i + 1)
 
-for (const [name, offset, focus] of RUNS)
-  test(`a run of ${name} with a focus on ${focus} passes`, async () => {
-    const options = { first: FIRST_FOCUSED_SEED + offset, seeds: 1, priority: 'epoch' } as const
-    const { failures, verdicts } = await runSweep(present(SWEEPS[name], 'a sweep'), options)
-    assert.equal([failures, verdicts.ok], [[], 1])
-  })
-
-function focusOf(seed: number): string {
-  const { focus } = withFocus(variationOf(seed, drawsOneThird(seed)))
-  if (!focus) return 'none'
+function generalFocusOf(seed: number): string | undefined {
+  const { focus } = generalVariationOf(seed, drawsOneThird(seed))
+  if (!focus) return undefined
   if (focus.losesStore) return 'a lost store'
   if (focus.renewalShare > 0) return 'new epochs'
   return focus.tangles > 0 ? 'recovery' : 'rollbacks'
 }
 
-test('each run of general draws the focus that its title names', () => {
-  for (const [name, offset, focus] of RUNS)
-    if (name === 'general') assert.is(focusOf(FIRST_FOCUSED_SEED + offset), focus)
-})
+function replicasFocusOf(seed: number): string | undefined {
+  return sweptVariation(seed).isFocused ? 'operators and joining peers' : undefined
+}
 
-test('most random seeds have a focus, and no lower seed has one', () => {
-  const countFrom = (first: number) =>
-    Array.from({ length: 100 }, (_, i) => withFocus(variationOf(first + i))).filter(({ focus }) => focus).length
-  assert.is(countFrom(FIRST_FOCUSED_SEED - 100), 0)
-  assert.ok(countFrom(FIRST_FOCUSED_SEED) > 50)
+const RUNS = [
+  ['general', generalFocusOf, 'new epochs'],
+  ['general', generalFocusOf, 'recovery'],
+  ['general', generalFocusOf, 'a lost store'],
+  ['general', generalFocusOf, 'rollbacks'],
+  ['replicas', replicasFocusOf, 'operators and joining peers'],
+] as const
+
+for (const [name, focusOf, focus] of RUNS)
+  test(`a run of ${name} with a focus on ${focus} passes`, async () => {
+    const sweep = present(SWEEPS[name], 'a sweep')
+    for (const first of SEEDS.filter((seed) => focusOf(seed) === focus)) {
+      const { failures, verdicts } = await runSweep(sweep, { first, seeds: 1, priority: 'epoch' })
+      assert.equal(failures, [])
+      if (verdicts.ok === 1) return
+    }
+    assert.unreachable('no run with this focus was conclusive')
+  })
+
+test('most seeds of general have a focus', () => {
+  assert.ok(SEEDS.filter(generalFocusOf).length > SEEDS.length / 2)
 })
 
 test.run()

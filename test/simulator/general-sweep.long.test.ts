@@ -5,37 +5,53 @@ import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../src/lib/base/bitmap.js'
-import { present } from '../../src/lib/base/errors.js'
 import { fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
 import { emptyView } from '../../src/lib/core/model/arrival-view.js'
 import { makeBatch } from '../../src/lib/core/model/transaction.js'
 import { WriteAheadChecker } from '../../src/lib/simulator/persist-before-send-checker.js'
+import { USER_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import type { RunOptions } from '../../src/lib/simulator/simulate.js'
 import { freshSeed } from '../fresh-seed.js'
 import { BUGS } from '../simulation/bugs.js'
 import { simulateGeneral } from '../simulation/core/core-cluster.js'
-import { type Moves, variationOf } from '../simulation/core/variation.js'
-import { runSweep } from '../simulation/sweep-runner.js'
-import { SWEEPS } from '../simulation/sweeps.js'
+import { type Variation, variationOf } from '../simulation/core/variation.js'
 
 /** Leaves only the contests and the plain faults in a run. */
 const NO_MOVES = { hasMutations: false, cutShare: 0, hasFollowers: false, checksStores: false }
 
-const runWithMoves = (seed: number, options?: RunOptions, moves?: Moves) =>
-  simulateGeneral(variationOf(seed).scenario, { countBytes: false, ...options }, moves)
-const run = (seed: number, options?: RunOptions) => runWithMoves(seed, options, NO_MOVES)
+/** One of four signers is Byzantine and stops, and another one loses its store. */
+const LOST_STORE: Variation = {
+  scenario: {
+    ...USER_SCENARIO,
+    ...{ seed: 3_307_385_884, n: 4, tolerance: '1/3', liars: 1, lie: 'mislead-peers', replaces: 2, txs: 0 },
+    ...{ delay: '1', disk: '0', timeBoundMs: 10_000, topology: 'star' },
+  },
+  timing: { hopTimeoutMs: 400, recoveryTimeoutMs: 2000, reachBackMs: 20, syncIntervalMs: 3000 },
+  limits: { idsPerPage: 4, halvesPerAnswer: 1, backingBytes: 0, promisesBytes: 8000 },
+  thresholds: { batchesPerDigestUpdate: 1, earlierStates: 1, cachedHeights: 40 },
+  ...{ isSynchronous: false, isLive: false, maxDown: 1, dead: 0, faultsMs: 1000, step: undefined, hasIndexes: false },
+  ...{ transactions: 2, crashes: 0, partitions: 0, contests: 0, hasEndlessChain: false, hasReplays: false },
+  moves: { ...NO_MOVES, hasMutations: true, hasFollowers: true },
+  focus: {
+    ...{ tangles: 1, maxTangled: 5, isPaced: false, renewalShare: 0, losesStore: true, attackersStop: true },
+    attackedTypes: ['promise', 'blockers', 'order', 'refuse', 'justifications'],
+  },
+}
+
+/** These are broad runs: they have no focus, and no attacker that plays with time or prepares. */
+const runWithMoves = (seed: number, options?: RunOptions) =>
+  simulateGeneral(variationOf(seed), { countBytes: false, ...options })
+const run = (seed: number, options?: RunOptions) =>
+  simulateGeneral({ ...variationOf(seed), moves: NO_MOVES }, { countBytes: false, ...options })
 const seeds = (count: number, first = 1) => Array.from({ length: count }, (_, i) => first + i)
-const sweepOneThird = (first: number) =>
-  runSweep(present(SWEEPS['general'], 'the sweep'), { first, seeds: 1, priority: 'epoch', isOneThird: true })
 
 test('no run is unsafe or stuck', () => {
-  for (const { violations, command } of seeds(8, freshSeed()).map((seed) => runWithMoves(seed)))
-    assert.equal(violations, [], command)
+  for (const seed of seeds(8, freshSeed())) assert.equal(runWithMoves(seed).violations, [], `seed ${seed}`)
 })
 
-test('a run that executes nothing names the reason', async () => {
-  const { reasons } = await sweepOneThird(3_307_385_884)
-  assert.is(reasons['the quorum needs a signer that has lost its records'], 1)
+test('a run that executes nothing names the reason', () => {
+  const { verdict, unknown } = simulateGeneral(LOST_STORE, { countBytes: false })
+  assert.equal([verdict, unknown], ['unknown', ['the quorum needs a signer that has lost its records']])
 })
 
 test('a forwarded ORDER that falsely claims the forwarder’s vote is not taken for that vote', () => {

@@ -6,20 +6,24 @@ import { present } from '../../src/lib/base/errors.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import { runSweep } from '../simulation/sweep-runner.js'
 import { SWEEPS } from '../simulation/sweeps.js'
-import { FIRST_SEED_WITH_VARIED_TREES } from '../simulation/tree-variation.js'
 
 const CASES = [
-  { name: 'byzantine', skipped: 0, seeds: 12, reached: ['flat trees', 'trees that follow the size of a batch'] },
-  { name: 'large', skipped: 14, seeds: 3, reached: ['19 signers', '31 signers'] },
+  {
+    name: 'byzantine',
+    first: 10_000_000_000,
+    seeds: 12,
+    reached: ['flat trees', 'trees that follow the size of a batch'],
+  },
+  { name: 'large', first: 10_000_000_014, seeds: 3, reached: ['19 signers', '31 signers'] },
 ]
 
-for (const { name, skipped, seeds, reached } of CASES)
+for (const { name, first, seeds, reached } of CASES)
   test(`the sweep ${name} recovers along a tree, and has ${reached.join(' and ')}`, async () => {
     let isForwarded = false
     const trace = ({ what, data }: TraceLine) => {
       isForwarded ||= what === 'message' && (data as { type: string }).type === 'forwarded'
     }
-    const options = { first: FIRST_SEED_WITH_VARIED_TREES + skipped, seeds, isOneThird: true, trace }
+    const options = { first, seeds, isOneThird: true, trace }
     const { failures, traits } = await runSweep(present(SWEEPS[name], 'a sweep'), { ...options, priority: 'epoch' })
     assert.equal(failures, [])
     for (const trait of reached) assert.ok(traits[trait], trait)

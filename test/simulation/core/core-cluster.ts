@@ -33,15 +33,13 @@ import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
 import { unlessRejected } from '../attackers/mutator/mutation.js'
 import { addMutators } from '../attackers/mutators.js'
 import { Dice } from '../dice.js'
-import { ONE_THIRD_SIZES } from '../one-third.js'
 import { type Cluster, honestHosts, type Observer, type Script, spawn } from './cluster.js'
 import { course } from './course.js'
-import { withFocus } from './focus.js'
 import { Scheduler } from './scheduler.js'
 import { type StayingPlan, stayingCourse, stayingVariationOf } from './staying-course.js'
-import { type Moves, type Variation, variationOf, withThresholds } from './variation.js'
+import { type Variation, withThresholds } from './variation.js'
 
-export type SweptRun = Pick<RunResult, 'verdict' | 'violations' | 'unknown' | 'command' | 'faults'>
+export type SweptRun = Pick<RunResult, 'verdict' | 'violations' | 'unknown' | 'faults'>
 
 class CoreCluster implements Cluster {
   readonly observers = new Set<Observer>()
@@ -318,26 +316,18 @@ function reasonToWait(cluster: CoreCluster): string | undefined {
   return intact.length < quorum ? 'the quorum needs a signer that has lost its records' : undefined
 }
 
-export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?: Moves): SweptRun {
-  const isOneThird = scenario.tolerance === '1/3'
-  const size = isOneThird && !ONE_THIRD_SIZES.includes(scenario.n) ? scenario.n : undefined
-  const variation = {
-    ...withFocus(variationOf(scenario.seed, isOneThird, size), size),
-    scenario,
-    ...(moves && { moves }),
-  }
-  return simulateCourse('general', course, variation, options)
+export function simulateGeneral(variation: Variation, options: RunOptions): SweptRun {
+  return simulateCourse(course, variation, options)
 }
 
 export function simulateStaying(scenario: Scenario, options: RunOptions, plan: StayingPlan): SweptRun {
   const play: typeof course = (cluster, { scenario: { seed } }, scheduler) =>
     stayingCourse(cluster, seed, plan, scheduler)
-  return simulateCourse('staying', play, { ...stayingVariationOf(scenario.seed, plan), scenario }, options)
+  return simulateCourse(play, { ...stayingVariationOf(scenario.seed, plan), scenario }, options)
 }
 
-function simulateCourse(sweep: string, play: typeof course, variation: Variation, options: RunOptions): SweptRun {
+function simulateCourse(play: typeof course, variation: Variation, options: RunOptions): SweptRun {
   const { scenario } = variation
-  const isOneThird = scenario.tolerance === '1/3'
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)
     if (variation.moves.hasMutations)
@@ -369,7 +359,6 @@ function simulateCourse(sweep: string, play: typeof course, variation: Variation
       violations,
       unknown,
       faults: cluster.world.fired,
-      command: `npm run sweep -- ${sweep} --first ${scenario.seed} --seeds 1 --priority ${scenario.priority}${isOneThird ? ' --tolerance 1/3' : ''}`,
     }
   })
 }

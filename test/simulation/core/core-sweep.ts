@@ -12,7 +12,7 @@ import {
   type Sweep,
   type SweepOptions,
 } from '../sweep-runner.js'
-import { FIRST_SEED_WITH_VARIED_TREES, treeTraitsOf, treeVariationOf, withTreeThresholds } from '../tree-variation.js'
+import { treeTraitsOf, treeVariationOf, withTreeThresholds } from '../tree-variation.js'
 import type { SweptRun } from './core-cluster.js'
 
 interface PlannedRun {
@@ -53,7 +53,7 @@ function runSeed(plan: SweepPlan, seed: number, options: SweepOptions, size?: nu
   const planned = plan.runOf(seed, isOneThird, size)
   const trees = { ...treeVariationOf(seed), ...(plan.needsSmallClusterRules?.(seed) && { thresholds: {} }) }
   const histories: History[] = []
-  const { verdict, violations, unknown, command, faults } = withTreeThresholds(trees, () =>
+  const { verdict, violations, unknown, faults } = withTreeThresholds(trees, () =>
     (plan.simulate ?? simulate)(
       { ...planned.scenario, priority, ...(trees.isWide && { topology: 'star' }) },
       {
@@ -70,8 +70,6 @@ function runSeed(plan: SweepPlan, seed: number, options: SweepOptions, size?: nu
   const countFaults = (ending: string) => faults.filter((fault) => fault.endsWith(ending)).length
   return {
     verdict,
-    // The simulator's own command knows nothing of varied trees and sizes.
-    ...(seed < FIRST_SEED_WITH_VARIED_TREES && size === undefined && { command }),
     count,
     violations: violations.map(({ id, text }) => `${id} ${text}`),
     reasons: unknown,

@@ -11,7 +11,6 @@ import { Tangles } from '../attackers/tangles.js'
 import { Dice } from '../dice.js'
 import { type Cluster, honestHosts, type Script, spawn, until } from './cluster.js'
 import { Faults } from './faults.js'
-import { drawsPacer, drawsPreparer } from './focus.js'
 import { Monitor } from './monitor.js'
 import type { Scheduler } from './scheduler.js'
 import type { Variation } from './variation.js'
@@ -28,8 +27,8 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   const faults = new Faults(cluster, variation, diceFor('crashes'))
   const adversary = new Adversary(cluster, diceFor('adversary'), scheduler)
   cluster.observers.add(new Monitor(cluster)).add(adversary)
-  if (drawsPreparer(scenario.seed)) return yield* preparedCourse(cluster, adversary, scheduler)
-  if (drawsPacer(scenario.seed) && adversary.forger) {
+  if (variation.hasPreparer) return yield* preparedCourse(cluster, adversary, scheduler)
+  if (variation.hasPacer && adversary.forger) {
     const pacer = new Pacer(cluster, adversary, diceFor('pacer'))
     cluster.observers.add(pacer)
     spawn(cluster, pacer.run())

@@ -1,32 +1,14 @@
 /**
- * Gives most random seeds a *focus*: a short run that spends its time in a phase which a broad run
+ * Gives most seeds a *focus*: a short run that spends its time in a phase which a broad run
  * seldom reaches, such as recovery, a new epoch or a rollback.
  */
 
 import { Dice } from '../dice.js'
 import { lowestBounds } from './reconfiguration-scenarios.js'
-import { DELTA_MS, type Focus, type Variation } from './variation.js'
+import { DELTA_MS, type Focus, type Variation, variationOf } from './variation.js'
 
-/** Lower seeds have no focus, so that their runs stay the same. */
-export const FIRST_FOCUSED_SEED = 2_000_000_000
-/** No random seed is lower. Lower ones have no `Pacer`, and no operators who change their minds. */
-export const FIRST_RANDOM_SEED = 4_000_000_000
-
-/** From this seed on, every seventh has the `Preparer`. */
-const FIRST_PREPARED_SEED = 10_000_000_000
-const PREPARED_EVERY = 7
-
-export function drawsPreparer(seed: number): boolean {
-  return seed >= FIRST_PREPARED_SEED && (seed - FIRST_PREPARED_SEED) % PREPARED_EVERY === 0
-}
-
-export function nthPreparedSeed(index: number): number {
-  return FIRST_PREPARED_SEED + PREPARED_EVERY * index
-}
-
-export function drawsPacer(seed: number): boolean {
-  return seed >= FIRST_RANDOM_SEED && !drawsPreparer(seed) && new Dice(`has pacer/${seed}`).chance(0.75)
-}
+/** The multiples of this number are the seeds with the `Preparer`. */
+export const PREPARED_EVERY = 7
 
 const NO_FOCUS: Focus = {
   tangles: 0,
@@ -38,12 +20,17 @@ const NO_FOCUS: Focus = {
   attackedTypes: [],
 }
 
-export function withFocus(broad: Variation, size?: number): Variation {
-  const { seed, tolerance } = broad.scenario
+/** Returns the settings of a seed's run in the sweep `general`. */
+export function generalVariationOf(seed: number, isOneThird: boolean, size?: number): Variation {
   const dice = new Dice(`focus/${seed}`)
-  if (drawsPreparer(seed)) return withPreparer(broad, dice)
-  if (seed < FIRST_FOCUSED_SEED || dice.chance(0.25)) return broad
-  const isOneThird = tolerance === '1/3'
+  const plain = variationOf(seed, isOneThird, size)
+  if (seed % PREPARED_EVERY === 0) return withPreparer(plain, dice)
+  const broad = { ...plain, hasPacer: new Dice(`has pacer/${seed}`).chance(0.75) }
+  return dice.chance(0.25) ? broad : withFocus(broad, dice, size)
+}
+
+function withFocus(broad: Variation, dice: Dice, size: number | undefined): Variation {
+  const isOneThird = broad.scenario.tolerance === '1/3'
   const phase = dice.pick(
     isOneThird ? ['recovery', 'recovery', 'epochs'] : ['recovery', 'epochs', 'rollbacks', 'rollbacks'],
   )
@@ -79,7 +66,7 @@ export function withFocus(broad: Variation, size?: number): Variation {
     }
   const losesStore = dice.chance(0.15)
   // Mutated messages, and signers that forward along a tree, would spoil the attacker's timing.
-  const isPaced = drawsPacer(seed) && dice.chance(0.6)
+  const isPaced = broad.hasPacer === true && dice.chance(0.6)
   return {
     ...quiet,
     isLive: !losesStore,
@@ -121,7 +108,7 @@ function withPreparer(broad: Variation, dice: Dice): Variation {
     timing: { ...timing, hopTimeoutMs: 1000, recoveryTimeoutMs: 5000, syncIntervalMs: 3000 },
     limits: { ...limits, heldBytesPerSender: dice.pick([16, 1024]) * 1024 },
     thresholds: { ...thresholds, mentionedBatches: dice.pick([2, 4]) * n, attestationQueries: 4, invalidBatches: 4 },
-    ...{ isSynchronous: false, isLive: true },
+    ...{ hasPreparer: true, isSynchronous: false, isLive: true },
     moves: { ...broad.moves, hasMutations: false },
   }
 }

@@ -73,6 +73,10 @@ export interface Variation {
   hasIndexes: boolean
   step: 'admit' | 'evict' | 'replace' | 'renew' | undefined
   focus?: Focus
+  /** Whether the Byzantine signers also play with time. */
+  hasPacer?: boolean
+  /** Whether the Byzantine signers only prepare, and then leave. The run then has no other faults. */
+  hasPreparer?: boolean
 }
 
 export function variationOf(seed: number, isOneThird = false, size?: number): Variation {

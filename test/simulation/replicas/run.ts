@@ -13,6 +13,7 @@
 import { inspect } from 'node:util'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { loadWebSockets } from '../../../src/lib/client/platform/node-websocket.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { Dice } from '../dice.js'
 import { drawsOneThird } from '../one-third.js'
 import {
@@ -24,7 +25,7 @@ import {
   type Sweep,
   type SweepOptions,
 } from '../sweep-runner.js'
-import { treeTraitsOf, treeVariationOf } from '../tree-variation.js'
+import { treeTraitsOf } from '../tree-variation.js'
 import { Client } from './client.js'
 import { Program } from './clients/program.js'
 import { Users } from './clients/users.js'
@@ -204,12 +205,14 @@ function summarize({
   variation,
 }: Cluster): Pick<Outcome, 'count' | 'totals' | 'traits'> {
   const restarts = hosts.reduce((sum, { starts }) => sum + Math.max(0, starts - 1), 0)
+  // The run's overrides are still applied to the thresholds.
+  const trees = { isWide: variation.fanout === LIMITS.signers, treeBytes: variation.treeBytes, thresholds: {} }
   return {
     count: history.results.size,
     totals: { transactions: history.results.size, epochs: manifest.epoch, restarts, ...totals },
     traits: {
       ...traits,
-      ...treeTraitsOf(treeVariationOf(variation.seed), variation.n),
+      ...treeTraitsOf(trees, variation.n),
       [`${variation.n} signers`]: true,
       [ONE_THIRD]: manifest.hasLockRound,
       'the synchrony guard': variation.deltaMs > 0,

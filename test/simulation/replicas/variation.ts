@@ -9,7 +9,6 @@ import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import { RECENT_CHANGES } from '../../../src/lib/replica/results/values-by-height.js'
 import { BUFFER_SIZES } from '../../../src/lib/storage/buffer-sizes.js'
 import { CACHE_PAGES } from '../../../src/lib/storage/index-file.js'
-import { FIRST_FOCUSED_SEED, FIRST_RANDOM_SEED } from '../core/focus.js'
 import { Dice } from '../dice.js'
 import { ONE_THIRD_SIZES } from '../one-third.js'
 import { treeVariationOf } from '../tree-variation.js'
@@ -134,10 +133,10 @@ export function withMutations(variation: Variation): Variation {
   }
 }
 
-/** Gives two thirds of the random seeds a mutating attacker, and the course of `comings-and-goings.ts`. */
+/** Gives two thirds of the seeds a mutating attacker, and the course of `comings-and-goings.ts`. */
 export function withFocus(variation: Variation): Variation {
   const dice = new Dice(`focus/${variation.seed}`)
-  if (variation.seed < FIRST_FOCUSED_SEED || dice.chance(1 / 3)) return variation
+  if (dice.chance(1 / 3)) return variation
   return {
     ...variation,
     ...{ isFocused: true, attack: 'mutate', n: 6, isSynchronous: false, hasSubscriber: dice.chance(0.7) },
@@ -168,10 +167,10 @@ export function withTrees(variation: Variation): Variation {
   return { ...variation, fanout, treeBytes, overrides: [...variation.overrides, [THRESHOLDS, thresholds]] }
 }
 
-/** Gives half of the random seeds such small shares that ordinary batches have to wait for them. */
+/** Gives half of the seeds such small shares that ordinary batches have to wait for them. */
 export function withSmallShares(variation: Variation): Variation {
   const dice = new Dice(`shares/${variation.seed}`)
-  if (variation.seed < FIRST_RANDOM_SEED || dice.chance(0.5)) return variation
+  if (dice.chance(0.5)) return variation
   const shares = { rootShare: dice.pick([4, 8, 32]), rootShareBytes: dice.pick([40_000, THRESHOLDS.rootShareBytes]) }
   return { ...variation, overrides: [...variation.overrides, [THRESHOLDS, shares]] }
 }
@@ -191,15 +190,15 @@ export function withLostStore(variation: Variation): Variation {
 export function withSecondThoughts(variation: Variation): Variation {
   const { seed, attack = 'mutate', spareSigners, isSynchronous } = variation
   const dice = new Dice(`operators/${seed}`)
-  if (seed < FIRST_RANDOM_SEED || attack !== 'mutate' || dice.chance(0.5)) return variation
+  if (attack !== 'mutate' || dice.chance(0.5)) return variation
   // With the guard, one attacker stays far below the bound of every signer set.
   const deltaMs = isSynchronous || dice.chance(0.3) ? variation.deltaMs : 0
   return { ...variation, deltaMs, hasSecondThoughts: true, spareSigners: spareSigners + 1 }
 }
 
-/** Every second random seed has a focus on clients. */
+/** Every second seed has a focus on clients. */
 export function drawsClientFocus(seed: number): boolean {
-  return seed >= FIRST_RANDOM_SEED && seed % 2 === 1
+  return seed % 2 === 1
 }
 
 /** Leaves the time to the real clients: the cluster is small, and its signers follow the protocol. */
