@@ -294,8 +294,8 @@ export const BUGS: readonly Bug[] = [
   [
     '0.3.0: the order of a snapshot’s entries is not confirmed',
     'protocols/state-sync/snapshot-verification.ts',
-    'other.epochsDigest !== own.epochsDigest',
-    'false',
+    'own[digest] === other[digest]',
+    "digest === 'epochsDigest' || own[digest] === other[digest]",
     'replicas',
   ],
   [
