@@ -59,7 +59,10 @@ export async function readHealth(client: Client, options: ReadOptions): Promise<
   return checkResponse(await client.health(options), 'HealthResponse', ['status']).status
 }
 
-/** Reads a node's conduct, except for its ledger, which `isOmissionReport` checks. Throws `BAD_ENCODING` if malformed. */
+/**
+ * Reads a node's conduct, except for its omissions, which `isOmissionReport` checks. Throws `BAD_ENCODING` if
+ * it is malformed.
+ */
 export async function readConduct(client: Client, options: ReadOptions): Promise<ParticipationResponse> {
   const required = ['votes', 'latencyMs', 'decisions', 'signers'] as const
   return checkResponse(await client.conduct(options), 'Participation', required, ['contested'])
