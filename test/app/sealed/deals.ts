@@ -100,6 +100,11 @@ const operations = {
     deals.put({ id: 'courier', readers: ['@south'], terms: reshare(deals, keyOf(from), 'terms') })
     deals.put(deal)
   }),
+  storeBeforeSharing: anyKey(input<{ from: string; deal: Deal }>(), (_context, { from, deal }) => {
+    const terms = reshare(deals, keyOf(from), 'terms')
+    deals.put(deal)
+    deals.put({ id: 'courier', readers: ['@south'], terms })
+  }),
   shareBeside: anyKey(input<{ from: string; deal: Deal }>(), (_context, { from, deal }) =>
     deals.put({ ...deal, id: 'delivery', terms: reshare(deals, keyOf(from), 'terms') }),
   ),

@@ -6,6 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Reader, Sealed } from '../../../src/app.js'
 import { AppTestKit, publicKeyOf } from '../../../src/app-testing.js'
+import { outcomeOf } from '../../../src/lib/app/failures.js'
 import { deviceKey, issuerKey } from '../../../src/lib/app/keys.js'
 import { bundleOf, codeOf, failureOf } from '../notes-kit.js'
 import { dealsFile, initialValues, keysOfDeal, openDeals, submitQuickly, tryOpen } from './companies.js'
@@ -61,6 +62,19 @@ test('a reshare that changes nothing lets no later put take the value', async ()
   ann.submit('share', { from: 'a', to: 'courier', readers: ['@south'] })
   const deal = { id: 'b', readers: [bob.account], terms }
   assert.throws(() => bob.submit('shareThenStore', { from: 'a', deal }), /gains a sealed value/)
+})
+
+test('a reference in the input cannot take the permit of a reshare, unless its owner has sent it', async () => {
+  const { app, ann, bob, terms } = await withDeal()
+  ann.submit('share', { from: 'a', to: 'courier', readers: ['@south'] })
+  const input = { from: 'a', deal: { id: 'b', readers: [bob.account], terms } }
+  assert.is(codeOf(bob.submit('storeBeforeSharing', input)), 'NOT_OWNER')
+  const plain = JSON.stringify({ op: 'storeBeforeSharing', ...input })
+  const escaped = plain.replace(terms, terms.replace(/\d/g, '\\u003$&'))
+  assert.is(codeOf(outcomeOf(app.kit.submit(new TextEncoder().encode(escaped), { as: bob.account }))), 'NOT_OWNER')
+  assert.is(await tryOpen(bob, terms), 'NOT_FOUND')
+  assert.is(codeOf(bob.submit('storeBeforeSharing', { from: 'a', deal: { id: 'b', readers: [] } })), 'ok')
+  assert.is(codeOf(ann.submit('storeBeforeSharing', input)), 'ok')
 })
 
 test('a reshare lets no other field of the same put take the value', async () => {

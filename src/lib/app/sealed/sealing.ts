@@ -20,11 +20,17 @@ class Sealing {
   /** How many of the next fields that are stored with each value may give it to a new row or reader. */
   readonly #permits = new Map<Sealed, number>()
   readonly #unplaced = new Set<Sealed>()
+  readonly #reshared = new Set<Sealed>()
   readonly #changes = new Map<Sealed, RowChange[]>()
 
   permit(sealed: Sealed, fields: number): void {
     this.#permits.set(sealed, (this.#permits.get(sealed) ?? 0) + fields)
     this.#unplaced.add(sealed)
+  }
+
+  reshare(sealed: Sealed): void {
+    this.permit(sealed, 1)
+    this.#reshared.add(sealed)
   }
 
   /** A sender could otherwise get another's value into a field that names the sender as a reader. */
@@ -64,9 +70,25 @@ class Sealing {
       throw new TypeError(
         'a value from sealedBy or reshare has reached no sealed field; store it, and declare its field with the table’s method sealed',
       )
+    refuseCopiesInInput(this.#reshared)
     for (const [sealed, changes] of this.#changes) countRows(sealed, changes)
     this.#changes.clear()
   }
+}
+
+/**
+ * A permit cannot tell the result of `reshare` from the same reference in the input. If the operation
+ * stored an unchecked field of its input first, that field would take the permit, and show the value
+ * to readers whom the sender has chosen.
+ */
+function refuseCopiesInInput(reshared: ReadonlySet<Sealed>): void {
+  const { payload } = runningCall()
+  if (reshared.size === 0 || payload === undefined) return
+  // Escapes would hide a reference, and so would capitals that a validator converts.
+  const input = JSON.stringify(JSON.parse(new TextDecoder().decode(payload))).toLowerCase()
+  for (const sealed of reshared)
+    if (input.includes(sealed.toLowerCase()) && !isSender(ownerOf(sealed)))
+      fail('NOT_OWNER', 'the input has the reference of a value that the operation reshares; name its row instead')
 }
 
 export function runningSealing(): Sealing {
@@ -99,7 +121,8 @@ export function sealedBy<Given extends Sealed | readonly Sealed[] | null | undef
 
 /**
  * Returns a sealed field of a stored row, and lets one field of the next `put` that has this value
- * give it to another row or to new readers. Check first that the sender may disclose it.
+ * give it to another row or to new readers. Check first that the sender may disclose it. The operation
+ * fails with `NOT_OWNER` if its input has this reference too, unless the owner has sent it.
  *
  * @example
  * bookings.put({ ...booking, contact: reshare(members, [account], 'contact') })
@@ -110,7 +133,7 @@ export function reshare<Row, K extends Key, Field extends SealedField<Row>>(
   field: Field,
 ): Row[Field] | undefined {
   const given = (table as unknown as { countedField(key: Key, field: string): unknown }).countedField(key, field)
-  for (const sealed of new Set(listOf(given))) runningSealing().permit(sealed as Sealed, 1)
+  for (const sealed of new Set(listOf(given))) runningSealing().reshare(sealed as Sealed)
   return given as Row[Field] | undefined
 }
 
