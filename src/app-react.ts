@@ -1,4 +1,4 @@
-/** `musig-paxos/app/react`: hooks for a page in React (docs/react.md). */
+/** `musig-paxos/app/react`: hooks for a page in React (docs/building/pages.md). */
 
 export type { SubmitStatus } from './lib/app-react/call-sender.js'
 export type { ResumedSubmit } from './lib/app-react/resumed-submits.js'

@@ -1,4 +1,4 @@
-/** `musig-paxos/app/testing`: tests an application without a cluster (docs/applications.md). */
+/** `musig-paxos/app/testing`: tests an application without a cluster (docs/building/testing.md). */
 
 export {
   AppTestKit,

@@ -69,7 +69,7 @@ const OTHER_ALERTS: Alert[] = [
   },
   {
     alert: 'MusigTimerFailed',
-    condition: 'A [timer has failed](../timers.md#when-a-timer-fails) in the last hour.',
+    condition: 'A [timer has failed](../building/timers.md#when-a-timer-fails) in the last hour.',
     // A timer can fail before the first scrape, so that the counter is never seen to rise.
     expr: 'increase(musig_timer_failures_total[1h]) > 0 or (musig_timer_failures_total > 0 unless last_over_time(musig_timer_failures_total[1d] offset 1h))',
     labels: { severity: 'critical' },
@@ -244,7 +244,7 @@ const OTHER_ALERTS: Alert[] = [
   },
   {
     alert: 'MusigSinkNotReady',
-    condition: 'No node delivers to the [sink](../sinks.md) of that name.',
+    condition: 'No node delivers to the [sink](../building/data.md#sinks) of that name.',
     // A node that stands by while another one writes to the same sink is not ready either.
     // Each writer of a history has its own copy, so none of them stands by.
     expr: 'musig_sink_ready == 0 unless on (job, sink) musig_sink_ready{sink!~"history.*"} == 1',

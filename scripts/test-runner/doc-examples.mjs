@@ -43,7 +43,8 @@ function pagesWithCommands() {
   const docs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .sort()
     .map((name) => `docs/${name}`)
-  return [README, ...docs, 'examples/front-running.md', 'examples/python/README.md'].filter(
+  const examples = ['examples/auction/README.md', 'examples/front-running.md', 'examples/python/README.md']
+  return [README, ...docs, ...examples].filter(
     (page) => page.endsWith('.md') && !SKIPPED.includes(page) && /^```sh$/m.test(textOf(page)),
   )
 }

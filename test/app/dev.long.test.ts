@@ -83,7 +83,7 @@ const reason = noServer()
 if (reason) skipped(1, reason, 'postgres')
 else
   test('the manual’s view shows the rows in SQL', async () => {
-    const manual = readFileSync(new URL('../../docs/applications.md', import.meta.url), 'utf8')
+    const manual = readFileSync(new URL('../../docs/building/data.md', import.meta.url), 'utf8')
     const [, sql = ''] = /```sql\n(.*?)```/s.exec(manual) ?? []
     const server = await PostgresServer.start()
     try {

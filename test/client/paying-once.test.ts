@@ -1,5 +1,5 @@
 // runs in CI
-/** The recipe of clients.md, *Paying once across a crash*, with a typo and a lying signer. */
+/** The recipe of building/without-the-library.md, *Paying once across a crash*, with a typo and a lying signer. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -26,7 +26,8 @@ test.after(() => {
 })
 
 test('six commands are enough, and only the administrator may set a counter', () => {
-  const [, block = ''] = /```sh\n(.*?)\n```/s.exec(readFileSync(pathOf('docs/state-machines.md'), 'utf8')) ?? []
+  const page = readFileSync(pathOf('docs/building/without-the-library.md'), 'utf8')
+  const [, block = ''] = /```text\n(.*?)\n```/s.exec(page) ?? []
   assert.ok(block.startsWith('musig machine new '))
   assert.ok(block.split(/[\n;&|]+/).length <= 6, block)
   // The packages are there already, because tests have no registry. This is the rest of the install.

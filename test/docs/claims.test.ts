@@ -1,5 +1,5 @@
 // runs in CI
-/** The commands of docs/claims.md print what the page says. */
+/** The commands that check the design's claims in docs/guide.md print what the page says. */
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -15,7 +15,7 @@ const EXPECTED = [
   /^unsafe:.*guard off.*\nok: \d batches.*guard on.*signers’ start/s,
   / 0 in phase 3.*4 hops.*8 hops/s,
 ]
-const sections = pageText('claims.md').split('\n## ').slice(1)
+const sections = pageText('guide.md').split('\n### ').slice(1)
 
 test('every claim is checked', () => assert.is(sections.length, EXPECTED.length))
 

@@ -1,4 +1,4 @@
-// A customer of the auction, as in docs/users.md. Each argument after the manifest is a path to read
+// A customer of the auction, as in docs/building/accounts.md. Each argument after the manifest is a path to read
 // or a transaction in JSON. Prints the outcomes.
 import { readFileSync } from 'node:fs'
 import { Client, readManifest } from 'musig-paxos'

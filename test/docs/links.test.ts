@@ -10,6 +10,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const pages = [
   'README.md',
   'examples/README.md',
+  'examples/auction/README.md',
   'examples/front-running.md',
   'examples/python/README.md',
   'scripts/benchmarks/README.md',

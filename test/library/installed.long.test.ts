@@ -29,9 +29,10 @@ function run(program: string, args: readonly string[], cwd: string): void {
   execFileSync(program, args, { cwd, env, stdio: ['ignore', 'ignore', 'inherit'] })
 }
 
-/** Follows the README, but installs `source` instead of the clone, globally and in a project. */
+/** Follows the README and the plain client's page, but installs `source` instead of the clone. */
 async function followReadme(source: string, npmSettings: NodeJS.ProcessEnv): Promise<void> {
-  const output = await followPages(['--install-from', source, 'README.md'], { ...env, ...npmSettings })
+  const pages = ['README.md', 'docs/building/without-the-library.md']
+  const output = await followPages(['--install-from', source, ...pages], { ...env, ...npmSettings })
   assert.match(output, /"address": "alice\.example"/, 'the query shows the entry')
   assert.match(output, /\bname: 'carol'.*'alice is taken'/s, 'the program prints its receipts')
 }

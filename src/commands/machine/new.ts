@@ -9,7 +9,7 @@ import { MACHINE_LANGUAGES, PROJECT_TEMPLATES, writeMachineProject } from '../..
 export default class MachineNew extends MusigCommand {
   static override summary = 'Create a project for a keyed state machine, with example code, tests and instructions.'
   static override description =
-    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project’s README explains how to test and run it. The full guides are docs/applications.md for the templates “app” and “service”, and docs/state-machines.md for “plain”.'
+    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project’s README explains how to test and run it. The full guides are docs/building/tables.md for the templates “app” and “service”, and docs/building/without-the-library.md for “plain”.'
   static override examples = [
     '<%= config.bin %> machine new bookings --template app',
     '<%= config.bin %> machine new invoices --template service',

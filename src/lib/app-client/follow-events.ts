@@ -1,4 +1,4 @@
-/** Reads the events of a log in order, and waits for further ones (events.md). */
+/** Reads the events of a log in order, and waits for further ones (building/events.md). */
 import {
   checkEventNumber,
   type EventCount,

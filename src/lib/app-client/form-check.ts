@@ -1,5 +1,5 @@
 /**
- * Decides whether a reader knows the form of what it has read (reference/data-versions.md).
+ * Decides whether a reader knows the form of what it has read (reference/application-library.md, *Data versions*).
  *
  * Call `before` ahead of a read, and `after` before its result is used. Versions only rise, so the result's
  * version lies between those that the two calls see. Neither would suffice alone, because the upgrade can

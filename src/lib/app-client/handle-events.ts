@@ -1,4 +1,4 @@
-/** Calls a back end's handler for each event until it succeeds (events.md, *Answering with an operation*). */
+/** Calls a back end's handler for each event until it succeeds (building/events.md, *Answering with an operation*). */
 import { checkEventNumber, type EventCount, type NumberedEvent } from '../app/event-rows.js'
 import type { Failure } from '../app/failures.js'
 import { type Scope, storedKey } from '../app/keys.js'

@@ -1,4 +1,4 @@
-/** The hook that connects a page (react.md, *Connecting*). */
+/** The hook that connects a page (building/pages.md, *Connecting*). */
 import { useState } from 'react'
 import type { App } from '../app/define-app.js'
 import { type ConnectPageOptions, connectPage, type PageClient } from '../app-client/connect-page.js'

@@ -1,4 +1,4 @@
-/** The hooks that keep a row or a list current (react.md, *Reading*). */
+/** The hooks that keep a row or a list current (building/pages.md, *Reading*). */
 import { useMemo } from 'react'
 import type { CollectionName, KeyOf, KeyStartOf, RangeOf, RowOf } from '../app/app-types.js'
 import type { App } from '../app/define-app.js'

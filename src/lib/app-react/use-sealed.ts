@@ -1,4 +1,4 @@
-/** The hook that opens a sealed value (react.md, *Sealed values*). */
+/** The hook that opens a sealed value (building/sealed-values.md, *Sealing and opening*). */
 import { useMemo } from 'react'
 import type { Sealed, SealedFile } from '../app/sealed/references.js'
 import { keepOpen } from '../app-client/retries.js'

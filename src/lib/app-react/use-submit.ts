@@ -1,4 +1,4 @@
-/** The hooks that send operations (react.md, *Writing*). */
+/** The hooks that send operations (building/pages.md, *Writing*). */
 import { useState } from 'react'
 import type { InputOf, OperationName, OutcomeOf } from '../app/app-types.js'
 import type { App } from '../app/define-app.js'

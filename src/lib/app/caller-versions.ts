@@ -1,5 +1,6 @@
 /**
- * Refuses the operations of a program that was built for another form of the data (reference/data-versions.md).
+ * Refuses the operations of a program that was built for another form of the data
+ * (reference/application-library.md, *Data versions*).
  *
  * A transaction names the program's versions in its nonce, and not in its payload. The digest of an id therefore
  * stays the same when a newer program repeats a call. A stored bundle, whose validators might refuse or store a

@@ -1,6 +1,7 @@
 /**
- * The query that tells a client at which versions the form of rows has changed (reference/data-versions.md).
- * Users may not read the layout, so the query has only this part of it.
+ * The query that tells a client at which versions the form of rows has changed
+ * (reference/application-library.md, *Data versions*). Users may not read the layout, so the query has
+ * only this part of it.
  */
 import { type Layout, SCOPED_PREFIX, type Scope, storedKey } from './keys.js'
 

@@ -1,4 +1,7 @@
-/** How an event log is stored, and how its readers find their place (events.md, *Stored keys*). */
+/**
+ * How an event log is stored, and how its readers find their place (reference/application-library.md,
+ * *Stored keys*).
+ */
 import type { Key, Scope } from './keys.js'
 
 /** With a key for each event, only one of several simultaneous senders would have declared the right one. */

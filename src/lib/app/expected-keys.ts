@@ -1,4 +1,4 @@
-/** Turns the option `uses` into the keys of a transaction (applications.md, *Naming the rows*). */
+/** Turns the option `uses` into the keys of a transaction (reference/application-library.md, *Naming the rows*). */
 import { TIMER_PREFIX } from '../machines/timers.js'
 import { type Account, appendParts, deviceKey, isAccount, type Key, type KeyPart, storedKey } from './keys.js'
 import { idKey } from './payloads.js'

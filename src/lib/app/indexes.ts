@@ -1,5 +1,5 @@
 /**
- * Derives the entries of an index from a row (applications.md, *Tables*). The old entries of a row
+ * Derives the entries of an index from a row (building/tables.md, *Tables*). The old entries of a row
  * are found by deriving them again, so a key that depended on anything else would stay for ever.
  */
 import type { Json } from '../base/canonical-json.js'

@@ -1,4 +1,4 @@
-/** Operations, whose payload is `{"op": NAME, …INPUT}` (applications.md, *Operations*). */
+/** Operations, whose payload is `{"op": NAME, …INPUT}` (building/tables.md, *Operations*). */
 import { fail, read } from './call.js'
 import { type Account, deviceKey, markAsPlain } from './keys.js'
 import { type TypeOf, toFunction, type Validator } from './validators.js'

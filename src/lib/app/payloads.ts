@@ -1,4 +1,7 @@
-/** The payload that calls an operation, and what its receipt means (applications.md, *Stored keys*). */
+/**
+ * The payload that calls an operation, and what its receipt means (reference/application-library.md,
+ * *Stored keys*).
+ */
 import { ID_MARK, withoutTime } from '../base/timed-receipt.js'
 import { type Outcome, outcomeOf } from './failures.js'
 

@@ -1,4 +1,4 @@
-/** Executes an operation once for each id (applications.md, *Submitting again*). */
+/** Executes an operation once for each id (building/pages.md, *Submitting again*). */
 import { type TimedResult, timedReason } from '../base/timed-receipt.js'
 import { fail, read, runningCall, write } from './call.js'
 import type { Operation } from './operations.js'

@@ -1,6 +1,5 @@
 /**
- * Takes the transactions of a benchmark from a user's module (testing.md, *Measuring your
- * application*).
+ * Takes the transactions of a benchmark from a user's module (building/testing.md, *Measuring your application*).
  */
 import { statSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'

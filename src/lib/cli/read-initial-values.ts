@@ -1,4 +1,4 @@
-/** Parses a JSON or YAML file of initial values (state-machines.md, *Initial values*). */
+/** Parses a JSON or YAML file of initial values (building/tables.md, *Initial values*). */
 
 import { dirname } from 'node:path'
 import { isNode, isScalar, type Node, type Scalar, visit, type YAMLSeq } from 'yaml'

@@ -22,7 +22,7 @@ export const sinkFlag = {
         (_, before: string, home: string) => before + pathOf(home),
       ),
     description:
-      'Also deliver executed transactions, in order, to jsonl:FILE, postgres:URL or webhook:URL, or keep a history for “verify history” in history:DIR. postgres:URL,content=state keeps a table equal to the keyed state. May be repeated. Put a URL with a password or token into a file of mode 0600, and give postgres:@FILE. Options follow after commas, as in postgres://db.example/app,prefix=audit,password-file=FILE. See docs/sinks.md.',
+      'Also deliver executed transactions, in order, to jsonl:FILE, postgres:URL or webhook:URL, or keep a history for “verify history” in history:DIR. postgres:URL,content=state keeps a table equal to the keyed state. May be repeated. Put a URL with a password or token into a file of mode 0600, and give postgres:@FILE. Options follow after commas, as in postgres://db.example/app,prefix=audit,password-file=FILE. See docs/building/data.md#sinks.',
     multiple: true,
     multipleNonGreedy: true,
     helpValue: 'KIND:TARGET',

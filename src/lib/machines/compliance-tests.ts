@@ -1,5 +1,5 @@
 /**
- * Tests for the rules that every state machine must follow (state-machines.md, *Rules*). The
+ * Tests for the rules that every state machine must follow (reference/state-machines.md, *Rules*). The
  * package publishes them as `musig-paxos/machine-compliance`. They work with the `test` function of
  * any runner, and each failure explains its likely cause. They do not test the application's own
  * logic.

@@ -1,6 +1,7 @@
 /**
- * The queries that every keyed state machine answers without code of its own (state-machines.md,
- * *Queries*): `KEY` returns a value, and `PREFIX*` returns a page of entries.
+ * The queries that every keyed state machine answers without code of its own
+ * (reference/state-machines.md, *Queries*): `KEY` returns a value, and `PREFIX*` returns a page of
+ * entries.
  */
 import type { Json } from '../base/canonical-json.js'
 import { parseJson } from '../base/json-depth.js'

@@ -1,4 +1,4 @@
-/** How initial values grant (users.md, *Granting*). */
+/** How initial values grant (building/without-the-library.md, *Showing customers only their own data*). */
 import { excerpt } from '../base/normalize-user-input.js'
 import { EPOCH_KEY } from '../core/model/dependency-keys.js'
 import { GRANTS_PREFIX, isGrantsKey } from './grants.js'

@@ -1,5 +1,5 @@
 /**
- * The interface of keyed state machines (state-machines.md). The node owns the state, which is one
+ * The interface of keyed state machines (reference/state-machines.md). The node owns the state, which is one
  * JSON value for each dependency key, and the application consists of pure functions.
  */
 import type { Json } from '../base/canonical-json.js'

@@ -1,5 +1,5 @@
 /**
- * The interface of state machines (state-machines.md, *Rules*), through which an application
+ * The interface of state machines (reference/state-machines.md, *Rules*), through which an application
  * interprets the ordered transactions. The sequence of `apply` calls is a state machine's only
  * input.
  */

@@ -1,4 +1,4 @@
-/** The users and the initial values of a test (docs/testing.md). */
+/** The users and the initial values of a test (docs/building/testing.md). */
 import { basename } from 'node:path'
 import { toHex, utf8 } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'

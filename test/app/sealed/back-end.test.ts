@@ -1,6 +1,6 @@
 // runs in CI
 // time limit: 300 s
-/** Runs the application and the back end that events.md shows, on real signers. */
+/** Runs the application and the back end that building/events.md shows, on real signers. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -41,7 +41,7 @@ let backEnd: ChildProcess
 let output = ''
 
 function writeProject(): void {
-  const manual = readFileSync(join(packageFolder, 'docs/events.md'), 'utf8')
+  const manual = readFileSync(join(packageFolder, 'docs/building/events.md'), 'utf8')
   for (const [, path = '', code = ''] of manual.matchAll(/```ts\n\/\/ (src\/\S+)\n(.*?)```/gs)) {
     mkdirSync(dirname(at(path)), { recursive: true })
     writeFileSync(at(path), code)

@@ -18,7 +18,7 @@ import { type Name, newFolder, tryOpen } from './companies.js'
 import { FolderPlace } from './places.js'
 import { CompanyServer, DealsService } from './service.js'
 
-const MANUAL = readFileSync(new URL('../../../docs/sealed-values.md', import.meta.url), 'utf8')
+const MANUAL = readFileSync(new URL('../../../docs/building/sealed-values.md', import.meta.url), 'utf8')
 /** The exit code with which rsync says that a file was deleted while it ran. */
 const VANISHED = 24
 

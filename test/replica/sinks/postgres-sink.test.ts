@@ -292,7 +292,7 @@ test('an idle sink notices a restore and a dropped table, and waits for a restor
 test('the indexes that the manual advises accept a long field, and another one is explained', async () => {
   const prefix = fresh()
   await fed(prefix, new TestNode())
-  const page = readFileSync(new URL('../../../docs/sinks.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../../docs/building/data.md', import.meta.url), 'utf8')
   const advised = page.match(/^CREATE INDEX .*/gm) ?? []
   assert.is(advised.length, 4)
   await server.query(advised.join('').replaceAll('musig_', `${prefix}_`))

@@ -1,5 +1,5 @@
 /**
- * `PUT` and `POST …/sealed`, as a page or a partner sends them (reference/sealed-values.md). Each
+ * `PUT` and `POST …/sealed`, as a page or a partner sends them (protocol/sealed-values.md). Each
  * request is signed, because a device that was signed out still has its session.
  */
 import type { Owner, Sealed } from '../../app/sealed/references.js'

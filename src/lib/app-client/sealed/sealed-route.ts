@@ -1,4 +1,4 @@
-/** Answers the requests of pages and partners for sealed values (reference/sealed-values.md). */
+/** Answers the requests of pages and partners for sealed values (protocol/sealed-values.md). */
 import { type Account, issuerOf } from '../../app/keys.js'
 import { isCompany, isSealed, type Owner, type Sealed } from '../../app/sealed/references.js'
 import { concatAll, fromHex, fromUtf8 } from '../../base/bytes.js'

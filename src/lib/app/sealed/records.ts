@@ -1,5 +1,5 @@
 /**
- * What the cluster stores about sealed values (reference/sealed-values.md). These keys lie outside
+ * What the cluster stores about sealed values (protocol/sealed-values.md). These keys lie outside
  * all scopes, so every migration keeps them, even that of a file which knows no sealed values.
  */
 import type { Account } from '../keys.js'

@@ -1,4 +1,4 @@
-/** A sealed value stays at the companies' servers, and a row has only its reference (sealed-values.md). */
+/** A sealed value stays at the companies' servers, and a row has only its reference (building/sealed-values.md). */
 import { type Account, type Group, issuerOf } from '../keys.js'
 
 /** An issuer's own server, such as `@north`. */

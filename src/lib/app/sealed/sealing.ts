@@ -1,4 +1,4 @@
-/** Decides which references an operation may store, and with which readers (sealed-values.md, *Sharing*). */
+/** Decides which references an operation may store, and with which readers (building/sealed-values.md, *Sharing*). */
 import { fail, read, runningCall } from '../call.js'
 import { type Account, deviceKey, issuerKey, issuerOf, type Key } from '../keys.js'
 import type { StoredDevice } from '../operations.js'

@@ -1,5 +1,5 @@
 /**
- * Keeps a user's ticket valid, by asking the program for another one (users.md, *Tickets*).
+ * Keeps a user's ticket valid, by asking the program for another one (reference/clients.md, *Tickets*).
  *
  * A renewal starts in the state `unused`. Each call of `fetchTicket` moves it to `fetching`, and
  * from there to `issued`, `signed-out` or `outage`. In the last two states, the next call has to

@@ -1,6 +1,6 @@
 /**
  * Turns the `issuers` and `rows` of initial values into the stored entries of an application that
- * was built with `musig-paxos/app` (applications.md, *Initial values*).
+ * was built with `musig-paxos/app` (building/tables.md, *Initial values*).
  */
 import { accountsPrefix, ISSUER_FORM, issuerKey, LAYOUT_KEY, PUBLIC_KEY_FORM, SCOPED_PREFIX } from '../../app/keys.js'
 import { MusigError, reasonOf } from '../../base/errors.js'

@@ -1,4 +1,4 @@
-/** Decides whether the import of a file begins, resumes or is refused (importing.md, *Resuming an import*). */
+/** Decides whether the import of a file begins, resumes or is refused (building/data.md, *Resuming an import*). */
 import { createHash } from 'node:crypto'
 import { fromJson } from '../../base/codec.js'
 import { MusigError, shellWord } from '../../base/errors.js'

@@ -1,5 +1,5 @@
 /**
- * The notes at the end of a retry file (clients.md, *Importing*). Each replaces
+ * The notes at the end of a retry file (building/data.md, *Importing a file*). Each replaces
  * some of the lines before them, so that progress is saved without writing the whole file again.
  */
 import { createHash } from 'node:crypto'

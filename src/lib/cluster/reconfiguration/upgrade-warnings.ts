@@ -9,7 +9,7 @@ import type { Rehearsal } from './rehearse-machine-step.js'
 
 export function timerWarnings({ pending, tried, hasHandler, failed }: TimerRehearsal, file: string): string[] {
   if (!hasHandler) return [describeMissingHandler(file, countOfTimers(pending))]
-  const failing = `${countOfTimers(failed.count)} would fail and be lost; correct onTimer, or export migrateTimer and raise dataVersion (docs/timers.md)`
+  const failing = `${countOfTimers(failed.count)} would fail and be lost; correct onTimer, or export migrateTimer and raise dataVersion (docs/building/without-the-library.md#timers)`
   const untried = `the rehearsal ran out of time, and left ${countOfTimers(pending - tried)} untried`
   return [...(failed.count > 0 ? [failing] : []), ...(tried < pending ? [untried] : [])]
 }

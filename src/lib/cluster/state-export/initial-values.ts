@@ -1,6 +1,6 @@
 /**
  * Turns initial values into a state export, which then becomes the genesis state like any other
- * (state-machines.md, *Initial values*).
+ * (building/tables.md, *Initial values*).
  */
 
 import { mkdtemp, rm } from 'node:fs/promises'

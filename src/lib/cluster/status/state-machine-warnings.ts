@@ -186,7 +186,7 @@ function failedTimerLines(reports: readonly NodeReport[]): string[] {
   const which = count === 1 ? 'A timer has' : `${count} timers have`
   return [
     `${which} failed at ${nodes}, and will not fire again; the last was “${reasonOnOneLine(name)}”, in transaction ${txId.slice(0, SHOWN_ID_DIGITS)}: ${reasonOnOneLine(error)}`,
-    'The log names each failed timer. Correct the application, and set these timers again (docs/timers.md).',
+    'The log names each failed timer. Correct the application, and set these timers again (docs/building/timers.md).',
   ]
 }
 
@@ -235,7 +235,7 @@ function divergenceLines({ majority, differing }: Agreement): string[] {
   )
   return [
     ...lines,
-    'A state machine must be deterministic: it must not use clocks, random numbers, I/O, or state outside the dependency keys of the transaction (docs/state-machines.md).',
+    'A state machine must be deterministic: it must not use clocks, random numbers, I/O, or state outside the dependency keys of the transaction (docs/reference/outside-the-sandbox.md#rules).',
   ]
 }
 

@@ -1,7 +1,7 @@
 /**
  * The `webhook` sink: POSTs executed transactions as JSON arrays, one request at a time. Delivery
  * is at-least-once: the position is stored after a 2xx response, so after a crash the same array is
- * sent again with the same Idempotency-Key. docs/sinks.md has the rules for receivers.
+ * sent again with the same Idempotency-Key. docs/building/data.md#a-webhook has the rules for receivers.
  */
 
 import { createHmac } from 'node:crypto'

@@ -1,6 +1,6 @@
 /**
  * The globals of the sandbox beyond those of ES2025. TypeScript also declares `Intl`, `Atomics` and
- * the methods for locales, which fail in the sandbox (node_modules/musig-paxos/docs/sandbox.md).
+ * the methods for locales, which fail in the sandbox (node_modules/musig-paxos/docs/reference/sandbox.md).
  */
 
 /** Returns the SHA-256 of bytes, or of a string in UTF-8. */

@@ -1,4 +1,4 @@
-/** What users may spend of the things that a signer cannot take back (users.md, *Limits*). */
+/** What users may spend of the things that a signer cannot take back (building/accounts.md, *Quotas*). */
 import type { KnownToken } from '../access/token-file.js'
 
 /** The amounts per second at each signer. 0 means no limit. */

@@ -1,4 +1,4 @@
-/** The callers with the role `user`, and their shares of their token's limits (users.md). */
+/** The callers with the role `user`, and their shares of their token's limits (building/accounts.md). */
 
 import type { Id } from '../../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../../base/collections.js'

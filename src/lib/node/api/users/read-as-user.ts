@@ -1,4 +1,4 @@
-/** Lets a caller that may read everything see what a given user would get (users.md). */
+/** Lets a caller that may read everything see what a given user would get (building/accounts.md). */
 import { MusigError } from '../../../base/errors.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
 import { LOCAL_CALLER } from '../../../system/caller.js'

@@ -1,4 +1,4 @@
-/** Checks the paths of one request or watch against its user's grants (users.md). */
+/** Checks the paths of one request or watch against its user's grants (building/accounts.md). */
 import { dropOldest, getOrAdd } from '../../../base/collections.js'
 import { MusigError } from '../../../base/errors.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
