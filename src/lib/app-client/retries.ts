@@ -1,10 +1,11 @@
 /** Tries again after a failure, so that a page or a back end recovers from an outage by itself. */
+import { backoffMs, withJitter } from '../base/backoff.js'
 
 const PAUSE_MS = { first: 1_000, max: 30_000 }
 
 /** The pause is partly random, so that the pages of all customers do not return at the same moment. */
 export function pauseAfter(failures: number, signal?: AbortSignal): Promise<void> {
-  const pauseMs = Math.min(PAUSE_MS.max, PAUSE_MS.first * 2 ** (failures - 1)) * (0.5 + Math.random() / 2)
+  const pauseMs = withJitter(backoffMs(PAUSE_MS, failures - 1))
   return new Promise((resolve) => {
     const timer = setTimeout(end, signal?.aborted ? 0 : pauseMs)
     signal?.addEventListener('abort', end)

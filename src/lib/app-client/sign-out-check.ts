@@ -2,6 +2,7 @@
  * Asks the login server whether a device is still signed in, after a signer has refused it. A refusal
  * alone proves nothing, because the page may only have left a group, or the signer may be Byzantine.
  */
+import { backoffMs } from '../base/backoff.js'
 import { platform } from '../client/platform/node.js'
 import type { Timer } from '../client/platform/platform.js'
 
@@ -9,12 +10,11 @@ import type { Timer } from '../client/platform/platform.js'
  * The pause after a check doubles while refusals keep coming. One signer could otherwise make all
  * open pages flood the login server.
  */
-const MIN_PAUSE_MS = 2_000
-const MAX_PAUSE_MS = 60_000
+const PAUSE_MS = { first: 2_000, max: 60_000 }
 
 export class SignOutCheck {
   #state: 'idle' | 'pausing' | 'due-after-pause' | 'stopped' = 'idle'
-  #pauseMs = MIN_PAUSE_MS
+  #doublings = 0
   #checkedAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
 
@@ -33,14 +33,15 @@ export class SignOutCheck {
   }
 
   #check(): void {
-    const wasQuiet = performance.now() - this.#checkedAt > 2 * MAX_PAUSE_MS
-    this.#pauseMs = wasQuiet ? MIN_PAUSE_MS : Math.min(MAX_PAUSE_MS, 2 * this.#pauseMs)
+    const wasQuiet = performance.now() - this.#checkedAt > 2 * PAUSE_MS.max
+    if (wasQuiet) this.#doublings = 0
+    const pauseMs = backoffMs(PAUSE_MS, this.#doublings++)
     this.#checkedAt = performance.now()
     this.#state = 'pausing'
     this.#timer = platform.setBackgroundTimeout(() => {
       if (this.#state === 'due-after-pause') this.#check()
       else this.#state = 'idle'
-    }, this.#pauseMs)
+    }, pauseMs)
     this.ask().catch(() => this.request())
   }
 }

@@ -1,12 +1,13 @@
 /** The values that a company must hold and lacks, with the time of each one's next attempt. */
+
 import { issuerOf } from '../../app/keys.js'
 import { type Owner, originOf, ownerOf, type Sealed } from '../../app/sealed/references.js'
+import { backoffMs } from '../../base/backoff.js'
 import { getOrAdd } from '../../base/collections.js'
 
 /** Anybody can commit references without values. A later audit finds those that do not fit. */
 const MAX_PER_ORIGIN = 100_000
-const FIRST_PAUSE_MS = 5_000
-const MAX_PAUSE_MS = 3_600_000
+const PAUSE_MS = { first: 5_000, max: 3_600_000 }
 
 type Attempts = { count: number; dueAt: number }
 
@@ -49,6 +50,6 @@ export class MissingValues {
 
   recordAttempt(sealed: Sealed): void {
     const attempts = this.#byOrigin.get(originOf(sealed))?.get(sealed)
-    if (attempts) attempts.dueAt = performance.now() + Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** attempts.count++)
+    if (attempts) attempts.dueAt = performance.now() + backoffMs(PAUSE_MS, attempts.count++)
   }
 }

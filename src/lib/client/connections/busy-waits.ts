@@ -1,4 +1,5 @@
 /** Decides how long a read or a key search waits when nodes say that they are busy. */
+import { backoffMs } from '../../base/backoff.js'
 import { MusigError } from '../../base/errors.js'
 
 /**
@@ -18,7 +19,7 @@ export class BusyWaits {
   readonly #deadline: number
   /** The earliest time that a node has named in this round. A Byzantine one cannot postpone it. */
   #retryAt = Number.POSITIVE_INFINITY
-  #spreadMs = SPREAD_MS.first
+  #rounds = 0
 
   constructor(timeoutMs: number) {
     this.#deadline = this.startedAt + timeoutMs
@@ -42,8 +43,7 @@ export class BusyWaits {
     this.#retryAt = Number.POSITIVE_INFINITY
     // An attempt just before the deadline would only replace the node's explanation with a timeout.
     if (spareMs < SPREAD_MS.first) return undefined
-    const extraMs = Math.min(this.#spreadMs, spareMs / 2) * Math.random()
-    this.#spreadMs = Math.min(2 * this.#spreadMs, SPREAD_MS.max)
+    const extraMs = Math.min(backoffMs(SPREAD_MS, this.#rounds++), spareMs / 2) * Math.random()
     return Math.ceil(retryAt - now + extraMs)
   }
 }

@@ -8,6 +8,7 @@
  * socket's health check sooner, because a new socket needs several round trips. It therefore gets no
  * call twice, and no connection for each call.
  */
+import { backoffMs } from '../../base/backoff.js'
 import { platform } from '../platform/node.js'
 import type { Agent, CallOptions } from '../platform/platform.js'
 import { CallSocket } from './call-socket.js'
@@ -17,7 +18,7 @@ import type { UserCredential } from './user-credential.js'
 /** The pause between two attempts to open a socket, while calls use HTTP. */
 const RETRY_MS = 60_000
 /** The pause after opening a spare socket. It doubles up to `RETRY_MS` while spares do not help. */
-const MIN_SPARE_PAUSE_MS = 4_000
+const SPARE_PAUSE_MS = { first: 4_000, max: RETRY_MS }
 /** The rest of a socket's places is kept for probes. */
 const MAX_CALLS = 64
 
@@ -42,7 +43,7 @@ export class CallChannel {
   /** A socket without calls, which was opened because another one is silent. */
   #spare: CallSocket | undefined
   #spareOpenedAt = Number.NEGATIVE_INFINITY
-  #sparePauseMs = MIN_SPARE_PAUSE_MS
+  #spareDoublings = 0
   /** What the latest call would have opened a socket with. */
   #credential: string | UserCredential | undefined
   /** Whether calls use HTTP until a socket has been shown to work. */
@@ -88,8 +89,8 @@ export class CallChannel {
 
   #openSpare(): void {
     const sinceLastMs = performance.now() - this.#spareOpenedAt
-    if (this.#spare?.isUsable || sinceLastMs < this.#sparePauseMs) return
-    this.#sparePauseMs = sinceLastMs > 2 * RETRY_MS ? MIN_SPARE_PAUSE_MS : Math.min(RETRY_MS, 2 * this.#sparePauseMs)
+    if (this.#spare?.isUsable || sinceLastMs < backoffMs(SPARE_PAUSE_MS, this.#spareDoublings)) return
+    this.#spareDoublings = sinceLastMs > 2 * RETRY_MS ? 0 : this.#spareDoublings + 1
     this.#spareOpenedAt = performance.now()
     this.#spare = this.#open()
   }

@@ -7,6 +7,7 @@
  *
  * All times are of `Date.now()`, which goes on while a device sleeps.
  */
+import { backoffMs } from '../../base/backoff.js'
 import { MusigError, reasonOf, unreachable } from '../../base/errors.js'
 import { readTicket } from '../../contract/credentials.js'
 import { awaitCallback, CALLBACK_TIMEOUT_MS } from '../await-callback.js'
@@ -117,8 +118,7 @@ export class TicketRenewal {
 
   #isPausing({ at, pauseShare, wasOffline }: Failure, need: TicketNeed): boolean {
     if (wasOffline && !isOffline()) return false
-    const doublings = Math.max(0, this.#failures[need] - 1)
-    const pauseMs = Math.min(MAX_PAUSE_MS[need], MIN_PAUSE_MS * 2 ** doublings)
+    const pauseMs = backoffMs({ first: MIN_PAUSE_MS, max: MAX_PAUSE_MS[need] }, this.#failures[need] - 1)
     // The clock may have been set back.
     return Math.abs(Date.now() - at) < pauseShare * pauseMs
   }

@@ -1,4 +1,5 @@
 /** A user's credential for one signer. It is signed at its first use, and again for each ticket. */
+import { backoffMs } from '../../base/backoff.js'
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import {
@@ -19,8 +20,7 @@ import { checkTicket, type TicketNeed, type TicketRenewal } from './ticket-renew
  * One signer causes a renewal only this often, or a Byzantine one could flood the login server. The
  * pause doubles while the signer refuses the new tickets too, as after their token was revoked.
  */
-const MIN_REFUSAL_PAUSE_MS = 10_000
-const MAX_REFUSAL_PAUSE_MS = 60_000
+const REFUSAL_PAUSE_MS = { first: 10_000, max: 60_000 }
 
 /** The client key that a user proves to the signers of a cluster. */
 export interface UserIdentity {
@@ -83,7 +83,7 @@ export class UserCredential {
     const { tickets } = this.user
     if (!tickets) return undefined
     if ((await this.obtain(need)) === refused) {
-      const pauseMs = Math.min(MAX_REFUSAL_PAUSE_MS, MIN_REFUSAL_PAUSE_MS * 2 ** Math.max(0, this.#replaced - 1))
+      const pauseMs = backoffMs(REFUSAL_PAUSE_MS, this.#replaced - 1)
       if (!this.#refusal || Math.abs(Date.now() - this.#refusal.at) >= pauseMs)
         this.#refusal = { at: Date.now(), renewal: tickets.renew(need).then(() => this.#replaced++) }
       await this.#refusal.renewal

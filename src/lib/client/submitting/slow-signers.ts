@@ -3,6 +3,7 @@
  * skipped only while the others prove much faster. In a cluster that is slow as a whole, clients
  * would otherwise scatter over the signers, whose batches would then be small and conflict.
  */
+import { backoffMs } from '../../base/backoff.js'
 import { dropOldest } from '../../base/collections.js'
 import { present } from '../../base/errors.js'
 
@@ -18,7 +19,8 @@ const PAUSE_MS = 10_000
 
 interface Skip {
   until: number
-  periodMs: number
+  /** How often the signer was skipped in a row before this time. */
+  repeats: number
   latencyMs: number
   /** The latencies of the latest writes at other signers since the skip began. */
   elsewhereMs: number[]
@@ -58,8 +60,8 @@ export class SlowSigners {
   #skip(signer: number, latencyMs: number): void {
     const last = this.#skips.get(signer)
     const isRepeat = last && this.now() < last.until + SKIP_MS.max
-    const periodMs = isRepeat ? Math.min(SKIP_MS.max, 2 * last.periodMs) : SKIP_MS.first
-    this.#skips.set(signer, { until: this.now() + periodMs, periodMs, latencyMs, elsewhereMs: [] })
+    const repeats = isRepeat ? last.repeats + 1 : 0
+    this.#skips.set(signer, { until: this.now() + backoffMs(SKIP_MS, repeats), repeats, latencyMs, elsewhereMs: [] })
   }
 
   #compareSkipped(latencyMs: number): void {

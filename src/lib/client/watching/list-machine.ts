@@ -10,6 +10,7 @@
  * 3. A list whose page signers confirm or vouch for has no warning.
  * 4. The list has asked to be woken at a finite time, so no signer can stop it by staying silent.
  */
+import { backoffMs } from '../../base/backoff.js'
 import { invariant, MusigError, unreachable } from '../../base/errors.js'
 import { parseExactly } from '../../base/json-depth.js'
 import { excerpt } from '../../base/normalize-user-input.js'
@@ -20,8 +21,8 @@ import { RETRY_MS, WARN_MS } from './watch-times.js'
 
 /** How long a page may stay unconfirmed until hints are used. */
 const STALLED_MS = 1_200
-/** The pause before pushing is tried again doubles up to this. */
-const MAX_PAUSE_MS = 60_000
+/** The pause before pushing is tried again doubles after each failure. */
+const PAUSE_MS = { first: RETRY_MS, max: 60_000 }
 /** How long a read waits for such an attempt. A busy list would otherwise never leave the hints. */
 const HOLD_MS = 1_000
 /** The clients spread the replacement of a lost signer over this time, so that they do not overrun the next one. */
@@ -78,7 +79,7 @@ export class ListMachine {
   #text: string | undefined
   /** The latest warning and the state that gave it, until the list has recovered. */
   #warning: { problem: MusigError; state: State['type'] } | undefined
-  #pauseMs = RETRY_MS
+  #pushFailures = 0
 
   constructor(private readonly settings: ListSettings) {
     this.#signers = new PageSigners(settings.spread, this.#effects)
@@ -221,8 +222,8 @@ export class ListMachine {
   #endPushing(reason: string, now: number): void {
     const [state, cause] = [this.#state, `${reason} (${this.#signers.describe()})`]
     this.#signers.leaveAll()
-    this.#enter({ type: 'hints', cause, retryAt: now + this.#pauseMs * (1 + this.settings.spread / 2) })
-    this.#pauseMs = Math.min(MAX_PAUSE_MS, 2 * this.#pauseMs)
+    const pauseMs = backoffMs(PAUSE_MS, this.#pushFailures++)
+    this.#enter({ type: 'hints', cause, retryAt: now + pauseMs * (1 + this.settings.spread / 2) })
     if (state.type === 'returning' && state.held) this.#deliver(state.held.value, 'hints')
   }
 

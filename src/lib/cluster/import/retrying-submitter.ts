@@ -2,7 +2,9 @@
  * Retries the requests of a bulk submission for as long as any transaction gets a result, so that a
  * slow or restarting cluster executes them all. Once results stop arriving, nothing more is sent.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
+import { backoffMs } from '../../base/backoff.js'
 import { MusigError } from '../../base/errors.js'
 import { isAboutExpiry } from '../../client/connections/retry-policy.js'
 import type { Submission } from '../../client/submitting/submit-new.js'
@@ -159,7 +161,8 @@ export class RetryingSubmitter {
   async #retry<T>(attempt: (timeoutMs: number, last: MusigError | undefined) => Promise<T>): Promise<T | MusigError> {
     const { timeoutMs } = this.settings
     let last: MusigError | undefined
-    for (let waitMs = timeoutMs * FIRST_TIMEOUT_FRACTION; !this.isStopped; waitMs = Math.min(timeoutMs, 2 * waitMs)) {
+    for (let retries = 0; !this.isStopped; retries++) {
+      const waitMs = backoffMs({ first: timeoutMs * FIRST_TIMEOUT_FRACTION, max: timeoutMs }, retries)
       const isRetry = last !== undefined
       if (isRetry) await sleep(waitMs * RETRY_PAUSE_FRACTION)
       try {

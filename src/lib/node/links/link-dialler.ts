@@ -5,8 +5,10 @@
  * Responsible for the dialler's side of the handshake. The owner of the link (`transport.ts` or
  * `connections-from-peer-to-signers.ts`) reports when the link closes.
  */
+
 import { STATUS_CODES } from 'node:http'
 import { WebSocket } from 'ws'
+import { backoffMs, withJitter } from '../../base/backoff.js'
 import { capabilitiesOf, LINK_HEADERS } from '../../contract/capabilities.js'
 import { LinkAgent } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
@@ -196,9 +198,8 @@ export class LinkDialler {
   #dialLater(): void {
     if (this.#stopped) return
     const { backOffFirstMs, backOffLastMs } = this.#options.timing
-    const longest = Math.min(backOffLastMs, backOffFirstMs * 2 ** Math.min(this.#attempts, 20))
-    this.#attempts++
-    this.#timer = setTimeout(() => this.dial(), longest * (0.5 + Math.random() / 2)).unref()
+    const longest = backoffMs({ first: backOffFirstMs, max: backOffLastMs }, this.#attempts++)
+    this.#timer = setTimeout(() => this.dial(), withJitter(longest)).unref()
   }
 }
 

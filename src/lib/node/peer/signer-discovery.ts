@@ -4,9 +4,11 @@
  * The node asks every address in its addresses file for the chain of reconfigurations, over peer
  * links with a temporary key. `epoch-confirmation.ts` judges them.
  */
+
 import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
+import { backoffMs } from '../../base/backoff.js'
 import { type Id, toHex } from '../../base/bytes.js'
 import type { Codec } from '../../base/codec.js'
 import { reasonOf } from '../../base/errors.js'
@@ -53,8 +55,7 @@ export interface SignerDiscoveryOptions {
 type LaterEpoch = { type: 'manifest'; manifest: Manifest } | { type: 'eviction'; epoch: number }
 
 /** The pause before a search, in milliseconds. It doubles after each search without a result. */
-const FIRST_PAUSE_MS = 2_000
-const LONGEST_PAUSE_MS = 10_000
+const PAUSE_MS = { first: 2_000, max: 10_000 }
 /**
  * For how long progress postpones a search. An evicted signer could otherwise keep the node to
  * itself, by supplying one old batch before each check.
@@ -75,7 +76,7 @@ export function epochAhead(discovered: Discovered | undefined, own: Manifest): M
 
 export class SignerDiscovery {
   readonly #options: SignerDiscoveryOptions
-  #pauseMs = FIRST_PAUSE_MS
+  #searches = 0
   #timer: NodeJS.Timeout | undefined
   #search: AbortController | undefined
   #isStopped = false
@@ -94,15 +95,16 @@ export class SignerDiscovery {
     if (this.#isStopped) return
     const { journal, log } = this.#options
     const executed = journal().logs.count
+    const pauseMs = backoffMs(PAUSE_MS, this.#searches)
     this.#timer = setTimeout(async () => {
       const hasProgressed = journal().logs.count !== executed
-      if (hasProgressed) this.#pauseMs = FIRST_PAUSE_MS
+      if (hasProgressed) this.#searches = 0
       if (!hasProgressed || performance.now() >= this.#consideredAt + LONGEST_POSTPONEMENT_MS)
         await this.#searchIfNeeded(hasProgressed).catch((error: unknown) =>
           log.warn({ reason: reasonOf(error) }, 'cannot search for the current signers'),
         )
       this.start()
-    }, this.#pauseMs).unref()
+    }, pauseMs).unref()
   }
 
   stop(): void {
@@ -125,7 +127,7 @@ export class SignerDiscovery {
     const book = await addresses()
     const needsSigners = isNeeded(hasUnknownSigners(book, journal()))
     if (this.#isStopped || !(needsSigners || mayBeEvicted())) return
-    this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS)
+    this.#searches++
     const found = await this.#findLaterEpoch(book)
     if (!found || this.#isStopped) return
     if (found.type === 'eviction') {

@@ -7,6 +7,7 @@
  * own point, and the node advances to these points in turn: it executes exactly the batches that
  * the signer had executed, holds back all others, and compares digests.
  */
+import { backoffMs } from '../../base/backoff.js'
 import type { Id } from '../../base/bytes.js'
 import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
 import { canVouchForHandover } from '../../core/journal/handover.js'
@@ -98,8 +99,7 @@ const PAUSE_STEP_MS = 2_000
  * The delay between requests for state digests, in milliseconds. It doubles up to the maximum while
  * there is no progress.
  */
-const MIN_RETRY_MS = 500
-const MAX_RETRY_MS = 8_000
+const RETRY_MS = { first: 500, max: 8_000 }
 /** The longest delay before the node asks a signer that was behind again. */
 const BEHIND_RETRY_MS = 4_000
 /** How often the node checks whether the trial has executed up to a target, in milliseconds. */
@@ -140,7 +140,7 @@ export class SnapshotVerification {
   #stalledAt: number | undefined
   #heldBytes = 0
   #target: Target | undefined
-  #retryMs = MIN_RETRY_MS
+  #retries = 0
   #isFinished = false
 
   constructor(options: SnapshotVerificationOptions) {
@@ -193,7 +193,7 @@ export class SnapshotVerification {
     for (const executed of this.#takeHeld())
       if (endsEpoch || this.#hasWitnesses(executed)) this.#apply(executed)
       else this.#hold(executed)
-    this.#retryMs = MIN_RETRY_MS
+    this.#retries = 0
   }
 
   /** SNAP-29. The learner has checked a batch with keys, by the heads of their logs. */
@@ -207,7 +207,7 @@ export class SnapshotVerification {
     const { ctx, signers } = this.#options
     if (ctx.timers.has('witnesses')) return
     this.#requestStates(signers())
-    ctx.timers.set('witnesses', ctx.now + MIN_RETRY_MS, () => {
+    ctx.timers.set('witnesses', ctx.now + RETRY_MS.first, () => {
       this.#applyUpToTarget()
       this.advance()
     })
@@ -281,9 +281,9 @@ export class SnapshotVerification {
     const { timers, now } = this.#options.ctx
     if (this.#isFinished || this.#target || timers.has('again')) return
     this.#requestStates([...this.#options.signers()].filter((signer) => !this.#hasVerdict(signer)))
-    timers.set('again', now + this.#retryMs, () => {
+    timers.set('again', now + backoffMs(RETRY_MS, this.#retries), () => {
       if (this.#options.trial.learner.beyondReach !== undefined) return this.#options.unusable()
-      this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
+      this.#retries++
       this.#decide()
       this.advance()
     })
@@ -407,7 +407,7 @@ export class SnapshotVerification {
     const { signer, statement, from } = this.#target
     const { journal } = trial.learner
     const { confirmed, contradicted, unsound } = this.#verdictsBySigner
-    this.#retryMs = MIN_RETRY_MS
+    this.#retries = 0
     if (!statement || this.executed < journal.epochStartPosition) return this.#finishTarget(() => {})
     // The signature covers the epoch, which only the point of the statement reveals.
     const signed = stateDigest(journal.manifest, statement)

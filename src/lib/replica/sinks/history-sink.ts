@@ -2,6 +2,7 @@
  * Runs the writer of a history, and reports its status (operating/backups.md). The writer reads the
  * journal in short slices, and queues nothing: an epoch that cannot be written stays in the store.
  */
+import { backoffMs } from '../../base/backoff.js'
 import { MusigError } from '../../base/errors.js'
 import type { SinkState, SinkStatus } from '../../contract/status.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
@@ -12,7 +13,7 @@ import { describeDiskError } from './history-folder.js'
 import { HistoryWriter, type HistoryWriterOptions } from './history-writer.js'
 
 const POLL_MS = 200
-const MAX_BACKOFF_MS = 30_000
+const BACKOFF_MS = { first: 2 * POLL_MS, max: 30_000 }
 
 export interface HistorySinkOptions extends HistoryWriterOptions {
   changed(status: SinkStatus): void
@@ -81,7 +82,7 @@ export class HistorySink {
       } catch (error) {
         const isBusy = error instanceof MusigError && error.code === 'BUSY'
         this.#reportFailure(isBusy ? 'waiting' : 'failing', describeDiskError(error))
-        await sleep(clock, Math.min(MAX_BACKOFF_MS, POLL_MS * 2 ** ++this.#failures), signal)
+        await sleep(clock, backoffMs(BACKOFF_MS, this.#failures++), signal)
       }
   }
 

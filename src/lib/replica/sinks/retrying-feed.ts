@@ -1,4 +1,5 @@
 /** What the feeds of sinks share: retries with a backoff, and the sink's status. */
+import { backoffMs, withJitter } from '../../base/backoff.js'
 import { MusigError } from '../../base/errors.js'
 import type { SinkState, SinkStatus } from '../../contract/status.js'
 import { sleep, systemClock } from '../../system/clock.js'
@@ -20,8 +21,7 @@ export interface RetryOptions {
 
 /** A sink counts as failing while a call to it has been unanswered for this long. */
 const SILENCE_MS = 10_000
-const MIN_BACKOFF_MS = 250
-const MAX_BACKOFF_MS = 30_000
+const BACKOFF_MS = { first: 250, max: 30_000 }
 /** The maximum length of an error message in the status. */
 const MAX_ERROR_CHARACTERS = 500
 
@@ -73,7 +73,7 @@ export abstract class RetryingFeed {
   }
 
   async #run(): Promise<void> {
-    const { sink, pause = (ms, stop) => sleep(systemClock, ms, stop), random = Math.random } = this.#options
+    const { sink, pause = (ms, stop) => sleep(systemClock, ms, stop), random } = this.#options
     const { signal } = this.#stopping
     while (!signal.aborted) {
       try {
@@ -83,9 +83,9 @@ export abstract class RetryingFeed {
         if (signal.aborted) return
         this.#noteFailure(error)
         if (this.#state === 'stopped') return
-        const longest = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(20, this.#attempts++))
+        const longest = backoffMs(BACKOFF_MS, this.#attempts++)
         const minPauseMs = error instanceof RetryLaterError ? error.pauseMs : 0
-        await pause(Math.max(minPauseMs, longest * (0.5 + random() / 2)), signal)
+        await pause(Math.max(minPauseMs, withJitter(longest, random)), signal)
       }
     }
   }
