@@ -2,6 +2,8 @@
  * Finds valid JSON that programs may interpret differently: duplicate names, lone surrogates, and
  * numbers with too many digits, whose meaning RFC 8259 leaves open. The caller rejects such JSON
  * with its own message.
+ *
+ * Signers do this for every JSON payload, and the visitor of `jsonc-parser` takes three to ten times as long.
  */
 import { endOfString, parseJson } from './json-depth.js'
 

@@ -1,6 +1,9 @@
 /**
  * Parses JSON from outside, and limits its nesting first. `JSON.parse` accepts any depth, and
  * needs about a hundred bytes of memory for each level.
+ *
+ * `jsonc-parser` is no substitute. Its scanner reads strings character by character, and takes at
+ * least four times as long. Its parser overflows the stack on deep input, and drops a field named `__proto__`.
  */
 
 /** The limit for documents that wrap receipts or values, which have at most 500 levels. */

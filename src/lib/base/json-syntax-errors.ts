@@ -2,6 +2,10 @@
  * Finds where and why a text is not valid JSON, in words that help its author. The messages of
  * JavaScript engines differ, sometimes lack the position, and quote the text, which may be a
  * secret.
+ *
+ * `jsonc-parser` could find the position, but a program that esbuild has bundled with it for Node
+ * fails at its start, because the package loads its parts with a `require` that esbuild cannot follow.
+ * That would also break the programs of users who bundle this library.
  */
 
 /** White space, followed by a simple value or by a bracket, brace, colon or comma. */

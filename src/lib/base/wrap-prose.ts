@@ -1,6 +1,9 @@
 /**
  * Fits a message into a terminal. It is broken only between words, never within a path or a command,
  * and a command that it suggests gets a line of its own, so that the user can copy it.
+ *
+ * `wrap-ansi` would break a path or a command at any space. It also normalizes Unicode, so a path
+ * that the user copies could name another file.
  */
 import { plain } from './sanitize-output.js'
 import { wrapWords } from './terminal-width.js'

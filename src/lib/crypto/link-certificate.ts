@@ -4,6 +4,9 @@
  *
  * Nodes and the library's client check only the certificate's key (`link-tls.ts`). Its host names
  * are for other programs, which are configured to trust the certificate.
+ *
+ * The DER is written here because nodes and clients need a certificate at their start. Loading
+ * `@peculiar/x509` takes over 30 ms, and it needs a global polyfill for `Reflect`.
  */
 import { createPublicKey, sign } from 'node:crypto'
 import { isIPv4, isIPv6 } from 'node:net'

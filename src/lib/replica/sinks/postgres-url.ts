@@ -1,6 +1,10 @@
 /**
  * Parses a PostgreSQL URL as libpq does. The class `URL` cannot do that: it rejects
  * `postgres://app@/db?host=/run/postgresql`, and reads `+` as a space.
+ *
+ * `pg-connection-string` is built on that class, so it reads the password `12?x=y` as a port and a
+ * query, and would connect to a host named after the user. It also opens the files that the URL
+ * names, which fails for `sslrootcert=system` and for a deployment that is written for another machine.
  */
 import { decodeUrlPart } from './sink-url.js'
 
