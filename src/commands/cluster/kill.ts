@@ -1,7 +1,6 @@
 /** `musig cluster kill`: kills the processes of signers and peers, as a crash would. */
-import { Args } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
+import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
 import { type Killed, killNodes } from '../../lib/cluster/local/kill-pause-restart.js'
 import { quorumWarning } from '../../lib/cluster/status/poll-cluster.js'
 
@@ -11,14 +10,7 @@ export default class ClusterKill extends MusigCommand {
     'A signer that shares a process is first moved to its own process, so that no other signer is killed.'
   static override examples = ['<%= config.bin %> cluster kill 3', '<%= config.bin %> cluster kill 2-4 peer:0']
   static override strict = false
-  static override args = {
-    members: Args.string({
-      ignoreStdin: true,
-      description:
-        'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
-      required: true,
-    }),
-  }
+  static override args = nodeListArgs
   static override flags = { ...clusterFlag }
 
   async run(): Promise<Killed> {

@@ -1,7 +1,6 @@
 /** `musig cluster pause`: pauses the processes of signers and peers. */
-import { Args } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
+import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
 import { type PauseResult, pauseNodes } from '../../lib/cluster/local/kill-pause-restart.js'
 import { quorumWarning } from '../../lib/cluster/status/poll-cluster.js'
 
@@ -12,14 +11,7 @@ export default class ClusterPause extends MusigCommand {
     'Continue them with “cluster resume”. The commands down, rm and restart also work on paused nodes. A signer that shares a process is first moved to its own process.'
   static override examples = ['<%= config.bin %> cluster pause 3', '<%= config.bin %> cluster pause 2-4 peer:0']
   static override strict = false
-  static override args = {
-    members: Args.string({
-      ignoreStdin: true,
-      description:
-        'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
-      required: true,
-    }),
-  }
+  static override args = nodeListArgs
   static override flags = { ...clusterFlag }
 
   async run(): Promise<PauseResult> {

@@ -1,8 +1,8 @@
 /** `musig cluster restart`: starts signers and peers again, whether they run or not. */
-import { Args, Flags } from '@oclif/core'
+import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
+import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { provokeHint } from '../../lib/cluster/local/byzantine-demo-instructions.js'
 import { SOLO_STRATEGIES } from '../../lib/cluster/local/configure-byzantine-signers.js'
@@ -22,14 +22,7 @@ export default class ClusterRestart extends MusigCommand {
     '<%= config.bin %> cluster restart 3 --byzantine equivocate',
   ]
   static override strict = false
-  static override args = {
-    members: Args.string({
-      ignoreStdin: true,
-      description:
-        'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
-      required: true,
-    }),
-  }
+  static override args = nodeListArgs
   static override flags = {
     ...clusterFlag,
     'accept-lost-history': Flags.boolean({

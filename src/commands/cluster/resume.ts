@@ -1,21 +1,13 @@
 /** `musig cluster resume`: resumes paused signers and peers. */
-import { Args } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
+import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
 import { type PauseResult, resumeNodes } from '../../lib/cluster/local/kill-pause-restart.js'
 
 export default class ClusterResume extends MusigCommand {
   static override summary = 'Resume paused signers or peers (SIGCONT).'
   static override examples = ['<%= config.bin %> cluster resume 3', '<%= config.bin %> cluster resume 2-4']
   static override strict = false
-  static override args = {
-    members: Args.string({
-      ignoreStdin: true,
-      description:
-        'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
-      required: true,
-    }),
-  }
+  static override args = nodeListArgs
   static override flags = { ...clusterFlag }
 
   async run(): Promise<PauseResult> {

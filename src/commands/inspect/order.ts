@@ -3,13 +3,13 @@
  * running cluster or offline from a file of votes. With fair order, it shows the arrival times of a
  * transaction.
  */
-import { Args, Flags } from '@oclif/core'
+import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { joined } from '../../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { readJsonInput } from '../../lib/cli/read-input.js'
-import { fromFlag } from '../../lib/cli/transaction-flags.js'
+import { fromFlag, inspectedIdArgs } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
 import type { NodeRef } from '../../lib/client/client.js'
 import { isReconfiguration } from '../../lib/core/model/dependency-keys.js'
@@ -41,12 +41,7 @@ export default class InspectOrder extends MusigCommand {
     '<%= config.bin %> inspect order 3f2a91 --svg order.svg',
     '<%= config.bin %> inspect order --votes votes.json --json',
   ]
-  static override args = {
-    id: Args.string({
-      ignoreStdin: true,
-      description: 'The id of a batch or transaction, or a prefix of it (default: the latest transaction).',
-    }),
-  }
+  static override args = inspectedIdArgs
   static override flags = {
     votes: fileFlag({ description: 'Derive the order from the votes in this file, - for stdin.', exclusive: ['from'] }),
     svg: fileFlag({ description: 'Write the line diagram and the scores to this SVG file, - for stdout.' }),

@@ -1,10 +1,10 @@
 /** `musig inspect sig`: shows and verifies the aggregate signatures of a batch. */
-import { Args, Flags } from '@oclif/core'
+import { Flags } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
-import { fromFlag } from '../../lib/cli/transaction-flags.js'
+import { fromFlag, inspectedIdArgs } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { withBatch } from '../../lib/explorer/open-batch.js'
@@ -24,12 +24,7 @@ export default class InspectSig extends MusigCommand {
     '<%= config.bin %> inspect sig 3f2a91 --svg signature.svg',
     '<%= config.bin %> inspect sig 3f2a91 --phase accept --json',
   ]
-  static override args = {
-    id: Args.string({
-      ignoreStdin: true,
-      description: 'The id of a batch or transaction, or a prefix of it (default: the latest transaction).',
-    }),
-  }
+  static override args = inspectedIdArgs
   static override flags = {
     phase: Flags.option({
       description: 'Show only the signature of this phase.',

@@ -2,13 +2,13 @@
  * `musig inspect tree`: shows the aggregation tree of a batch, either from a running cluster or
  * offline from the batch id.
  */
-import { Args, Flags } from '@oclif/core'
+import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { readJsonInput } from '../../lib/cli/read-input.js'
-import { fromFlag } from '../../lib/cli/transaction-flags.js'
+import { fromFlag, inspectedIdArgs } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
 import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { treeOf } from '../../lib/core/model/aggregation-tree.js'
@@ -33,12 +33,7 @@ export default class InspectTree extends MusigCommand {
     '<%= config.bin %> inspect tree 3f2a91 --dot - | dot -Tpng > tree.png',
     '<%= config.bin %> inspect tree BATCHID --manifest manifest.json --root 3',
   ]
-  static override args = {
-    id: Args.string({
-      ignoreStdin: true,
-      description: 'The id of a batch or transaction, or a prefix of it (default: the latest transaction).',
-    }),
-  }
+  static override args = inspectedIdArgs
   static override flags = {
     svg: fileFlag({ description: 'Write the tree to this SVG file, - for stdout.' }),
     dot: fileFlag({ description: 'Write the tree to this Graphviz DOT file, - for stdout.', exclusive: ['svg'] }),

@@ -20,6 +20,16 @@ export const signersFlag = Flags.custom<number[]>({ parse: async (typed) => pars
 export const nodeFlag = Flags.custom<NodeRef>({ parse: async (typed) => parseNode(typed) })
 export const nodeArg = Args.custom<NodeRef>({ parse: async (typed) => parseNode(typed) })
 
+/** Any number of signers and peers as arguments. The command sets `strict` to false, and calls `parseNodes`. */
+export const nodeListArgs = {
+  members: Args.string({
+    ignoreStdin: true,
+    description:
+      'The nodes to act on. Name signers by number or range, such as 3 or 0-4, and a peer (a non-voting node) as in peer:0.',
+    required: true,
+  }),
+}
+
 /** A signer in an argument: `3` or `signer 3`. */
 export const signerArg = Args.custom<number>({ parse: async (typed) => parseSigner(typed) })
 

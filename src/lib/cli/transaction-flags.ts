@@ -76,6 +76,14 @@ export const wholeNumberArg = Args.custom<number>({
   },
 })
 
+/** The argument that names what an `inspect` command shows. */
+export const inspectedIdArgs = {
+  id: Args.string({
+    ignoreStdin: true,
+    description: 'The id of a batch or transaction, or a prefix of it (default: the latest transaction).',
+  }),
+}
+
 /** The flag `--from`, which selects the node that serves a read. */
 export const fromFlag = {
   from: nodeFlag({

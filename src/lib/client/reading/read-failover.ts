@@ -3,7 +3,9 @@
  * with old state. When a response is slow, or does not show that it is recent, the client checks
  * whether the signer can commit. If it cannot and another signer can, the read is repeated there.
  */
+
 import { MusigError } from '../../base/errors.js'
+import { within } from '../../system/within.js'
 import type { NodeConnections, NodeRequest } from '../connections/node-connections.js'
 
 /** How long a read waits for its response before each check of the signer, in milliseconds. */
@@ -70,12 +72,4 @@ export class ReadFailover {
     this.#checks.set(signer, { at: now, canCommit })
     return canCommit
   }
-}
-
-/** Resolves like `promise`, or with undefined after `limitMs`. */
-export function within<T>(promise: Promise<T>, limitMs: number): Promise<T | undefined> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(undefined), limitMs)
-    void promise.then(resolve).finally(() => clearTimeout(timer))
-  })
 }

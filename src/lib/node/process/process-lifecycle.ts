@@ -3,6 +3,7 @@
  * stops them on a signal or when one of them fails, and determines the exit code.
  * `run-signers-until-shutdown.ts` and `run-peer-until-shutdown.ts` decide which nodes are started.
  */
+
 import { type Logger, pino } from 'pino'
 import { MusigError } from '../../base/errors.js'
 import { plainJson } from '../../base/sanitize-output.js'
@@ -13,6 +14,7 @@ import { delayOptimization } from '../../system/compiler-budget.js'
 import { forceExit } from '../../system/force-exit.js'
 import { packageVersion } from '../../system/package-folder.js'
 import { MIN_DESCRIPTORS, processLimits } from '../../system/process-limits.js'
+import { within } from '../../system/within.js'
 import type { NodeSupervisor } from './node-supervisor.js'
 
 export const LOG_LEVELS = ['fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const
@@ -117,10 +119,6 @@ async function awaitStart(all: NodeSupervisor[]): Promise<NodeSupervisor[]> {
 
 async function stopAll(all: readonly NodeSupervisor[], signal: NodeJS.Signals, log: Logger): Promise<number> {
   log.info({ signal }, 'stopping')
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<false>((resolve) => {
-    timer = setTimeout(() => resolve(false), STOP_TIMEOUT_MS)
-  })
   const stopped = Promise.all(all.map((supervisor) => supervisor.end())).then(
     () => true,
     (error: unknown) => {
@@ -128,9 +126,7 @@ async function stopAll(all: readonly NodeSupervisor[], signal: NodeJS.Signals, l
       return false
     },
   )
-  const clean = await Promise.race([stopped, late])
-  clearTimeout(timer)
-  if (clean) return 0
+  if (await within(stopped, STOP_TIMEOUT_MS)) return 0
   log.error(`did not stop within ${STOP_TIMEOUT_MS} ms; forcing the process to exit`)
   return forceExit()
 }

@@ -2,9 +2,11 @@
  * The connection of a PostgreSQL sink: its settings and timeouts, the lock that excludes a second
  * writer, and the number of rows per statement.
  */
+
 import { Socket } from 'node:net'
 import type { Client } from 'pg'
 import { invariant, MusigError } from '../../base/errors.js'
+import { within } from '../../system/within.js'
 import { allowDistantServers } from './distant-servers.js'
 import { connectWithChannelBinding } from './postgres-channel-binding.js'
 import { postgresSettings } from './postgres-settings.js'
@@ -77,12 +79,7 @@ export class PostgresConnection {
     const connection = this.#connection
     this.#connection = undefined
     if (!connection) return
-    let timer: NodeJS.Timeout | undefined
-    const late = new Promise((resolve) => {
-      timer = setTimeout(resolve, CLOSE_MS)
-    })
-    await Promise.race([connection.client.end().catch(() => {}), late])
-    clearTimeout(timer)
+    await within(connection.client.end(), CLOSE_MS).catch(() => {})
     // Closing the connection releases the lock, even while a query is pending.
     connection.socket.destroy()
   }

@@ -16,6 +16,7 @@ import type { CallerController, CallerSignal } from '../../../system/caller.js'
 import { OWN_WORK } from '../../../system/caller.js'
 import { FairSeats } from '../../../system/fair-seats.js'
 import { unlessAborted } from '../../../system/unless-aborted.js'
+import { within } from '../../../system/within.js'
 import { askIsDefaultPath, knownDefaultPaths } from '../default-paths.js'
 import { ReadGatherer } from './read-gatherer.js'
 
@@ -143,12 +144,7 @@ export class ReadConsistency {
       if (catchUp) this.#caughtUpAt = startedAt
     })
     if (ageMs < MAX_KNOWN_AGE_MS) return
-    let timer: NodeJS.Timeout | undefined
-    const timeout = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, REFRESH_WAIT_MS)
-    })
-    await Promise.race([this.#ageRefresh, timeout])
-    clearTimeout(timer)
+    await within(this.#ageRefresh, REFRESH_WAIT_MS)
   }
 
   /**
@@ -156,7 +152,7 @@ export class ReadConsistency {
    * they still run at `deadline`, a time of `performance.now()`.
    */
   query(path: string, deadline: number, caller: CallerController): Promise<unknown> {
-    return within(
+    return limitQuery(
       deadline - performance.now(),
       caller,
       this.#executor.runtime.query(path, this.timeMs(), caller.signal),
@@ -170,7 +166,7 @@ export class ReadConsistency {
     const known = runtime.pendingSteps ? undefined : knownDefaultPaths(runtime).get(path)
     if (known !== undefined) return known
     try {
-      return await within(deadline - performance.now(), caller, askIsDefaultPath(runtime, path, caller.signal))
+      return await limitQuery(deadline - performance.now(), caller, askIsDefaultPath(runtime, path, caller.signal))
     } catch (error) {
       if (error instanceof MusigError) return undefined
       throw error
@@ -238,13 +234,13 @@ export class ReadConsistency {
   async #keysOf(target: ReadTarget, limitMs: number, caller: CallerController): Promise<readonly string[] | null> {
     const { runtime } = this.#executor
     const keys =
-      typeof target === 'string' ? await within(limitMs, caller, runtime.keysOf(target, caller.signal)) : target
+      typeof target === 'string' ? await limitQuery(limitMs, caller, runtime.keysOf(target, caller.signal)) : target
     return Array.isArray(keys) && keys.length <= MAX_KEYS && keys.every(isDependencyKey) ? keys : null
   }
 }
 
 /** Waits for a call of the state machine, and aborts its caller if that takes too long. */
-async function within<T>(limitMs: number, caller: CallerController, call: Promise<T>): Promise<T> {
+async function limitQuery<T>(limitMs: number, caller: CallerController, call: Promise<T>): Promise<T> {
   const message =
     'the state machine is still executing transactions that affect this query, or other queries; try again later'
   // A request without `timeoutMs` has a short limit, and its client may have time for another one.
