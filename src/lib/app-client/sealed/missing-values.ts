@@ -1,5 +1,4 @@
 /** The values that a company must hold and lacks, with the time of each one's next attempt. */
-
 import { issuerOf } from '../../app/keys.js'
 import { type Owner, originOf, ownerOf, type Sealed } from '../../app/sealed/references.js'
 import { backoffMs } from '../../base/backoff.js'

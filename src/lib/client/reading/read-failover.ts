@@ -3,7 +3,6 @@
  * with old state. When a response is slow, or does not show that it is recent, the client checks
  * whether the signer can commit. If it cannot and another signer can, the read is repeated there.
  */
-
 import { MusigError } from '../../base/errors.js'
 import { within } from '../../system/within.js'
 import type { NodeConnections, NodeRequest } from '../connections/node-connections.js'

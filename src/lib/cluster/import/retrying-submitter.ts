@@ -2,7 +2,6 @@
  * Retries the requests of a bulk submission for as long as any transaction gets a result, so that a
  * slow or restarting cluster executes them all. Once results stop arriving, nothing more is sent.
  */
-
 import { setTimeout as sleep } from 'node:timers/promises'
 import { backoffMs } from '../../base/backoff.js'
 import { MusigError } from '../../base/errors.js'

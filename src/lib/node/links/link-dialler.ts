@@ -5,7 +5,6 @@
  * Responsible for the dialler's side of the handshake. The owner of the link (`transport.ts` or
  * `connections-from-peer-to-signers.ts`) reports when the link closes.
  */
-
 import { STATUS_CODES } from 'node:http'
 import { WebSocket } from 'ws'
 import { backoffMs, withJitter } from '../../base/backoff.js'

@@ -4,7 +4,6 @@
  * The node asks every address in its addresses file for the chain of reconfigurations, over peer
  * links with a temporary key. `epoch-confirmation.ts` judges them.
  */
-
 import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'

@@ -3,7 +3,6 @@
  * stops them on a signal or when one of them fails, and determines the exit code.
  * `run-signers-until-shutdown.ts` and `run-peer-until-shutdown.ts` decide which nodes are started.
  */
-
 import { type Logger, pino } from 'pino'
 import { MusigError } from '../../base/errors.js'
 import { plainJson } from '../../base/sanitize-output.js'

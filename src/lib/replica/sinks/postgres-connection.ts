@@ -2,7 +2,6 @@
  * The connection of a PostgreSQL sink: its settings and timeouts, the lock that excludes a second
  * writer, and the number of rows per statement.
  */
-
 import { Socket } from 'node:net'
 import type { Client } from 'pg'
 import { invariant, MusigError } from '../../base/errors.js'
