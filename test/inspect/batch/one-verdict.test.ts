@@ -81,10 +81,8 @@ function assertVerdict(faults: FaultsData, ...sentences: string[]): void {
 
 test('every view has the tick only if every signer is examined and the cluster makes progress', () => {
   assertVerdict(CLEAN, '✓ No evidence of a fault was found, and nobody is suspected.')
-  assertVerdict(
-    { ...CLEAN, coverage: { batches: 1, unexamined: [4] } },
-    'but signer 4 is unexamined: too little of its work has been seen.',
-  )
+  for (const sentence of ['but signer 4 is unexamined.', 'Too little of its work has been seen.'])
+    assertVerdict({ ...CLEAN, coverage: { batches: 1, unexamined: [4] } }, sentence)
   const stall = { batchId: null, waitedMs: 20_000, by: [0] }
   const disruption = { stall, suspects: [], ignored: [], orders: [], costs: [] }
   assertVerdict({ ...CLEAN, disruption }, '? The cluster is stalled')

@@ -230,8 +230,10 @@ function verdictSentences(
   if (data.isStalled) return [{ tone: 'warn', text: '? The cluster is stalled; cause unknown.' }]
   const nothing = `No evidence of a fault was found${since === undefined ? '' : ` since ${timeText(since)}`}, and nobody is suspected`
   if (unexamined.length === 0) return [{ tone: 'good', text: `✓ ${nothing}.` }]
-  const why = `too little of ${unexamined.length === 1 ? 'its' : 'their'} work has been seen`
-  return [{ tone: 'ink', text: `${nothing}, but ${fewSigners(unexamined)} ${verbFor(unexamined)} unexamined: ${why}.` }]
+  return [
+    { tone: 'ink', text: `${nothing}, but ${fewSigners(unexamined)} ${verbFor(unexamined)} unexamined.` },
+    { tone: 'ink', text: `Too little of ${unexamined.length === 1 ? 'its' : 'their'} work has been seen.` },
+  ]
 }
 
 function capitalized(text: string): string {
