@@ -23,7 +23,7 @@ const WRITES = /process\.std(out|err)\.write|console\.|super\.(log|warn)|\bux\./
 test('nothing else in src/ writes to stdout or stderr', () => {
   const sources = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((file) => /\.tsx?$/.test(file))
   const writing = sources.filter((file) => WRITES.test(readFileSync(join(root, file), 'utf8')))
-  assert.equal(writing.sort(), DOORS)
+  assert.equal(writing.sort(), DOORS.toSorted())
 })
 
 test.run()
