@@ -50,7 +50,7 @@ type Result = BenchResult | RampResult
 export default class Bench extends MusigCommand {
   static override summary = 'Measure the throughput and latency of a cluster.'
   static override description =
-    'Measures the named cluster, which keeps the benchmark’s transactions. With -n, it measures a temporary cluster and removes it afterwards. The benchmark warms up, measures, and also reports the hardware limits of this machine, whose cores the clients and signers share. It names the signers that do not respond at its start, and measures without them.'
+    'Measures the named cluster, which keeps the benchmark’s transactions. With -n, it measures a temporary cluster and removes it afterwards. The benchmark warms up, measures, and also reports the hardware limits of this machine, whose cores the clients and signers share. It names the signers that do not respond at its start, and measures without them. See docs/building/testing.md.'
   static override examples = [
     '<%= config.bin %> bench -n 4',
     '<%= config.bin %> bench -n 4 --machine dist/machine.js --workload workload.js',

@@ -19,7 +19,7 @@ import { proofFileText } from '../lib/protocols/results/proof-file.js'
 export default class Query extends MusigCommand {
   static override summary = 'Read from the state machine.'
   static override description =
-    'The value reflects every transaction that was executed before the query, through any signer. If too few signers respond to guarantee that, the command fails. More than half of the signers must confirm the value. A value from the node named by --from is verified only if that node can prove it. Paths of the ledger machine: acct:NAME and accounts. Paths of the documents machine: doc:ID, doc:ID,ID,…, docs:PREFIX, version:ID and documents. Paths of the append machine: log:KEY and logs. The exit code is 2 if the path has no value.'
+    'The value reflects every transaction that was executed before the query, through any signer. If too few signers respond to guarantee that, the command fails. More than half of the signers must confirm the value. In the ledger, the paths are acct:NAME and accounts. The exit code is 2 if the path has no value. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> query acct:alice',
     '<%= config.bin %> query accounts --json',

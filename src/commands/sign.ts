@@ -18,7 +18,7 @@ const DIGEST_BYTES = 32
 export default class Sign extends MusigCommand {
   static override summary = 'Sign a message with a signer’s BLS key.'
   static override description =
-    'MESSAGE is text, or hex bytes if it starts with 0x. The message is signed as it is, without the domain separation tag that protocol messages have. With --json, the output can be piped into “musig verify sig -”.'
+    'MESSAGE is text, or hex bytes if it starts with 0x. The message is signed as it is, without the domain separation tag that protocol messages have. With --json, the output can be piped into “musig verify sig -”. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> sign "hello" --key alice',
     '<%= config.bin %> sign 0xdeadbeef --key alice',

@@ -11,7 +11,7 @@ import { type CredentialFile, writeCredentials } from '../../lib/cluster/deploym
 export default class AccessCredentials extends MusigCommand {
   static override summary = 'Write a token’s credential for each signer, for curl or Prometheus.'
   static override description =
-    'A credential is a fixed string for the header “Authorization: Bearer”. It has the rights of its token at one signer, which cannot use it at the others. The commands and the library derive credentials by themselves. This command contacts no signer.'
+    'A credential is a fixed string for the header “Authorization: Bearer”. It has the rights of its token at one signer, which cannot use it at the others. The commands and the library derive credentials by themselves. This command contacts no signer. See docs/operating/network.md.'
   static override examples = ['<%= config.bin %> access credentials --token-file prometheus.token --cluster bank']
   static override flags = {
     'token-file': fileFlag({ description: 'The file with a token from “musig access add”.', required: true }),

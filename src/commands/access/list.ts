@@ -9,6 +9,7 @@ const describe = ({ bytes, workMs }: Quota) => `${bytes || 'any'} bytes, ${workM
 
 export default class AccessList extends MusigCommand {
   static override summary = 'List the holders of API tokens with their roles and limits, and the admitted peers.'
+  static override description = 'See docs/operating/network.md.'
   static override examples = ['<%= config.bin %> access list --file access.json']
   static override flags = {
     file: fileFlag({ description: 'The signer’s access file.', default: 'access.json' }),

@@ -6,6 +6,7 @@ import { removeAccess } from '../../lib/node/api/access/token-file.js'
 
 export default class AccessRemove extends MusigCommand {
   static override summary = 'Revoke an API token or a peer’s key; a running signer stops accepting it within a second.'
+  static override description = 'See docs/operating/network.md.'
   static override examples = ['<%= config.bin %> access remove alice --file access.json']
   static override args = {
     name: Args.string({

@@ -8,7 +8,7 @@ import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 export default class ClusterConnect extends MusigCommand {
   static override summary = 'Register a remote cluster, whose signers run on other machines.'
   static override description =
-    'Afterwards, “--cluster NAME” selects this cluster in every command that queries signers or submits transactions. Only the signer keys in the manifest are trusted. After a reconfiguration, run this command again with the new manifest and addresses.'
+    'Afterwards, “--cluster NAME” selects this cluster in every command that queries signers or submits transactions. Only the signer keys in the manifest are trusted. After a reconfiguration, run this command again with the new manifest and addresses. See docs/operating/network.md.'
   static override examples = [
     '<%= config.bin %> cluster connect bank --manifest manifest.json --addresses api.json --token-file alice.token',
   ]

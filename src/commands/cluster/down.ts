@@ -6,7 +6,7 @@ import { type Removal, stopCluster } from '../../lib/cluster/local/stop-cluster.
 export default class ClusterDown extends MusigCommand {
   static override summary = 'Stop a local cluster. Its keys, records and ports are kept for the next “cluster up”.'
   static override description =
-    'Sends SIGTERM to the nodes, and kills those that do not exit within a few seconds. Also works if nodes have crashed or are paused.'
+    'Sends SIGTERM to the nodes, and kills those that do not exit within a few seconds. Also works if nodes have crashed or are paused. See docs/guide.md.'
   static override examples = [
     '<%= config.bin %> cluster down',
     '<%= config.bin %> cluster down --cluster large --purge',

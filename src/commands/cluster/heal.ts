@@ -5,7 +5,7 @@ import { changeWarnings, healCluster, type NetworkChange } from '../../lib/clust
 export default class ClusterHeal extends MusigCommand {
   static override summary = 'Remove the partition and all injected link faults.'
   static override description =
-    'Paused or killed signers are not affected: use “cluster resume” or “cluster restart” for them.'
+    'Paused or killed signers are not affected: use “cluster resume” or “cluster restart” for them. See docs/guide.md.'
   static override examples = ['<%= config.bin %> cluster heal']
   static override flags = { ...clusterFlag }
 

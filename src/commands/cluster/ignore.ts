@@ -14,7 +14,7 @@ const DEFAULT_DURATION = '1h'
 export default class ClusterIgnore extends MusigCommand {
   static override summary = 'Tell your own signers to ignore another signer for a time, without consensus.'
   static override description =
-    'This needs the tolerance 1/3. A signer accepts the order only with its own token, keeps it across restarts and epochs, and skips it while no quorum is linked without the ignored signer. Exit code 1: a signer skips the order, or did not take it.'
+    'This needs the tolerance 1/3. A signer accepts the order only with its own token, keeps it across restarts and epochs, and skips it while no quorum is linked without the ignored signer. Exit code 1: a signer skips the order, or did not take it. See docs/operating/faults.md.'
   static override examples = [
     '<%= config.bin %> cluster ignore 3',
     '<%= config.bin %> cluster ignore bob --for 1d --at alice --token-file secrets/token --cluster bank',

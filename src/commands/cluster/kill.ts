@@ -7,7 +7,7 @@ import { quorumWarning } from '../../lib/cluster/status/poll-cluster.js'
 export default class ClusterKill extends MusigCommand {
   static override summary = 'Kill the processes of signers or peers (SIGKILL), as a crash would.'
   static override description =
-    'A signer that shares a process is first moved to its own process, so that no other signer is killed.'
+    'A signer that shares a process is first moved to its own process, so that no other signer is killed. See docs/guide.md.'
   static override examples = ['<%= config.bin %> cluster kill 3', '<%= config.bin %> cluster kill 2-4 peer:0']
   static override strict = false
   static override args = nodeListArgs

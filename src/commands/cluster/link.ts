@@ -14,7 +14,7 @@ import {
 export default class ClusterLink extends MusigCommand {
   static override summary = 'Delay or drop messages on the link between two signers.'
   static override description =
-    'The fault applies in both directions unless --one-way is given. It lasts until “cluster heal”, even if the signers restart. An omitted flag keeps its previous value, and 0 removes the delay or loss. A loss of 1 drops every message.'
+    'The fault applies in both directions unless --one-way is given. It lasts until “cluster heal”, even if the signers restart. An omitted flag keeps its previous value, and 0 removes the delay or loss. A loss of 1 drops every message. See docs/guide.md.'
   static override examples = [
     '<%= config.bin %> cluster link 0 1 --delay 200',
     '<%= config.bin %> cluster link 0 1 --loss 0.3 --one-way',

@@ -6,6 +6,7 @@ import { type ClusterSummary, listClusters } from '../../lib/cluster/status/list
 
 export default class ClusterList extends MusigCommand {
   static override summary = 'List the clusters, and how many signers of each are running.'
+  static override description = 'See docs/reference/files.md.'
   static override examples = ['<%= config.bin %> cluster list']
 
   async run(): Promise<{ clusters: ClusterSummary[] }> {

@@ -12,7 +12,7 @@ const WARN_LEVEL = 40
 
 export default class ClusterLogs extends MusigCommand {
   static override summary = 'Print the logs of a local cluster, merged by time.'
-  static override description = 'With --json, each log line is printed as one JSON object.'
+  static override description = 'With --json, each log line is printed as one JSON object. See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> cluster logs',
     '<%= config.bin %> cluster logs 3 --tail 50',

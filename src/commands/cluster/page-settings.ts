@@ -10,7 +10,7 @@ import { type PageSettings, pageSettingsOf } from '../../lib/cluster/deployment/
 export default class ClusterPageSettings extends MusigCommand {
   static override summary = 'Write the manifest and the signers’ addresses into one file for a web page.'
   static override description =
-    'The file holds no secret, so ship it with the page. The page creates its client with “new Client({ addresses, manifest: readManifest(manifest), … })”. Write the file again after a signer has been added or replaced. A server can call “pageSettingsOf” instead.'
+    'The file holds no secret, so ship it with the page. The page creates its client with “new Client({ addresses, manifest: readManifest(manifest), … })”. Write the file again after a signer has been added or replaced. A server can call “pageSettingsOf” instead. See docs/operating/deployment.md.'
   static override examples = ['<%= config.bin %> cluster page-settings --cluster bank --out public/settings.json']
   static override flags = {
     out: fileFlag({ description: 'The file to write or replace.', default: 'page-settings.json' }),

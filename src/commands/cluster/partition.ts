@@ -11,7 +11,7 @@ import {
 export default class ClusterPartition extends MusigCommand {
   static override summary = 'Split the signers into groups that cannot reach one another, until “cluster heal”.'
   static override description =
-    'Separate the groups with “/”; each group is a list of numbers and ranges. Signers that are not named form one more group. The partition replaces any earlier one. It also applies to signers that start later or share a process. Clients can still reach every signer.'
+    'Separate the groups with “/”; each group is a list of numbers and ranges. Signers that are not named form one more group. The partition replaces any earlier one. It also applies to signers that start later or share a process. Clients can still reach every signer. See docs/guide.md.'
   static override examples = [
     '<%= config.bin %> cluster partition 0-1/2-4',
     { description: 'Signer 3 alone, all others together:', command: '<%= config.bin %> cluster partition 3' },

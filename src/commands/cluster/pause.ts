@@ -8,7 +8,7 @@ export default class ClusterPause extends MusigCommand {
   static override summary =
     'Pause the processes of signers or peers (SIGSTOP): they stop responding, but their connections stay open.'
   static override description =
-    'Continue them with “cluster resume”. The commands down, rm and restart also work on paused nodes. A signer that shares a process is first moved to its own process.'
+    'Continue them with “cluster resume”. The commands down, rm and restart also work on paused nodes. A signer that shares a process is first moved to its own process. See docs/guide.md.'
   static override examples = ['<%= config.bin %> cluster pause 3', '<%= config.bin %> cluster pause 2-4 peer:0']
   static override strict = false
   static override args = nodeListArgs

@@ -15,7 +15,7 @@ import { nonVotingWarnings } from '../../lib/cluster/status/warn-about-non-parti
 export default class ClusterRestart extends MusigCommand {
   static override summary = 'Restart signers or peers, whether or not they are running, and wait until they are ready.'
   static override description =
-    'A signer is ready when it is connected to a quorum of voting signers and has caught up with them. A peer is ready when it has caught up with the signers.'
+    'A signer is ready when it is connected to a quorum of voting signers and has caught up with them. A peer is ready when it has caught up with the signers. See docs/operating/runbook.md.'
   static override examples = [
     '<%= config.bin %> cluster restart 3',
     '<%= config.bin %> cluster restart 2-4 peer:0',

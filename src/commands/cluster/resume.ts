@@ -5,6 +5,7 @@ import { type PauseResult, resumeNodes } from '../../lib/cluster/local/kill-paus
 
 export default class ClusterResume extends MusigCommand {
   static override summary = 'Resume paused signers or peers (SIGCONT).'
+  static override description = 'See docs/guide.md.'
   static override examples = ['<%= config.bin %> cluster resume 3', '<%= config.bin %> cluster resume 2-4']
   static override strict = false
   static override args = nodeListArgs

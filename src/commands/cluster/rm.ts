@@ -8,6 +8,7 @@ import { describeProcess } from '../../lib/cluster/process-control.js'
 
 export default class ClusterRm extends MusigCommand {
   static override summary = 'Stop a local cluster and remove its keys, records and logs.'
+  static override description = 'See docs/guide.md.'
   static override examples = ['<%= config.bin %> cluster rm --dry-run', '<%= config.bin %> cluster rm --cluster large']
   static override flags = {
     ...clusterFlag,

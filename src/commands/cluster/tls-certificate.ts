@@ -8,7 +8,7 @@ import { fetchTlsCertificates, type TlsCertificate } from '../../lib/cluster/dep
 export default class ClusterTlsCertificate extends MusigCommand {
   static override summary = 'Print the TLS certificates and pins of the signers’ APIs, for curl or Prometheus.'
   static override description =
-    'Fetches the certificate of each signer of a cluster that was added with “musig cluster connect”, and checks that its key is the one in the manifest. The output is a PEM file that programs can trust directly. A certificate changes when the signer’s host names change, but its pin (the hash of its public key) never does. A signer that was started with --web-certificate presents the web certificate instead to programs other than musig that connect by host name.'
+    'Fetches the certificate of each signer of a cluster that was added with “musig cluster connect”, and checks that its key is the one in the manifest. The output is a PEM file that programs can trust directly. See docs/reference/connections.md.'
   static override examples = [
     '<%= config.bin %> cluster tls-certificate --cluster bank > signers.pem',
     '<%= config.bin %> cluster tls-certificate --cluster bank --signers 0 --pin',

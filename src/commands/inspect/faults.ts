@@ -31,7 +31,7 @@ const RETRY_MS = 5000
 export default class InspectFaults extends MusigCommand {
   static override summary = 'List the signers that are provably faulty or suspected, with advice on what to do.'
   static override description =
-    'Queries all signers and peers. Evidence is a proof that anyone can verify: this command fetches it from the nodes and verifies it against the manifest and its proofs of possession. --export writes each proof to a file for musig verify evidence. A suspicion is what a node reports to have observed: late or missing votes, invalid signature shares or rejected messages. It proves nothing, because a Byzantine node can accuse any signer. A report that too few signers make is disputed, and one that delays explain is dismissed. Suspicions expire, usually after ten minutes, and proofs do not. The output has one entry for each kind of fault; --details and --json have all, including expired reports. Exit code 1: a signer is provably faulty, and has not been evicted.'
+    'Asks all signers and peers what they have observed. Evidence is a proof that anyone can verify, and this command verifies it against the manifest. A suspicion is only what a node reports, such as late votes or invalid signature shares. It proves nothing, because a Byzantine node can accuse any signer, and it expires. Exit code 1: a signer is provably faulty, and has not been evicted. See docs/operating/faults.md.'
   static override examples = [
     '<%= config.bin %> inspect faults',
     '<%= config.bin %> inspect faults --details',

@@ -34,7 +34,7 @@ export default class InspectOrder extends MusigCommand {
   static override summary =
     'Explain the order of conflicting batches: arrival order at each signer, ordering scores, predecessors and a line diagram.'
   static override description =
-    'Begins with the signers that are provably faulty (✗) or suspected (?). Shows a batch (given by its id or the id of a transaction in it) and the nearby batches that share its keys. Batches that a signer’s votes do not put in one order are drawn as a group, and a gap means that no counted vote shows a position. On a cluster with fair order, the id of a transaction shows when each signer received that transaction and its neighbours instead. With --votes, derives the order of up to 2,000 batches offline from a file: {"n":5,"tolerance":"1/2","batches":{"T1":["acct:a"],…},"arrivals":[["T1","T3"],…]} with one arrival list for each signer, or "votes":{"T1":[{"signer":0,"before":["T3"]},…]} instead of arrivals. The smaller name wins a tie, unless the file has "priorities":{"T1":{"rank":2,"sequence":0},…} for all batches.'
+    'Takes the id of a batch or of a transaction in it, and shows that batch and the nearby batches that share its keys. On a cluster with fair order, the id of a transaction shows when each signer received that transaction and its neighbours instead. With --votes, the command derives an order offline from a file, whose format is in docs/reference/command-details.md. See docs/reference/diagrams.md.'
   static override examples = [
     '<%= config.bin %> inspect order',
     '<%= config.bin %> inspect order 3f2a91 --details',

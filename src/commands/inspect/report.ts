@@ -23,7 +23,7 @@ const MAX_TRANSACTIONS = 50
 export default class InspectReport extends MusigCommand {
   static override summary = 'Write a shareable HTML report on a transaction, a batch or the latest transactions.'
   static override description =
-    `The report begins with the verdict of cluster status. It shows the payload of each transaction and explains its position. It has diagrams of the order, signatures, timeline and tree of each batch, and lists faulty signers and the state of the cluster. The page needs no scripts and no network. It contains no keys, tokens or addresses, but it does contain the transactions’ payloads. A batch id selects the transactions of that batch, up to ${MAX_TRANSACTIONS}.`
+    'The report has the verdict of cluster status, each transaction with its position, the diagrams of each batch, and the faulty signers. The page needs no scripts and no network. It contains no keys, tokens or addresses, but it does contain the transactions’ payloads. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> inspect report 3f2a91 -o report.html',
     '<%= config.bin %> inspect report --last 10 -o report.html',

@@ -17,7 +17,7 @@ export default class InspectSig extends MusigCommand {
   static override summary =
     'Show the aggregate signatures of a batch: which signers signed which message, its ordering score, and the verification cost.'
   static override description =
-    'Begins with the signers that are provably faulty (✗) or suspected (?). Shows the aggregate signature of the votes. If the batch needed phase 3 or a later ballot, the command also shows the aggregate signature of that round’s accept messages and, with the tolerance 1/3, that of the endorsements before them. A vote lists the conflicting batches that its signer received earlier; the output omits the history that is common to all votes. This command verifies these signatures. If the aggregate signature of the votes is invalid, the command requests the individual votes to find the bad shares. Exit code 1: a signature does not verify.'
+    'Shows and verifies the aggregate signature of the votes, and those of any later rounds that the batch needed. If the signature of the votes is invalid, the command requests the individual votes to find the bad shares. Exit code 1: a signature does not verify. See docs/reference/diagrams.md.'
   static override examples = [
     '<%= config.bin %> inspect sig',
     '<%= config.bin %> inspect sig 3f2a91',

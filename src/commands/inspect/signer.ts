@@ -15,7 +15,7 @@ export default class InspectSigner extends MusigCommand {
   static override summary =
     'Show one signer: its public keys, votes cast and missed, latencies, and proven or suspected faults.'
   static override description =
-    'Shows what the signer reports about itself, how many of the other nodes’ recent certificates contain its signature, and the faults that musig inspect faults lists for it. A certificate needs only a quorum, so a correct signer may be missing from some certificates. Exit code 1: the signer is provably faulty.'
+    'Shows what the signer reports about itself, how many of the other nodes’ recent certificates contain its signature, and the faults that musig inspect faults lists for it. A certificate needs only a quorum, so a correct signer may be missing from some certificates. Exit code 1: the signer is provably faulty. See docs/operating/faults.md.'
   static override examples = ['<%= config.bin %> inspect signer 3', '<%= config.bin %> inspect signer 3 --json']
   static override args = {
     index: signerArg({ ignoreStdin: true, description: 'The number of the signer.', required: true }),

@@ -27,9 +27,7 @@ export default class InspectTimeline extends MusigCommand {
   static override summary =
     'Show when each signer went through each phase of a batch, or which of several transactions ran concurrently and which waited.'
   static override description =
-    `Takes the id of a batch or of a transaction in it, and requests the recorded times from all signers. A signer keeps the times of its latest batches until it restarts. If a message appears to arrive before it was sent, a signer’s clock is skewed. The timeline marks that signer with ≈, and corrects its times by assuming that the proposal took as long to reach the signer as its vote took to return. The critical path is the chain of steps from the proposal to the decision in which each step waited for the previous one.
-
-With 2 to ${DIAGRAM_LIMITS.timelineTransactions} ids, draws one bar for each on a common time axis, and says which ran concurrently, which depends on which through which key, and how long it waited. All times are then those of one signer, the one that agrees most with the others, so that clock skew cannot invent an overlap.`
+    `Takes the id of a batch or of a transaction in it, and requests the recorded times from all signers. With 2 to ${DIAGRAM_LIMITS.timelineTransactions} ids, it draws one bar for each on a common time axis, and says which ran concurrently, which depends on which through which key, and how long it waited. See docs/reference/diagrams.md.`
   static override examples = [
     '<%= config.bin %> inspect timeline',
     '<%= config.bin %> inspect timeline 3f2a91 --svg timeline.svg',

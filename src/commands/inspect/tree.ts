@@ -25,7 +25,7 @@ export default class InspectTree extends MusigCommand {
   static override summary =
     'Show the aggregation tree of a batch: which signer forwards to which, and the outcome of each vote.'
   static override description =
-    'Begins with the signers that are provably faulty (✗) or suspected (?), and marks each link on which a suspect’s message never arrived (∅). The outcome of each vote comes from the root signer, which proposed the batch, unless it is provably faulty; --from queries another signer, which may not know about late votes. Each signer reports when it voted and when it executed the batch. A signer whose parent in the tree was bypassed also reports which signer contacted it instead. Letters and colours show regions, and symbols show the state of each vote. With --manifest, the tree is derived offline from the full batch id and the root signer.'
+    'Shows what became of each vote, according to the signer that proposed the batch, and when each signer voted and executed the batch. With --manifest, the tree is derived offline from the full batch id and the root signer. See docs/reference/diagrams.md.'
   static override examples = [
     '<%= config.bin %> inspect tree',
     '<%= config.bin %> inspect tree 3f2a91',

@@ -12,7 +12,7 @@ export default class KeysAggregate extends MusigCommand {
   static override summary =
     'Combine BLS public keys into one key that verifies their aggregate signature over a message.'
   static override description =
-    'Each key must be a 48-byte BLS12-381 group point other than infinity, and no key may be repeated. An aggregate is safe only if every key has a proof of possession: otherwise one signer can choose a rogue key that cancels out the others and sign for all of them. Pass the proofs with --proof, in the same order as the keys.'
+    'Each key must be a 48-byte BLS12-381 group point other than infinity, and no key may be repeated. An aggregate is safe only if every key has a proof of possession: otherwise one signer can choose a rogue key that cancels out the others and sign for all of them. Pass the proofs with --proof, in the same order as the keys. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> keys aggregate 0xb301803f8b… 0xa99a76ed7c…',
     '<%= config.bin %> keys aggregate PK1 PK2 --proof PROOF1 --proof PROOF2 --json',

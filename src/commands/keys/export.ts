@@ -18,7 +18,7 @@ import { writePrivateFile } from '../../lib/system/private-files.js'
 export default class KeysExport extends MusigCommand {
   static override summary = 'Print the public part of a key, or its encrypted keystore.'
   static override description =
-    'By default, prints the public part of the key in the form that a manifest uses. --keystore prints the EIP-2335 keystore, and encrypts the key first if it is stored unencrypted. --insecure --out FILE writes the unencrypted key to a file (mode 0600), never to the terminal.'
+    'By default, prints the public part of the key in the form that a manifest uses. --keystore prints the EIP-2335 keystore, and encrypts the key first if it is stored unencrypted. --insecure --out FILE writes the unencrypted key to a file (mode 0600), never to the terminal. See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> keys export alice > alice.pub.json',
     '<%= config.bin %> keys export alice --keystore --out alice-keystore.json',

@@ -45,7 +45,7 @@ import { readPrivateFile, writePrivateFile } from '../../lib/system/private-file
 export default class KeysGen extends MusigCommand {
   static override summary = 'Generate keys: BLS keys for signers, ed25519 keys for clients.'
   static override description =
-    'A signer’s key is stored as an EIP-2335 keystore, encrypted with a passphrase. If you press Enter at the prompt, or there is neither a terminal nor --passphrase-file, the passphrase is a random one, which is stored in the folder “passphrases” under --home, where later commands find it. The key that authenticates the signer’s links is derived from it. NAME.pub.json, in the same folder, holds the public data: the public key, the proof of possession and the signed link key. Secrets are never printed.'
+    'A signer’s key is stored as an EIP-2335 keystore, encrypted with a passphrase. If you press Enter at the prompt, or there is neither a terminal nor --passphrase-file, the passphrase is a random one, which later commands find by themselves. NAME.pub.json, in the same folder, holds the public data that you can share. Secrets are never printed. See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> keys gen',
     '<%= config.bin %> keys gen --name alice',

@@ -15,7 +15,7 @@ import { checkPrivateFile, readPrivateFile } from '../../lib/system/private-file
 export default class KeysImport extends MusigCommand {
   static override summary = 'Import an EIP-2335 keystore or a musig key file.'
   static override description =
-    'The key is decrypted once, to check that the secret key matches the public key and to create the proof of possession. The stored copy stays encrypted with the same passphrase.'
+    'The key is decrypted once, to check that the secret key matches the public key and to create the proof of possession. The stored copy stays encrypted with the same passphrase. See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> keys import keystore-m_12381_3600_0_0_0.json --name alice',
     '<%= config.bin %> keys import alice.json --passphrase-file pass.txt',

@@ -8,6 +8,7 @@ import { Keyring } from '../../lib/node/keys/keyring.js'
 
 export default class KeysList extends MusigCommand {
   static override summary = 'List the keys.'
+  static override description = 'See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> keys list',
     '<%= config.bin %> keys list --json',

@@ -24,7 +24,7 @@ import { withFileLock } from '../../lib/system/lock-file.js'
 export default class KeysPasswd extends MusigCommand {
   static override summary = 'Change the passphrase of a key.'
   static override description =
-    'The key file is replaced only after the re-encrypted key has been decrypted successfully, so the key cannot be lost. An unencrypted key becomes encrypted. Existing copies of the file keep their old passphrase.'
+    'The key file is replaced only after the re-encrypted key has been decrypted successfully, so the key cannot be lost. An unencrypted key becomes encrypted. Existing copies of the file keep their old passphrase. See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> keys passwd alice',
     '<%= config.bin %> keys passwd /etc/musig/alice/key.json --passphrase-file old.txt --new-passphrase-file new.txt',

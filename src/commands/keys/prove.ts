@@ -18,7 +18,7 @@ import {
 export default class KeysProve extends MusigCommand {
   static override summary = 'Print a signer’s proof of possession and its signed link key.'
   static override description =
-    'Prints the proof that is stored with the key if it is still valid. Otherwise, or with --fresh, decrypts the key and creates a new proof.'
+    'Prints the proof that is stored with the key if it is still valid. Otherwise, or with --fresh, decrypts the key and creates a new proof. See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> keys prove alice',
     '<%= config.bin %> keys prove alice --json > alice.pub.json && <%= config.bin %> verify pop alice.pub.json',

@@ -9,6 +9,7 @@ import { Keyring, publicKeyJson } from '../../lib/node/keys/keyring.js'
 
 export default class KeysShow extends MusigCommand {
   static override summary = 'Show the kind, public key, proof of possession and file of a key, but never its secret.'
+  static override description = 'See docs/reference/files.md.'
   static override examples = ['<%= config.bin %> keys show alice', '<%= config.bin %> keys show b5bfd7 --json']
   static override args = {
     key: Args.string({

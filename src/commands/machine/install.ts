@@ -11,7 +11,7 @@ export default class MachineInstall extends MusigCommand {
   static override summary =
     'Install a state machine file in the store of a signer or peer, before an upgrade or repair.'
   static override description =
-    'Run this command on the machine of the node, as root or as the user who owns the store. The node may keep running. The command does not run the file. If the file is sandboxed, the node prepares its migration in the background, until the upgrade, until another file is installed, or for seven days. The node executes transactions with the file only after a quorum of operators has approved an upgrade or repair that names its digest. A node that is waiting for the file resumes execution by itself. For a local cluster, “musig machine upgrade” installs the file at every node.'
+    'Run this command on the machine of the node, as root or as the user who owns the store. The node may keep running, and begins to prepare the migration of a sandboxed file. The command does not run the file, and the node executes transactions with it only after a quorum of operators has approved an upgrade or repair that names its digest. A node that is waiting for the file resumes by itself. See docs/operating/application-upgrades.md.'
   static override examples = ['<%= config.bin %> machine install dist/machine.js --store /var/lib/musig/bank-0/store']
   static override args = {
     file: fileArg({ description: 'The state machine’s JavaScript module or executable.', required: true }),

@@ -38,7 +38,7 @@ async function allKeysFor({ name, signers }: ApprovalSubject, ring: Keyring): Pr
 export default class ManifestApprove extends MusigCommand {
   static override summary = 'Approve a genesis manifest or a reconfiguration proposal with your signer’s key.'
   static override description =
-    'Review the file first with “musig manifest show FILE”. The key stays on this machine; the approval is a small file that you share. A cluster can require the approvals of all signers before it starts (“musig signer start --approvals DIR”). A reconfiguration needs the approvals of a quorum (“musig manifest change”). Before it approves an upgrade or repair, this command asks your signer (--api or --cluster) whether it has the new file, and whether the listed transactions are fatal.'
+    'Review the file first with “musig manifest show FILE”. The key stays on this machine; the approval is a small file that you share. Before it approves an upgrade or repair, this command asks your signer (--api or --cluster) whether it has the new file, and whether the listed transactions are fatal. See docs/operating/reconfiguration.md.'
   static override examples = [
     '<%= config.bin %> manifest approve manifest.json --key alice',
     '<%= config.bin %> manifest approve admit-eve.json --key alice --addresses addresses.json',

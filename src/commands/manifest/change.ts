@@ -25,7 +25,7 @@ import { writeDocument } from '../../lib/system/private-files.js'
 export default class ManifestChange extends MusigCommand {
   static override summary = 'Submit a reconfiguration that a quorum of signers has approved.'
   static override description =
-    'The reconfiguration is ordered like any transaction, and the current epoch ends when the reconfiguration is executed. No acknowledged transaction is lost, and running signers move to the new epoch automatically. Anyone who has the approvals and may submit transactions can run this command, and it needs to run only once. It refuses an upgrade or repair while signers lack the new file, unless --force is given. Before an upgrade, it waits until the signers have prepared it, rehearses it again if too few of them do, and orders nothing if the migration would fail. Afterwards it waits until the signers have executed the step.'
+    'The reconfiguration is ordered like any transaction, and the current epoch ends when it is executed. No acknowledged transaction is lost, and running signers move to the new epoch automatically. Anyone who has the approvals and may submit transactions can run this command, and it needs to run only once. Before an upgrade, it checks that the signers have the new file and that the migration would succeed. See docs/operating/reconfiguration.md.'
   static override examples = [
     '<%= config.bin %> manifest change evict-bob.json evict-bob.*.json --cluster bank',
     '<%= config.bin %> manifest change admit-eve.json approvals --api http://127.0.0.1:7443 --token-file token',

@@ -30,7 +30,7 @@ import { type Approvals, genesisSubject, readApprovals } from '../../lib/node/ke
 export default class ManifestShow extends MusigCommand {
   static override summary = 'Describe a cluster’s archive, a manifest or a reconfiguration proposal.'
   static override description =
-    'Use this command to review a file before you approve it or start a signer with it. Two manifests with the same cluster id have the same content. All keys and proofs of possession are verified. If approvals are given, the output lists who has approved and who has not.'
+    'Use this command to review a file before you approve it or start a signer with it. Two manifests with the same cluster id have the same content. All keys and proofs of possession are verified. If approvals are given, the output lists who has approved and who has not. See docs/operating/deployment.md.'
   static override examples = [
     '<%= config.bin %> manifest show bank.cluster.tar',
     '<%= config.bin %> manifest show manifest.json',

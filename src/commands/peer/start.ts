@@ -20,8 +20,7 @@ export default class PeerStart extends MusigCommand {
   static override summary =
     'Run one peer in the foreground: a node that follows the signers and serves reads, but does not vote.'
   static override description =
-    'The peer connects to the signers, verifies every certificate itself, executes transactions in the signers’ order and serves the same reads as a signer. It does not accept transactions; submit those to a signer. With an empty store it fetches the whole history, or a snapshot with --from-snapshot; otherwise it resumes from its store. It creates its own key in the store at the first start. ' +
-    'The log goes to stdout, one JSON object per line. SIGTERM or Ctrl-C stops the peer cleanly. While it runs, peer.pid in its store folder holds the process id.'
+    'The peer verifies every certificate itself, executes transactions in the signers’ order and serves the same reads as a signer. It does not accept transactions; submit those to a signer. With an empty store it fetches the whole history, or a snapshot with --from-snapshot; otherwise it resumes from its store. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> peer start --manifest manifest.json --addresses addresses.json --store peer --api http://127.0.0.1:7100',
     '<%= config.bin %> peer start --manifest manifest.json --addresses addresses.json --store peer --api http://127.0.0.1:7100 --confirm 2 --follow 0,3,5',

@@ -22,8 +22,7 @@ export default class SignerStart extends MusigCommand {
   static override summary =
     'Run one signer in the foreground. “cluster up” and every deployment start signers this way.'
   static override description =
-    'The key determines which signer of the manifest this is. The signer connects to all other signers and accepts transactions as soon as a quorum is reachable. Between hosts, links use wss:// addresses and are encrypted and authenticated with the keys in the manifest. An advertised address (--addresses, --api) is the address that others connect to. A listen address (--listen, --api-listen) is the local IP address and port that the signer binds; by default it is derived from the advertised address. ' +
-    'The log goes to stdout, one JSON object per line. SIGTERM or Ctrl-C stops the signer cleanly. While it runs, signer.pid in its store folder holds the process id.'
+    'The key determines which signer of the manifest this is. The signer connects to all other signers and accepts transactions as soon as a quorum is reachable. Between hosts, links use wss:// addresses and are encrypted and authenticated with the keys in the manifest. See docs/reference/command-details.md. docs/reference/connections.md explains the addresses.'
   static override examples = [
     '<%= config.bin %> signer start --manifest manifest.json --key key.json --store store --addresses addresses.json --token-file token',
     '<%= config.bin %> signer start --pack signers.json --log-level warn',

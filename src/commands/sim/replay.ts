@@ -28,7 +28,7 @@ import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
 export default class SimReplay extends MusigCommand {
   static override summary = 'Replay a simulated run and list its steps.'
   static override description =
-    'Pass a seed with the settings of the run, as sim run and sim sweep print them, or a trace file written by sim run --trace. For a trace file, the command repeats the run and warns if it differs from the file.'
+    'Pass a seed with the settings of the run, as sim run and sim sweep print them, or a trace file written by sim run --trace. For a trace file, the command repeats the run and warns if it differs from the file. See docs/simulator.md.'
   static override examples = [
     '<%= config.bin %> sim replay 42 --crashes 1 --signer 3',
     '<%= config.bin %> sim replay run.jsonl',

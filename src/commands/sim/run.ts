@@ -20,7 +20,7 @@ const START_NOTE =
 export default class SimRun extends MusigCommand {
   static override summary = 'Run the protocol in the simulator once, from a seed.'
   static override description =
-    'The simulator provides a virtual network, disks and clocks, and injects faults. The same seed and settings always give the same run. Afterwards the command checks the invariants of the protocol, and exits with code 1 if one was violated. Signatures are fake unless --bls selects a real backend.'
+    'The simulator provides a virtual network, disks and clocks, and injects faults. The same seed and settings always give the same run. Afterwards the command checks the invariants of the protocol, and exits with code 1 if one was violated. Signatures are fake unless --bls selects a real backend. See docs/simulator.md.'
   static override examples = [
     '<%= config.bin %> sim run -n 31 --txs 20 --contention 0.8',
     '<%= config.bin %> sim run --seed 7 --crashes 1 --restarts 2 --loss 0.1 --trace run.jsonl',

@@ -53,7 +53,7 @@ const MAX_SEED = 10 ** 15 - 1
 export default class SimSweep extends MusigCommand {
   static override summary = 'Run the protocol in the simulator with many seeds and many kinds of faults.'
   static override description =
-    'Each seed determines the delays, contention and faults of its run: permanent crashes that leave at least a quorum running (also of signers that have proposed a batch), restarts, lost messages, and cut or slow links. The command prints a summary and, for each failure, the command that replays it. It exits with code 1 if a run was unsafe or stuck.'
+    'Each seed determines the delays, contention and faults of its run: permanent crashes that leave at least a quorum running (also of signers that have proposed a batch), restarts, lost messages, and cut or slow links. The command prints a summary and, for each failure, the command that replays it. It exits with code 1 if a run was unsafe or stuck. See docs/simulator.md.'
   static override examples = [
     '<%= config.bin %> sim sweep -n 7 --seeds 2000',
     '<%= config.bin %> sim sweep -n 13 --seeds 500 --first 10000 --json',

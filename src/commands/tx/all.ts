@@ -12,7 +12,7 @@ import { readTypedJson } from '../../lib/machines/transaction-file-parser.js'
 export default class TxAll extends MusigCommand {
   static override summary = 'Change several documents atomically in one transaction.'
   static override description =
-    'Takes a JSON list of changes. Each change is an object with “op” (create, update, put, patch, delete), “id” (stock and doc:stock are the same document), and “document” or “patch”. A change with “version” applies only if the document is at that version. {"op":"expect","id":ID,"version":V} only checks a version; version 0 means that the document has never existed. If any change cannot be applied, the transaction fails, no document is changed, and the receipt names that change.'
+    'Takes a JSON list of changes. Each change is an object with “op” (create, update, put, patch, delete), “id” (stock and doc:stock are the same document), and “document” or “patch”. A change with “version” applies only if the document is at that version. {"op":"expect","id":ID,"version":V} only checks a version; version 0 means that the document has never existed. If any change cannot be applied, the transaction fails, no document is changed, and the receipt names that change. See docs/documents.md.'
   static override examples = [
     `<%= config.bin %> tx all '[{"op":"patch","id":"stock","version":7,"patch":{"left":2}},{"op":"create","id":"order.9","document":{"of":"stock"}}]'`,
     '<%= config.bin %> tx all - < changes.json',

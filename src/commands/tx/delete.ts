@@ -10,7 +10,7 @@ import { typedName } from '../../lib/machines/parse-operation-payloads.js'
 export default class TxDelete extends MusigCommand {
   static override summary = 'Delete a document.'
   static override description =
-    'The document’s version number is kept, so a document that is created again never reuses a version.'
+    'The document’s version number is kept, so a document that is created again never reuses a version. See docs/documents.md.'
   static override examples = ['<%= config.bin %> tx delete doc:1', '<%= config.bin %> tx delete doc:1 --version 3']
   static override args = {
     id: Args.string({ ignoreStdin: true, description: 'The document’s id, such as doc:1.', required: true }),

@@ -13,7 +13,7 @@ export default class TxExport extends MusigCommand {
   static override summary =
     'Write a range of executed batches with their signed arrival reports to a file, for verify order.'
   static override description =
-    'Needs a cluster with fair order. The range is part of one node’s execution order, by default its latest batches. The file holds the batches, their certificates and the reconfigurations since the genesis manifest, and has at most 1,000 batches and 64 MiB. A batch can be exported until the nodes prune it. This command does not verify the file.'
+    'Needs a cluster with fair order. The range is part of one node’s execution order, by default its latest batches. The file holds the batches, their certificates and the reconfigurations since the genesis manifest, and has at most 1,000 batches and 64 MiB. A batch can be exported until the nodes prune it. This command does not verify the file. See docs/operating/fair-order.md.'
   static override examples = [
     '<%= config.bin %> tx export order.json && <%= config.bin %> verify order order.json',
     '<%= config.bin %> tx export order.json --first 3f2a91 --last 7c2fdc',

@@ -28,7 +28,7 @@ const COLUMNS = [TRANSACTION, 'batch', ...OTHERS]
 export default class TxList extends MusigCommand {
   static override summary = 'List the latest transactions, newest first.'
   static override description =
-    'The list follows the execution order of one signer. Transactions that share no dependency key may appear in a different order at another signer. Latencies are those measured by the signer that responds.'
+    'The list follows the execution order of one signer. Transactions that share no dependency key may appear in a different order at another signer. Latencies are those measured by the signer that responds. See docs/guide.md.'
   static override examples = [
     '<%= config.bin %> tx list',
     '<%= config.bin %> tx list --limit 100 --from 3 --json',

@@ -12,7 +12,7 @@ const DEFAULT_AMOUNT = 1000
 export default class TxOpen extends MusigCommand {
   static override summary = 'Open an account in the ledger.'
   static override description =
-    'The transaction is signed with the client’s key, and that key owns the new account. If the account already exists, the transaction fails and the exit code is 1.'
+    'The transaction is signed with the client’s key, and that key owns the new account. If the account already exists, the transaction fails and the exit code is 1. See docs/guide.md.'
   static override examples = [
     '<%= config.bin %> tx open alice 100',
     '<%= config.bin %> tx open alice 100 && <%= config.bin %> tx open bob 0 && <%= config.bin %> tx transfer alice bob 10',

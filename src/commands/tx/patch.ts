@@ -12,7 +12,7 @@ import { readTypedJson } from '../../lib/machines/transaction-file-parser.js'
 export default class TxPatch extends MusigCommand {
   static override summary = 'Change parts of a document with a JSON merge patch (RFC 7386).'
   static override description =
-    'Each field of the patch replaces that field of the document; a null value removes the field.'
+    'Each field of the patch replaces that field of the document; a null value removes the field. See docs/documents.md.'
   static override examples = ['<%= config.bin %> tx patch doc:1 \'{"title":"better","draft":null}\'']
   static override args = {
     id: Args.string({ ignoreStdin: true, description: 'The document’s id, such as doc:1.', required: true }),

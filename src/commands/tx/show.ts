@@ -15,7 +15,7 @@ export default class TxShow extends MusigCommand {
   static override summary =
     'Show a transaction: its sender, payload and time, its position in the order, its score, and its result.'
   static override description =
-    'The id may be shortened to six or more characters. The command shows the current status and does not wait for execution. A rejected (invalid) transaction is known only to the signer that rejected it. The sender, payload and time are known until the signers prune the batch.'
+    'The id may be shortened to six or more characters. The command shows the current status and does not wait for execution. A rejected (invalid) transaction is known only to the signer that rejected it. The sender, payload and time are known until the signers prune the batch. See docs/guide.md.'
   static override examples = [
     '<%= config.bin %> tx show 3f2a91',
     '<%= config.bin %> tx show 3f2a91 --json',

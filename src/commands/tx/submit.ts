@@ -46,19 +46,7 @@ const CHECKED_PER_REPORT = 10_000
 export default class TxSubmit extends MusigCommand {
   static override summary = 'Submit a transaction, wait for its execution and show its position in the order.'
   static override description =
-    `The payload is text or JSON, in the format that the state machine expects. Transactions that share a dependency key are executed in the same order on every node. With --deps and no payload, a built-in state machine orders an empty transaction on these keys, which changes no state; clusters created by earlier releases need a payload.
-
-With --deps auto, one signer first runs the transaction to find its keys. If the verified receipt then shows that a key was missing, the command tries again a few times. Do not use this with a state machine that acts on transaction.deps. If there are no keys to find, “auto” is taken as the name of a key.
-
-Exit code 1 means that the transaction was rejected (it is invalid) or that it failed (it was ordered, and the state machine declined it). Exit code 3 means that the cluster was unreachable or the wait timed out. After that, or a rejection that is not “definite”, the transaction may still be executed, so check with “musig tx show ID”.
-
-With --batch, the command imports a file of JSON or a table (CSV). In JSON, each object is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. The objects may stand one on each line, be indented as jq prints them, or form one list. With --deps auto, a signer finds the keys of each object without “deps”, and an operation may be one of your own. In a table, the first row names the columns, and each further row becomes a JSON payload with these names and those of --field. Every value is text unless --number or --boolean names its column. Your own state machine also needs --deps auto, or the keys that all rows have.
-
-While nothing else writes, the result is that of applying the rows one by one in the order of the file. A row that was executed after a later one with a common key is reported as out of order, and has “overtakenBy” in JSON. --to any gives up that order for rows with known keys, and lets them race through all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first, with their whole reasons. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
-
-If the import of a file is interrupted or killed, repeat the command: it resumes, provided that the rows that were sent are unchanged and that none with an unknown outcome has expired. Repeating a finished import needs --again. A pipe can be resumed only through --rest.
-
---rest saves the transactions that did not succeed in a file that you can pass to --batch and --rest, even days later. A transaction whose outcome is unknown, as after a rejection that is not definite, is saved with the same id, so it cannot be executed twice. Any other is saved unsigned. Ctrl-C waits for the transactions in flight. The file is valid even if the command is killed, and is deleted when no transaction remains. The first 100,000 transactions are checked before any is sent; a later one that is malformed stops the import.`
+    'The payload is text or JSON, in the format that the state machine expects. With --batch, the command imports a file of JSON or CSV (docs/building/data.md). Exit code 1: the transaction was rejected, or the state machine declined it. Exit code 3: the cluster was unreachable or the wait timed out. After that, or a rejection that is not “definite”, the transaction may still be executed, so check with “musig tx show ID”. See docs/reference/command-details.md.'
   static override examples = [
     `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":9}' --deps acct:alice`,
     '<%= config.bin %> tx submit --deps acct:alice   # an empty transaction',

@@ -10,7 +10,7 @@ import { typedName } from '../../lib/machines/parse-operation-payloads.js'
 export default class TxTransfer extends MusigCommand {
   static override summary = 'Transfer an amount between two accounts of the ledger.'
   static override description =
-    'The two accounts are the dependency keys, so the transfer is ordered relative to every other transaction on either account. The transfer fails, with exit code 1, if an account does not exist, the balance is too low, or the source account belongs to another key.'
+    'The two accounts are the dependency keys, so the transfer is ordered relative to every other transaction on either account. The transfer fails, with exit code 1, if an account does not exist, the balance is too low, or the source account belongs to another key. See docs/guide.md.'
   static override examples = [
     '<%= config.bin %> tx transfer alice bob 10',
     '<%= config.bin %> tx transfer alice bob 10 --to 2 --json',

@@ -9,7 +9,7 @@ import { transactionLine } from '../../lib/inspect/report/format-transaction.js'
 export default class TxWatch extends MusigCommand {
   static override summary = 'Watch transactions as they are executed.'
   static override description =
-    'Prints one line for each transaction (with --json, one JSON object) until Ctrl-C or --limit. If the signer stops or is cut off from the others, the command resumes at another signer, unless --from names a node. Every transaction is printed exactly once, or a warning explains why not. A transaction is printed only after a proof or other signers have confirmed it; otherwise its line ends with “not verified”. The JSON objects also have the sender, payload and time.'
+    'Prints one line for each transaction until Ctrl-C or --limit. With --json, it prints objects that also have the sender, payload and time. If the signer stops or is cut off, the command resumes at another signer, unless --from names a node. Every transaction is printed exactly once, or a warning explains why not. A line ends with “not verified” unless a proof or other signers have confirmed its transaction. See docs/reference/clients.md.'
   static override examples = [
     '<%= config.bin %> tx watch',
     '<%= config.bin %> tx watch --json | jq .path',

@@ -16,7 +16,7 @@ import { explainTransaction, fetchBatchFacts } from '../../lib/inspect/batch/fet
 export default class TxWhy extends MusigCommand {
   static override summary = 'Explain why a transaction is not executed yet, or why it has its position in the order.'
   static override description =
-    'Prints a one-sentence explanation, then the details: which signers have not voted or accepted, which signers do not respond, which ballot (attempt to decide) is in progress and which signer coordinates it, and what a committed transaction is waiting for. For an executed transaction, it names the batch that precedes it on each key, and explains why the batch was ordered before or after the nearest conflicting batches. On a cluster with fair order, it explains why the transaction came before or after its neighbours, and draws when each signer received them.'
+    'Prints a one-sentence explanation, and then the details. For a pending transaction, these say which signers or earlier batches it waits for. For an executed one, they name the batch that precedes it on each key, and explain that order. See docs/reference/command-details.md.'
   static override examples = ['<%= config.bin %> tx why 3f2a91', '<%= config.bin %> tx why 3f2a91 --json']
   static override args = {
     id: Args.string({

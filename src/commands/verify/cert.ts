@@ -14,7 +14,7 @@ export default class VerifyCert extends MusigCommand {
   static override summary =
     'Verify a certificate offline, using only the manifest. A certificate proves that a batch was decided.'
   static override description =
-    'Takes a certificate from tx show --certificate or GET /api/certificates/ID. Verifies the manifest’s proofs of possession, the aggregate signature, the quorum, the batch and the signature of its root signer. If the batch was decided in one round (the fast path), the command also verifies that a quorum agrees on its order relative to each conflicting batch, as far as the certificate alone shows this. A certificate proves that the batch was decided, and with which predecessors. It does not prove the position of a transaction in the order, or its receipt. Without --manifest, the manifest of the certificate’s epoch is read from the cluster’s folder; no signer is contacted. Exit code 1: the certificate is invalid. Exit code 2: it is malformed.'
+    'Takes a certificate from tx show --certificate or GET /api/certificates/ID. A certificate proves that the batch was decided, and with which predecessors. It does not prove the position of a transaction in the order, or its receipt. Exit code 1: the certificate is invalid. Exit code 2: it is malformed. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> tx show 3f2a91 --certificate certificate.json && <%= config.bin %> verify cert certificate.json',
     '<%= config.bin %> verify cert certificate.json --manifest manifest.json --json',

@@ -27,7 +27,7 @@ export default class VerifyEvidence extends MusigCommand {
   static override summary =
     'Verify evidence offline, using only the genesis manifest. Evidence proves that signers violated the protocol.'
   static override description =
-    'Takes one proof, or a folder of up to 100,000: the one that inspect faults --export wrote, or the “evidence” folder of a signer’s store. Verifies the manifest’s proofs of possession, the reconfigurations in the file, every signature in the evidence, and that its two signed statements contradict each other. Only signers that signed both statements are listed. A file without reconfigurations needs the manifest of its own epoch. Without --manifest, the manifests of all epochs are read from the cluster’s folder; no signer is contacted. Exit code 1: a proof is invalid. Exit code 2: one is malformed.'
+    'Takes one proof, or a folder of up to 100,000: the one that inspect faults --export wrote, or the “evidence” folder of a signer’s store. Lists the signers that signed both of two contradictory statements. Exit code 1: a proof is invalid. Exit code 2: one is malformed. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> verify evidence double-vote-3f2a91.json --manifest manifest.json',
     '<%= config.bin %> verify evidence proofs --manifest manifest.json',

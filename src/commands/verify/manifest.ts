@@ -12,7 +12,7 @@ export default class VerifyManifest extends MusigCommand {
   static override summary =
     'Verify a manifest: its format, the order of its signers, and every public key, proof of possession and signed link key.'
   static override description =
-    'A genesis manifest hashes to its cluster id, so compare that id with one that you trust. A manifest of a later epoch only states the id, and this command cannot tell whether the cluster approved it. Exit code 1: a key or proof is invalid. Exit code 2: the manifest is malformed.'
+    'A genesis manifest hashes to its cluster id, so compare that id with one that you trust. A manifest of a later epoch only states the id, and this command cannot tell whether the cluster approved it. Exit code 1: a key or proof is invalid. Exit code 2: the manifest is malformed. See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> verify manifest manifest.json',
     '<%= config.bin %> verify manifest manifest.json --json',

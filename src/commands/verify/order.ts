@@ -13,7 +13,7 @@ export default class VerifyOrder extends MusigCommand {
   static override summary =
     'Derive the order of transactions offline from the signed arrival reports, using only the genesis manifest.'
   static override description =
-    'Takes a file from tx export, of a cluster with fair order: at most 1,000 batches and 64 MiB. Verifies the reconfigurations in the file, each batch’s certificate and reports, and that its transactions are exactly the first in the order of these reports. Prints that order with the majority times, and marks duplicates. Batches that their certificates put in another order make the file invalid. The file cannot prove that it omits no batch; signs of a gap are listed, as are two reports with one sequence number, and neither changes the exit code. Without --manifest, the genesis manifest is read from the cluster’s folder; no signer is contacted. Exit code 1: the file is invalid. Exit code 2: it is malformed, or the cluster does not have fair order.'
+    'Takes a file from tx export, of a cluster with fair order. Prints the order that follows from the signed reports, with the majority times, and marks duplicates. The file cannot prove that it omits no batch. Signs of a gap and contradictory reports are listed, but do not change the exit code. Exit code 1: the file is invalid. Exit code 2: it is malformed, or the cluster does not have fair order. See docs/reference/files.md.'
   static override examples = [
     '<%= config.bin %> tx export order.json && <%= config.bin %> verify order order.json',
     '<%= config.bin %> verify order order.json --manifest manifest.json --json',

@@ -14,7 +14,7 @@ export default class VerifyPop extends MusigCommand {
   static override summary =
     'Verify a proof of possession, which shows that its author has the secret key of a BLS public key.'
   static override description =
-    'Give --pubkey and --proof, or the document that “musig keys prove --json” or “musig keys export” prints. For a document, the signed link key is verified too.'
+    'Give --pubkey and --proof, or the document that “musig keys prove --json” or “musig keys export” prints. For a document, the signed link key is verified too. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> verify pop alice.pub.json',
     '<%= config.bin %> verify pop --pubkey 0xb301803f8b… --proof 0x8f1c…',

@@ -18,7 +18,7 @@ export default class VerifyProof extends MusigCommand {
   static override summary =
     'Verify a proof file offline, using only the genesis manifest. It proves a receipt, or the value of a key.'
   static override description =
-    'Takes a file from tx show --proof or query --proof. Verifies the manifest’s proofs of possession, the reconfigurations in the file, and that more signers than may be Byzantine have signed the result. The proof of a transaction shows its position in the order and its receipt, which may say that it failed. For an operation of musig-paxos/app that was submitted with an id, it also shows the time that the application has recorded. The proof of a key shows its value at a height, and not that this value is still the latest. Sealed values that the proof discloses are checked against their references in the row, and shown. Without --manifest, the genesis manifest is read from the cluster’s folder; no signer is contacted. Exit code 1: the proof is invalid. Exit code 2: it is malformed.'
+    'Takes a file from tx show --proof or query --proof. The proof of a transaction shows its position in the order and its receipt, which may say that it failed. The proof of a key shows its value at a height, and not that this value is still the latest. Exit code 1: the proof is invalid. Exit code 2: it is malformed. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> tx show 3f2a91 --proof proof.json && <%= config.bin %> verify proof proof.json',
     '<%= config.bin %> verify proof proof.json --manifest manifest.json --json',

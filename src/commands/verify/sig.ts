@@ -40,7 +40,7 @@ const MAX_LISTED_SIGNERS = 64
 export default class VerifySig extends MusigCommand {
   static override summary = 'Verify a signature, or a multi-signature of several signers, offline.'
   static override description =
-    'Without arguments, verifies the aggregate signature of the latest transaction of the running cluster. Otherwise, give the public keys, messages and signature as flags, or give a file (- for stdin) with a JSON document {publicKeys, messages, signature, signatures?, proofs?}, a list of such documents, or JSON lines. As in “musig sign”, a message is text, or hex bytes if it begins with 0x, unless you add --hex or --file; give one message for all keys or one for each key. If verification fails and each signer’s own signature is given (--share, signatures), the faulty signers are listed. The file may also be a certificate (tx show --certificate), and --tx fetches a certificate; both are verified against --manifest, or else against the cluster’s manifest. Keys that share a message need their proofs of possession, from --manifest or --proof, or their own signatures, because a rogue key could otherwise sign for all of them.'
+    'Without arguments, verifies the aggregate signature of the latest transaction of the running cluster. Otherwise, give the public keys, messages and signature as flags or in a file. Keys that share a message need their proofs of possession, from --manifest or --proof, or their own signatures, because a rogue key could otherwise sign for all of them. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> verify sig',
     '<%= config.bin %> verify sig 3f2a91',

@@ -10,7 +10,7 @@ import { verifyExportFile } from '../../lib/cluster/state-export/verify-export.j
 export default class VerifyState extends MusigCommand {
   static override summary = 'Verify a state export: its format, its checksum and its digest.'
   static override description =
-    'This shows that the file is complete and that its content has the digest in its header. It also shows whether the signers confirmed that digest to “state export”. That record is not signed, so rely on it only in a file that you exported and kept yourself. Exit code 1: the digest is wrong, or the export is unconfirmed. Exit code 2: the file is malformed, cut off or damaged.'
+    'This shows that the file is complete and that its content has the digest in its header. It also shows whether the signers confirmed that digest to “state export”. That record is not signed, so rely on it only in a file that you exported and kept yourself. Exit code 1: the digest is wrong, or the export is unconfirmed. Exit code 2: the file is malformed, cut off or damaged. See docs/operating/backups.md.'
   static override examples = [
     '<%= config.bin %> verify state state.jsonl',
     '<%= config.bin %> verify state state.jsonl --machine dist/machine.js --json',
