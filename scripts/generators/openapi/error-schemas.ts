@@ -9,7 +9,10 @@ const error = untypedComponent('ApiError', 'What failed.', {
     text,
     `What has happened, where a program needs to know more than the code: ${ERROR_DETAILS.map((one) => `\`${one}\``).join(', ')}. Later releases may add values.`,
   ),
-  message: [text, 'One line for people. Its wording can change.'],
+  message: [
+    text,
+    'One line for people. Its wording can change. A caller with the role `user` does not get the cause of a halt, of a divergence or of a failure of the node.',
+  ],
   definite: [
     boolean,
     'If false, the request may have taken effect. Look the transaction up, or submit exactly the same one again. If true, it is only this node’s word about this request.',

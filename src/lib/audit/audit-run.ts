@@ -9,7 +9,7 @@ import { findMachineFile, listMachineFiles } from '../execution/machine-files.js
 import { openExportFile } from '../execution/state-export-file.js'
 import { displayName, isMachineFile, parseMachineName, sandboxOf } from '../machines/state-machine-versions.js'
 import type { ApplicationConfig } from '../replica/application.js'
-import { lacksGenesisState } from '../replica/genesis-loader.js'
+import { lacksGenesisState, UnusableGenesisFile } from '../replica/genesis-loader.js'
 import { CapturedBase } from '../replica/history/captured-base.js'
 import { formatFullHead, formatHead, type HistoryHead } from '../replica/history/history-head.js'
 import type { ReplicaConfig } from '../replica/options.js'
@@ -118,7 +118,7 @@ export class AuditRun {
     this.#peer = new OfflinePeer({ config, crypto, signal })
     await this.#peer.open().catch(async (error: unknown) => {
       if (genesisFile !== '') await requireExportHeader(genesisFile)
-      const isOfGenesis = genesisFile !== '' && error instanceof MusigError && error.message.includes(genesisFile)
+      const isOfGenesis = error instanceof UnusableGenesisFile && error.file === genesisFile
       throw isOfGenesis ? new Refusal({ epoch: 0, file: genesisFile }, error.message) : error
     })
     return this.#peer

@@ -19,7 +19,7 @@ import type { Frames } from '../replica/history/frame-reader.js'
 import type { HistoryHead } from '../replica/history/history-head.js'
 import { newSpillFile } from '../replica/history/spill-file.js'
 import type { ReplicaConfig } from '../replica/options.js'
-import { type TrialResult, UNREADABLE_STATE } from '../replica/snapshots/snapshot-trial.js'
+import { type TrialResult, UnreadableState } from '../replica/snapshots/snapshot-trial.js'
 import { TrialHost } from '../replica/snapshots/trial-host.js'
 import { openStore } from '../storage/leveldb-record-store.js'
 import { systemClock } from '../system/clock.js'
@@ -127,7 +127,7 @@ export class BaseLoader {
     else host.confirm([])
     await host.settled
     const error = host.error ?? outcome.error
-    if (isMachineFile(chain.manifest.machine) && error?.message.includes(UNREADABLE_STATE))
+    if (isMachineFile(chain.manifest.machine) && error instanceof UnreadableState)
       throw new Inconclusive(
         this.place,
         `the application fails on the base (${error.message}); give it more memory, or use another copy`,

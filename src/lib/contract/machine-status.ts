@@ -111,6 +111,11 @@ export interface FatalTransaction {
   txId: Id
   /** What it did to the state machine. */
   reason: string
+  /**
+   * `upgrade-failed` if the new state machine of an upgrade has failed, and `repair-lists-executed` if
+   * a repair lists a transaction that this node has executed. Absent otherwise, and in 0.10.0.
+   */
+  detail?: 'upgrade-failed' | 'repair-lists-executed'
 }
 
 /** Why a node has stopped executing. A node that executes normally has neither reason. */

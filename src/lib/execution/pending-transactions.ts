@@ -5,6 +5,7 @@
 
 import type { Id } from '../base/bytes.js'
 import { renewIfEmpty } from '../base/collections.js'
+import type { ExpiryDetail } from '../base/errors.js'
 import type { ArrivalPool } from '../core/fair/arrival-pool.js'
 import { isReconfiguration } from '../core/model/dependency-keys.js'
 import type { Batch } from '../core/model/transaction.js'
@@ -12,6 +13,11 @@ import { notifyWaiters, type TrackedTransaction, TransactionWaiters } from './wa
 
 /** How many recent rejections are remembered for clients that query the transaction again. */
 const MAX_REJECTIONS = 1000
+
+export interface RecentRejection {
+  reason: string
+  detail: ExpiryDetail | undefined
+}
 
 export class PendingTransactions {
   readonly #isExecuted: (txId: Id) => boolean
@@ -22,7 +28,7 @@ export class PendingTransactions {
    */
   #batches = new Map<Id, { txIds: readonly Id[]; since: number; lookup?: ReadonlySet<Id> }>()
   readonly #waiters = new TransactionWaiters()
-  readonly #rejected = new Map<Id, string>()
+  readonly #rejected = new Map<Id, RecentRejection>()
   /** When a reconfiguration last stopped being pending, by the clock of `performance.now()`. */
   reconfiguredAt = performance.now()
   /**
@@ -90,10 +96,10 @@ export class PendingTransactions {
     if (this.#isExecuted(txId)) this.endWaits(txId)
   }
 
-  reject(txId: Id, reason: string): void {
+  reject(txId: Id, reason: string, detail?: ExpiryDetail): void {
     const [oldest] = this.#rejected.size >= MAX_REJECTIONS ? this.#rejected.keys() : []
     if (oldest !== undefined) this.#rejected.delete(oldest)
-    this.#rejected.set(txId, reason)
+    this.#rejected.set(txId, { reason, detail })
     this.endWaits(txId)
   }
 
@@ -145,6 +151,10 @@ export class PendingTransactions {
 
   /** Returns the reason why a transaction was recently rejected, unless it is pending now. */
   rejectionReason(txId: Id): string | undefined {
+    return this.rejectionOf(txId)?.reason
+  }
+
+  rejectionOf(txId: Id): RecentRejection | undefined {
     return this.#rejected.has(txId) && this.batchOf(txId) === undefined ? this.#rejected.get(txId) : undefined
   }
 

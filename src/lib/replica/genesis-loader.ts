@@ -27,6 +27,21 @@ interface GenesisConfig {
   genesisFile: string
 }
 
+/** The error of a file that cannot be read as the cluster's genesis state. */
+export class UnusableGenesisFile extends MusigError {
+  constructor(
+    readonly file: string,
+    cause: MusigError,
+  ) {
+    super(cause.code, cause.message, { cause })
+  }
+}
+
+function blameFile(file: string, error: unknown): unknown {
+  const isOfFile = error instanceof MusigError && ['BAD_INPUT', 'BAD_ENCODING', 'CHECK_FAILED'].includes(error.code)
+  return isOfFile ? new UnusableGenesisFile(file, error) : error
+}
+
 /** Whether a node has neither its cluster's genesis state nor a checkpoint that replaces it. */
 export function lacksGenesisState({ manifest, store, genesisFile }: GenesisConfig): boolean {
   const sources = [genesisFile, join(store, GENESIS_FILE), join(store, BASE_FILE)]
@@ -54,11 +69,14 @@ export function genesisEntriesOf(config: GenesisConfig, log: Logger): GenesisEnt
   const { machine, genesisState } = config.manifest
   if (!genesisState || !isKeyedMachine(machine)) return undefined
   async function* groups() {
-    const state = await openGenesisState(config, log)
+    let state: OpenState | undefined
     try {
+      state = await openGenesisState(config, log)
       if (state.type === 'entries') yield* state.entries
+    } catch (error) {
+      throw blameFile(sourceOf(config), error)
     } finally {
-      await state.close()
+      await state?.close()
     }
   }
   return { digest: genesisState.digest, groups }
@@ -80,10 +98,14 @@ export async function loadGenesisState(
   const [file, copy] = [sourceOf(config), join(config.store, GENESIS_FILE)]
   if (existsSync(join(config.store, BASE_FILE))) return rm(copy, { force: true })
   if (!checkpoint && !isKeyedMachine(machine)) {
-    const state = await openGenesisState(config, log)
-    await state.close()
-    invariant(state.type === 'snapshot', 'a whole-state machine is exported as a snapshot')
-    restoreExportedSnapshot(runtime.machine, state.snapshot, genesisState.digest, file)
+    try {
+      const state = await openGenesisState(config, log)
+      await state.close()
+      invariant(state.type === 'snapshot', 'a whole-state machine is exported as a snapshot')
+      restoreExportedSnapshot(runtime.machine, state.snapshot, genesisState.digest, file)
+    } catch (error) {
+      throw blameFile(file, error)
+    }
   }
   if (file === copy || !existsSync(file)) return
   await copyPrivateFile(
@@ -100,9 +122,8 @@ export async function loadGenesisState(
  */
 export async function discardDamagedCopy({ store, genesisFile }: GenesisConfig, error: unknown): Promise<unknown> {
   const copy = join(store, GENESIS_FILE)
-  if (!(error instanceof MusigError) || !['BAD_INPUT', 'BAD_ENCODING', 'CHECK_FAILED'].includes(error.code))
-    return error
-  if (!error.message.includes(copy) || resolve(genesisFile) === resolve(copy) || !existsSync(genesisFile)) return error
+  if (!(error instanceof UnusableGenesisFile) || error.file !== copy) return error
+  if (resolve(genesisFile) === resolve(copy) || !existsSync(genesisFile)) return error
   await rm(copy)
   return new RepairableDamage(error.message)
 }

@@ -33,6 +33,8 @@ export interface FaultInjectorOptions {
 export class FaultInjector {
   /** Descriptions of the faults that have started or ended so far. */
   readonly fired: string[] = []
+  /** How many entries of `fired` only say that a fault is over. */
+  ended = 0
   /** The number of planned faults that have not ended yet. */
   remaining = 0
   readonly #options: FaultInjectorOptions
@@ -66,6 +68,7 @@ export class FaultInjector {
   /** Starts a host that is down. */
   revive(host: number): void {
     if (this.#options.hosts[host]?.isUp) return
+    this.ended++
     this.#log(`${this.#nameOf(host)} comes back`)
     this.#start(host)
   }
@@ -192,6 +195,7 @@ export class FaultInjector {
 
   #logEnd(words: string): void {
     this.remaining--
+    this.ended++
     this.#log(words)
   }
 
@@ -240,7 +244,8 @@ export class FaultInjector {
 
   /** Restarts a signer with its operator's confirmation that the records are lost. */
   #accept({ signer, acceptsRisk }: Fault & { type: 'loss' }): void {
-    this.#logEnd(`the loss of signer ${signer} is accepted`)
+    this.remaining--
+    this.#log(`the loss of signer ${signer} is accepted`)
     if (this.#options.hosts[signer]?.isUp) this.#stop(signer)
     this.#start(signer, acceptsRisk ? 'risk' : 'loss')
   }

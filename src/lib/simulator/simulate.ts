@@ -191,7 +191,7 @@ function resultOf(
   const recovered = [...executed.values()].filter(
     (certificate) => certificate.type === 'slow' && certificate.ballot > 0,
   ).length
-  const begun = world.fired.filter((text) => !/ (?:back|again|as fast as before)$/.test(text)).length
+  const begun = world.fired.length - world.faultInjector.ended
   const unknown = [
     ...(executed.size === 0 ? ['nothing was committed'] : []),
     ...(begun < planned ? [`${planned - begun} planned faults did not happen`] : []),

@@ -88,7 +88,8 @@ export class Clients {
     const history = this.transactions.get(reply.txId)
     if (reply.status === 'busy' || !history) return this.#ports.timeline.after(RETRY_MS, () => this.#submit(index))
     if (this.#isSettled(reply.txId)) return
-    if (reply.reason.includes('expiry')) return this.#replace(index)
+    // Only a rejection for the expiry has a detail.
+    if (reply.detail !== undefined) return this.#replace(index)
     history.rejectedAt = this.#ports.timeline.now
     history.rejection = reply.reason
     this.#settle(index)

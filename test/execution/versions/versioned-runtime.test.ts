@@ -89,6 +89,7 @@ test('after a failed migration, the file of the repair migrates, unless it is th
     const [broken, after] = [upgrade(v(1, { breaks: 'migrate' })), tx('a')]
     const { disk, node, add, versionsOf, assertComplete } = await nodeWith(batch(tx('a')), broken, batch(after))
     assert.equal(node.fatal, [broken.id])
+    assert.is(node.queue.halt.fatal[0]?.detail, 'upgrade-failed')
     await add(repair(fixed, broken))
     assert.equal([versionsOf(after), disk.migrations], [[fixed.number], fixed.number / 2])
     await assertComplete()
@@ -207,6 +208,7 @@ test('a node halts at a repair that lists an executed upgrade, even if that has 
     if (restarts) await node.restart()
     await add(obsolete, batch(tx('a')))
     assert.equal(node.fatal, [obsolete.id])
+    assert.is(node.queue.halt.fatal[0]?.detail, 'repair-lists-executed')
     await add(repair(v(2), obsolete))
     await assertComplete()
   }

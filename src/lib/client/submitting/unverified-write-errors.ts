@@ -4,12 +4,14 @@
  * therefore definite only if no signer received the transaction, or if the client sees for itself
  * that it can never be valid (CLIENT-9). The agreement of signers decides only the error's code.
  */
+
 import { MusigError } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
-import { rejectionIn } from '../../contract/rejection.js'
+import { Rejection, rejectionIn } from '../../contract/rejection.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { type Transaction, validateClientSignature } from '../../core/model/transaction.js'
 import type { Endpoint } from '../connections/endpoints.js'
+import { UnknownOutcome } from '../connections/http-response.js'
 import {
   clientClosedError,
   errorForCaller,
@@ -17,6 +19,7 @@ import {
   isResponse,
   mayHaveLapsed,
   mayHaveTakenEffect,
+  withProblem,
 } from '../connections/retry-policy.js'
 import { Unproved } from '../verifying/culprits.js'
 import { hasCode, type SignerPoll } from '../verifying/signer-poll.js'
@@ -44,7 +47,7 @@ export function ownObjection(
   const problem = validateClientSignature(ed25519, clusterId, transaction)
   if (problem === undefined) return undefined
   const isMaybe = isRepeat || transaction.client === null
-  return new MusigError('REJECTED', `the transaction was rejected: ${problem}`, { isMaybe })
+  return new Rejection('invalid', problem, { isMaybe })
 }
 
 /**
@@ -81,13 +84,13 @@ export function errorWithoutResult(
   }
   if (nodes.isClosed) return clientClosedError(mayBeAdmitted || wasReceived)
   const lies = new Set([first.bestError, ...all].flatMap((error) => (error instanceof Unproved ? [error.message] : [])))
-  const uncertain = (code: MusigError['code'], message: string) =>
-    new MusigError(code, [...[...lies].filter((lie) => !message.includes(lie)), message].join('; '), { isMaybe: true })
-  if (poll.claimants.length > 0)
-    return uncertain('TIMED_OUT', `${poll.unconfirmed(poll.claimants, 'the transaction was executed')}; ${MAYBE}`)
+  const withLies = (problem: string) => [...[...lies].filter((lie) => !problem.includes(lie)), problem].join('; ')
+  const unconfirmed = (signers: readonly Endpoint[], claim: string) =>
+    new UnknownOutcome('TIMED_OUT', { problem: withLies(poll.unconfirmed(signers, claim)) })
+  if (poll.claimants.length > 0) return unconfirmed(poll.claimants, 'the transaction was executed')
   if (rejection) {
     const signers = rejections.map(([signer]) => signer)
-    return uncertain('TIMED_OUT', `${poll.unconfirmed(signers, rejection.message)}; ${MAYBE}`)
+    return unconfirmed(signers, rejection.message)
   }
   const reported = errors.filter(([, error]) => error instanceof MusigError && !(error instanceof Unproved))
   const common = commonest(reported, (error) => (error as MusigError).code) as MusigError | undefined
@@ -95,17 +98,20 @@ export function errorWithoutResult(
   // The first attempt's error describes all the signers that it tried.
   const error = outcome instanceof MusigError && (!common || outcome.code === common.code) ? outcome : common
   if (!error) return all[0] ?? clientClosedError(true)
+  const problem = withLies(UnknownOutcome.wordingOf(error).problem)
   if (!error.definite)
-    return lies.size > 0 ? uncertain(error instanceof Unproved ? 'TIMED_OUT' : error.code, error.message) : error
+    return lies.size > 0 ? withProblem(error, problem, error instanceof Unproved ? 'TIMED_OUT' : error.code) : error
   const votes = verifier.replies()
   if (!wasReceived || agreeing.some((signer) => votes.add(signer, ''))) return refusal(error, true)
   const names = agreeing.map(({ name }) => name).join(', ') || 'one signer'
-  const message = `${error.message}; only ${names} reported this, so ${MAYBE}`
+  const warning = `only ${names} reported this, so the transaction may have happened`
   // The other codes would tell a script that its request was wrong, which is not established.
-  return uncertain(error.exitCode === 3 ? error.code : 'TIMED_OUT', message)
+  return new UnknownOutcome(
+    error.exitCode === 3 ? error.code : 'TIMED_OUT',
+    { problem, warning },
+    { detail: error.detail },
+  )
 }
-
-const MAYBE = 'the transaction may have happened'
 
 /**
  * Returns the rejections that leave most room for an earlier execution. Only one of the signers may

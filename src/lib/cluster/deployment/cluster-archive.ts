@@ -7,7 +7,7 @@ import { rm, stat, symlink } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { create, extract, type ReadEntry } from 'tar'
 import { toHex } from '../../base/bytes.js'
-import { MusigError, reasonOf } from '../../base/errors.js'
+import { MusigError, namesPath, reasonOf, withOriginalPath } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { installMachineFile, listMachineFiles } from '../../execution/machine-files.js'
@@ -74,9 +74,8 @@ export async function withClusterFiles<T>(path: string, work: (files: ClusterFil
     await unpack(path, status.size, folder)
     return await work(filesIn(folder, path))
   } catch (error) {
-    if (!(error instanceof MusigError) || !error.message.includes(folder)) throw error
     // The temporary folder is gone by the time that the operator reads the message.
-    throw new MusigError(error.code, error.message.replaceAll(folder, path), { cause: error })
+    throw namesPath(error, folder) ? withOriginalPath(error, folder, path) : error
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

@@ -63,7 +63,8 @@ export async function writePeerService(work: PeerContainer, command: readonly st
   if (allSigners.some(({ url }) => numberInName(cluster, url.hostname) !== undefined))
     document.set('networks', document.createNode({ default: { name: `${cluster}_default`, external: true } }))
   await mkdir(join(draft, 'data', name), { recursive: true, mode: 0o700 })
-  await saveService(work, document)
+  // The first line of the template describes the file of the signers.
+  await saveService(work, document, yamlText([document]).replace(/^#.*/, '# One peer: docker compose up --detach'))
 }
 
 /** Gives the service in an existing folder the state machine files that it lacks. */
@@ -73,8 +74,11 @@ export async function updatePeerService(work: PeerContainer, folder: string, fla
   await saveService(work, document)
 }
 
-async function saveService({ name, draft }: PeerContainer, document: Document): Promise<void> {
-  const text = yamlText([document]).replace(/^# All signers of a cluster on one machine, to try them out/, '# One peer')
+async function saveService(
+  { name, draft }: PeerContainer,
+  document: Document,
+  text = yamlText([document]),
+): Promise<void> {
   await writePrivateFile(join(draft, COMPOSE_FILE), text)
   await giveMountsTo(document.getIn(['services', name, 'user']), draft)
 }

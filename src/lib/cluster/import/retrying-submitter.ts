@@ -2,14 +2,15 @@
  * Retries the requests of a bulk submission for as long as any transaction gets a result, so that a
  * slow or restarting cluster executes them all. Once results stop arriving, nothing more is sent.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { backoffMs } from '../../base/backoff.js'
 import { MusigError } from '../../base/errors.js'
 import { isAboutExpiry } from '../../client/connections/retry-policy.js'
 import type { Submission } from '../../client/submitting/submit-new.js'
 import { asSequence } from '../../client/submitting/transaction-sequence.js'
-import { explainUnknownOutcome, rejectionReason } from '../../client/submitting/unknown-outcome.js'
-import { CLOCK_ADVICE } from '../../client/submitting/wrong-clock.js'
+import { explainUnknownOutcome } from '../../client/submitting/unknown-outcome.js'
+import { rejectionReason } from '../../contract/rejection.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import type { ClusterConnection } from '../open-cluster-client.js'
@@ -143,7 +144,7 @@ export class RetryingSubmitter {
       return { txId, to, error: hidesEarlierAttempt ? this.#asUnknown(outcome, txId) : outcome }
     }
     this.#lastResultAt = performance.now()
-    if (!isRepeat && outcome.status === 'rejected' && outcome.reason?.includes(CLOCK_ADVICE)) this.#stopAfterExpiry()
+    if (!isRepeat && outcome.detail === 'wrong-clock') this.#stopAfterExpiry()
     const { via = to, ...result } = outcome
     return { txId, to: via, result }
   }

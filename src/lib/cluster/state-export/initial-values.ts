@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { toHex } from '../../base/bytes.js'
-import { MusigError } from '../../base/errors.js'
+import { MusigError, namesPath, withOriginalPath } from '../../base/errors.js'
 import type { ExportHeader } from '../../contract/state-export.js'
 import { GENESIS_FILE } from '../../execution/genesis-state.js'
 import { writeExportFile } from '../../execution/state-export-file.js'
@@ -74,12 +74,7 @@ export async function withInitialValues<T>(
     await writeExportFile(file, { header, type: 'entries', entries: groups() })
     return await create(file)
   } catch (error) {
-    if (!(error instanceof MusigError) || !error.message.includes(file)) throw error
-    throw new MusigError(
-      error.code,
-      error.message.replaceAll(file, () => values.file),
-      { cause: error },
-    )
+    throw namesPath(error, file) ? withOriginalPath(error, file, values.file) : error
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

@@ -1,6 +1,8 @@
 /** Writes out the commands that cancel a failed upgrade, by a repair with the file that still runs (UPGRADE-13). */
+
 import { shellWord } from '../../base/errors.js'
 import type { MachineStatus } from '../../contract/machine-status.js'
+import { fatalDetailOf } from '../../contract/parsed-messages.js'
 import { findMachineFile } from '../../execution/machine-files.js'
 import { activeSigners, type ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
@@ -13,7 +15,7 @@ export async function findCancelCommands(
 ): Promise<string[]> {
   const reports = signers.flatMap(({ machine, seat }) => (machine && seat !== null ? [machine] : []))
   const running = reports
-    .filter(({ fatal }) => fatal?.some(({ reason }) => reason.startsWith('the upgrade to ')))
+    .filter(({ fatal }) => fatal?.some((one) => fatalDetailOf(one) === 'upgrade-failed'))
     .map(({ name }) => name)
   const digest = running.find((name) => 2 * running.filter((other) => other === name).length > reports.length)
   // The operator pastes these commands into a shell, so they must not contain any other text of a signer.

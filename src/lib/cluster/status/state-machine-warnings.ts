@@ -5,6 +5,7 @@
 
 import { reasonOnOneLine } from '../../base/sanitize-output.js'
 import type { MachineCall, MachineStatus } from '../../contract/machine-status.js'
+import { fatalDetailOf } from '../../contract/parsed-messages.js'
 import { SLOW_APPLY_MS } from '../../execution/state-machine-monitor.js'
 import { engineIn } from '../../machines/state-machine-versions.js'
 import { DIVERGENCE_FILE, describeDifference } from '../../replica/results/divergence-state.js'
@@ -126,7 +127,7 @@ export function haltWarnings(status: NodeStates): string[] {
 function isObsoleteRepair({ signers }: NodeStates): boolean {
   const current = signers.filter(({ state }) => state !== 'evicted')
   const halted = current.filter(({ machine }) =>
-    machine?.fatal?.some(({ reason }) => reason.startsWith('the repair lists the transaction')),
+    machine?.fatal?.some((one) => fatalDetailOf(one) === 'repair-lists-executed'),
   )
   return halted.length > current.length / 2
 }

@@ -5,14 +5,14 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { MusigError } from '../../base/errors.js'
+import { type ErrorDetail, MusigError } from '../../base/errors.js'
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
 import type { SubmitOptions } from '../../client/client.js'
+import { UnknownOutcome } from '../../client/connections/http-response.js'
 import { canFindDeps, type Submission, SubmissionError } from '../../client/submitting/submit-new.js'
-import { rejectionReason, withoutAdvice } from '../../client/submitting/unknown-outcome.js'
 import type { ClientResult } from '../../client/verifying/verify-results.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
-import { rejectionIn } from '../../contract/rejection.js'
+import { rejectionIn, rejectionReason } from '../../contract/rejection.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
@@ -40,7 +40,7 @@ type TransactionInput = Pick<Transaction, 'deps' | 'payload'>
 export type OpenInput = Pick<Submission, 'payload'> & { deps: string[] | 'auto' }
 
 /** A rejection has `definite`, which is false if a signer may hold the transaction (CLIENT-9). */
-export type SubmitResult = ClientResult & { definite?: boolean }
+export type SubmitResult = ClientResult & { definite?: boolean; detail?: ErrorDetail }
 
 /** The keys that were found for a transaction, and how many transactions were submitted. */
 interface Found {
@@ -227,8 +227,9 @@ function rejectionOrThrow(
 ): SubmitResult {
   const txId = transactionId(manifest.clusterId, transaction)
   if (error.code !== 'REJECTED') throw withLookupHint(error, txId, folder)
-  const reason = rejectionReason(error)
-  return { ...rejectedResult(txId, reason, client.verifies && error.definite), definite: error.definite }
+  const { definite, detail } = error
+  const result = rejectedResult(txId, rejectionReason(error), client.verifies && definite)
+  return { ...result, definite, ...(detail && { detail }) }
 }
 
 /**
@@ -237,9 +238,8 @@ function rejectionOrThrow(
  * name and folder. It gives the whole id, because the role `user` cannot look up a shorter one.
  */
 export function withLookupHint(error: MusigError, txId: string, { name }: { name: string }): MusigError {
-  if (rejectionIn(error)?.kind === 'pruned') return error
-  const what = withoutAdvice(error)
-  if (error.definite && what === error.message) return error
+  if (error.definite || rejectionIn(error)?.kind === 'pruned') return error
+  const what = UnknownOutcome.withoutAdvice(error)
   return new MusigError(error.code, `${what}; ask again with: musig tx show ${txId}${clusterFlagSuffix(name)}`, {
     cause: error,
     isMaybe: true,

@@ -1,4 +1,6 @@
 /** Decides whether a signer may accept a new transaction from a client, apart from its load. */
+
+import type { ExpiryDetail } from '../../base/errors.js'
 import { validateVersion1Limits } from '../formats/version-1-limits.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import {
@@ -17,12 +19,12 @@ import type { SignerContext } from '../shared-signer-state.js'
  */
 export type SubmitResult =
   | { status: 'taken' | 'known' }
-  | { status: 'rejected'; reason: string }
+  | { status: 'rejected'; reason: string; detail?: ExpiryDetail }
   | { status: 'busy'; reason: string; afterMs?: number }
 
 /** Returns the response that refuses a transaction, or undefined if the signer may accept it. */
 export function refusalOf(ctx: SignerContext, transaction: Transaction): SubmitResult | undefined {
-  const { manifest, journal, options, isInSignerSet, hasLostRecords, time } = ctx
+  const { manifest, journal, options, isInSignerSet, hasLostRecords } = ctx
   const busy = (reason: string): SubmitResult => ({ status: 'busy', reason })
   if (isFutureReconfiguration(manifest, transaction))
     return busy(`this signer is still in epoch ${manifest.epoch}; submit to a signer that has reached a later epoch`)
@@ -31,9 +33,10 @@ export function refusalOf(ctx: SignerContext, transaction: Transaction): SubmitR
     options.objection?.(transaction) ??
     ctx.validateTransaction(transaction) ??
     validateAddedSigner(ctx, transaction) ??
-    validateRetentionOnSubmission(manifest, journal.epochs.renewedAt, transaction, time) ??
+    validateRetention(ctx, transaction) ??
     (isVersion1Reconfiguration(transaction.deps) ? validateVersion1Limits(journal) : undefined)
-  if (problem !== undefined) return { status: 'rejected', reason: problem }
+  if (problem !== undefined)
+    return { status: 'rejected', ...(typeof problem === 'string' ? { reason: problem } : problem) }
   if (!isInSignerSet) return busy(`this node is not a signer in epoch ${manifest.epoch}; submit to a node that is`)
   if (hasLostRecords || journal.isSuspended)
     return busy('this signer has lost part of its records and only follows the others; submit to another signer')
@@ -48,13 +51,22 @@ function validateAddedSigner({ journal }: SignerContext, transaction: Transactio
     : undefined
 }
 
-function validateExpiry({ journal, time }: SignerContext, { deps, expiry }: Transaction): string | undefined {
+/** The reason for a rejection, with a detail if it is about the expiry. */
+type Problem = string | { reason: string; detail: ExpiryDetail }
+
+function validateRetention({ manifest, journal, time }: SignerContext, transaction: Transaction): Problem | undefined {
+  const reason = validateRetentionOnSubmission(manifest, journal.epochs.renewedAt, transaction, time)
+  if (reason === undefined || isReconfiguration(transaction.deps)) return reason
+  return { reason, detail: transaction.expiry === null ? 'no-expiry' : 'far-expiry' }
+}
+
+function validateExpiry({ journal, time }: SignerContext, { deps, expiry }: Transaction): Problem | undefined {
   if (expiry !== null && isReconfiguration(deps)) return 'a reconfiguration must not have an expiry'
   const { renewedAt } = journal.epochs
   if (expiry === null || expiry >= Math.max(time, renewedAt)) return undefined
-  return expiry < time
-    ? 'past its expiry'
-    : `past its expiry, because the cluster’s cut-off time is ${renewedAt - time} s ahead of this signer’s clock; for the way out, run: musig cluster status`
+  if (expiry < time) return { reason: 'past its expiry', detail: 'past-expiry' }
+  const reason = `past its expiry, because the cluster’s cut-off time is ${renewedAt - time} s ahead of this signer’s clock; for the way out, run: musig cluster status`
+  return { reason, detail: 'past-cut-off' }
 }
 
 /**

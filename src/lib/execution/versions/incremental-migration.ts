@@ -205,8 +205,8 @@ export class IncrementalMigration {
   }
 
   #recordFailure(key: string, error: MusigError): void {
-    // The thread's message begins with the path of the file and the key.
-    const [, cause = error.message] = error.message.split(`failed in migrate of the key “${key}”: `)
+    // The cause is what the application has thrown, without the path of the file and the key.
+    const cause = typeof error.cause === 'string' ? error.cause : error.message
     const repeatedKey = error instanceof RepeatedKey ? error.key : undefined
     this.#failed.set(key, { key, reason: shorten(cause, MAX_REASON_CHARACTERS), repeatedKey })
     if (this.#failed.size > this.#sizes.maxFailures)

@@ -4,6 +4,7 @@
  */
 
 import { safeReason } from '../../base/sanitize-output.js'
+import { isLastingLinkFailure } from '../../contract/parsed-messages.js'
 import type { LinkProblem } from '../../contract/status.js'
 import type { TransportLog } from './transport-options.js'
 
@@ -12,10 +13,6 @@ const GRACE_MS = 3_000
 /** In this period each reason is logged once, and at most `MAX_WARNINGS` reasons for a signer. */
 const PERIOD_MS = 60 * 60 * 1000
 const MAX_WARNINGS = 5
-/** Matches rejections, which are not transient. Signers of other versions send these words too. */
-const REJECTION_PATTERN = /refused:|session|peers/
-/** An attempt that timed out has used up the grace period. */
-const TIMEOUT = /timeout|timed out/
 
 /** The time during which a signer has no link. */
 interface Outage {
@@ -47,7 +44,7 @@ export class LinkProblems {
       outage.warned.clear()
     }
     const fields = { signer, address: url?.origin, reason }
-    const isPersistent = REJECTION_PATTERN.test(reason) || TIMEOUT.test(reason) || now - outage.startedAt >= GRACE_MS
+    const isPersistent = isLastingLinkFailure(reason) || now - outage.startedAt >= GRACE_MS
     if (isPersistent && !outage.warned.has(reason) && outage.warned.size < MAX_WARNINGS) {
       outage.warned.add(reason)
       this.log?.warn(fields, 'no link')

@@ -4,6 +4,7 @@
  * The node asks every address in its addresses file for the chain of reconfigurations, over peer
  * links with a temporary key. `epoch-confirmation.ts` judges them.
  */
+
 import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
@@ -12,6 +13,7 @@ import { type Id, toHex } from '../../base/bytes.js'
 import type { Codec } from '../../base/codec.js'
 import { reasonOf } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
+import { evictionIn } from '../../contract/parsed-messages.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { decodeMessage, encodeMessage, type Message, type MessageOf, messageCodec } from '../../core/model/message.js'
@@ -20,7 +22,6 @@ import { EpochWitnesses } from '../../protocols/following/epoch-confirmation.js'
 import type { Findings } from '../../replica/voting/options.js'
 import { linkUrl } from '../../system/address-validation.js'
 import { PeerTransport, type PeerTransportOptions } from '../links/connections-from-peer-to-signers.js'
-import { evictionIn } from '../links/connections-from-peers.js'
 import type { AddressBook } from '../process/config-files.js'
 import { claimedLinkKey } from './fetch-node-public-key.js'
 

@@ -4,7 +4,7 @@
  */
 import { shorten } from '../../base/bytes.js'
 import { rejectValue } from '../../base/codec.js'
-import type { MusigError } from '../../base/errors.js'
+import { MusigError } from '../../base/errors.js'
 import { finishSteps } from '../../base/interruptible-computation.js'
 import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
 import {
@@ -33,7 +33,11 @@ import { HistoryEncoder } from './history-encoder.js'
 import { SkippedDuplicates } from './skipped-duplicates.js'
 
 /** The state machine has failed, which it can also do on a true snapshot. */
-export const UNREADABLE_STATE = 'the state machine cannot read it'
+export class UnreadableState extends MusigError {
+  constructor(reason: string) {
+    super('BAD_ENCODING', `snapshot: the state machine cannot read it: ${reason}`)
+  }
+}
 
 export interface SnapshotTrialOptions {
   /** Both are new. The value store of a keyed state machine has the snapshot's entries already. */
@@ -87,7 +91,7 @@ export class SnapshotTrial implements Trial {
     this.#restore(download, chain)
     if (learner.journal.logs.orderDigest !== offer.orderDigest)
       rejectValue('snapshot', 'its order does not match its digest')
-    if (executor.reportedDigest === undefined) rejectValue('snapshot', `${UNREADABLE_STATE}: it gives no digest`)
+    if (executor.reportedDigest === undefined) throw new UnreadableState('it gives no digest')
     if (executor.reportedDigest !== offer.machineDigest) rejectValue('snapshot', 'its state does not match its digest')
     executor.queue.attach({ journal: () => this.learner.journal, failed })
     executor.queue.onCommit((executed, outcomes, _, started) => {
@@ -105,7 +109,7 @@ export class SnapshotTrial implements Trial {
     try {
       if (state) executor.machine.restore(state)
     } catch (error) {
-      rejectValue('snapshot', `${UNREADABLE_STATE}: ${shorten((error as Error).message, 100)}`)
+      throw new UnreadableState(shorten((error as Error).message, 100))
     }
     const restoring = executor.beginRestore()
     const onKeylessBatch = (): void => {

@@ -7,11 +7,11 @@ const LOGGED_EXCEPTIONS = 20
 /** Prints what has happened since this process started. `log` is the output of `musig cluster logs --json`. */
 export function printApplicationOutput(log) {
   createInterface({ input: log }).on('line', (line) => {
-    const { time, message, machine, err, failures, timer, reason } = parseRecord(line)
+    const { time, event, machine, err, failures, timer, reason } = parseRecord(line)
     if (!time || Date.parse(time) < performance.timeOrigin) return
-    if (message === 'output from the state machine') print(machine)
-    if (message.startsWith('a timer failed')) print(`The timer ${timer} is given up: ${reason}`)
-    if (message.startsWith('the state machine failed in')) {
+    if (event === 'machine-output') print(machine)
+    if (event === 'timer-failure') print(`The timer ${timer} is given up: ${reason}`)
+    if (event === 'machine-exception') {
       print(err?.stack ?? err)
       if (failures === LOGGED_EXCEPTIONS) print('Further exceptions are left out until you change the application.')
     }

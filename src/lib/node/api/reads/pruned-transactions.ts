@@ -1,8 +1,10 @@
 /** What a node says about transactions that it may have executed and forgotten (CLIENT-19). */
+
 import type { Id } from '../../../base/bytes.js'
-import { MusigError } from '../../../base/errors.js'
-import { PRUNED_WARNING, REJECTION_PREFIX, Rejection, type RejectionKind } from '../../../contract/rejection.js'
+import { type ExpiryDetail, MusigError } from '../../../base/errors.js'
+import { Rejection } from '../../../contract/rejection.js'
 import type { Transaction } from '../../../core/model/transaction.js'
+import type { RecentRejection } from '../../../execution/pending-transactions.js'
 import { findId, type NodeState } from './response-builders.js'
 
 type History = Pick<NodeState, 'executor' | 'journal'>
@@ -10,14 +12,18 @@ type History = Pick<NodeState, 'executor' | 'journal'>
 /** Returns the error for a rejected transaction, and remembers the rejection for lookups. */
 export function recordRejection(
   { executor, journal }: History,
-  { txId, reason, kind }: { txId: Id; reason: string; kind: RejectionKind },
+  { txId, reason, detail }: { txId: Id; reason: string; detail?: ExpiryDetail },
   expiry: Transaction['expiry'] = null,
 ): Rejection {
   // A lookup must not show this one as rejected, or whoever has paid with it would pay again.
   if (expiry !== null && executor.hasDiscardedOutcomes && expiry < journal.epochs.renewedAt)
-    return new Rejection('pruned', `${REJECTION_PREFIX}${reason}${PRUNED_WARNING}`)
-  executor.waiting.reject(txId, reason)
-  return new Rejection(kind, REJECTION_PREFIX + reason)
+    return new Rejection('pruned', reason, { detail })
+  executor.waiting.reject(txId, reason, detail)
+  return rejectionFor({ reason, detail })
+}
+
+export function rejectionFor({ reason, detail }: RecentRejection): Rejection {
+  return new Rejection(detail ? 'expiry' : 'invalid', reason, { detail })
 }
 
 /** Like `findId`, for the id of a transaction. */

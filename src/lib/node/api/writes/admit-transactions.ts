@@ -77,9 +77,7 @@ export async function refusalsOf(
   reasons.forEach((reason, at) => {
     const index = indexes[at] ?? 0
     if (reason === undefined) return
-    refuse(index, (txId) =>
-      recordRejection({ executor, journal }, { txId, reason, kind: 'invalid' }, checked[at]?.expiry),
-    )
+    refuse(index, (txId) => recordRejection({ executor, journal }, { txId, reason }, checked[at]?.expiry))
   })
   return refusals
 }

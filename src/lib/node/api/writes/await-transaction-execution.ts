@@ -2,12 +2,14 @@
  * Tracks the requests that wait for transactions to be executed. A wait ends with the results, when
  * the client disconnects, or with an error that says whether the transaction may still be executed.
  */
+
 import { setMaxListeners } from 'node:events'
 import type { Id } from '../../../base/bytes.js'
 import { MusigError } from '../../../base/errors.js'
 import { ReceiptText } from '../../../base/receipt-text.js'
 import type { TransactionResult } from '../../../contract/transactions.js'
 import type { Lease } from '../../../system/byte-budget.js'
+import { rejectionFor } from '../reads/pruned-transactions.js'
 import { type Executed, executedResults, type NodeState } from '../reads/response-builders.js'
 import { type OpenResponse, unsentError } from '../send-json.js'
 import { answerClientsOfHeldTransactions, heldError } from './answer-clients-of-held-transactions.js'
@@ -141,8 +143,8 @@ export class ExecutionWaits {
    * client's access; `MACHINE_FAILED` if it is held; and otherwise the timeout error.
    */
   async #notExecutedError(txId: Id, timeoutMs: number, isDropped: boolean, signal: AbortSignal): Promise<MusigError> {
-    const rejection = this.options.state.executor.waiting.rejectionReason(txId)
-    if (rejection !== undefined) return new MusigError('REJECTED', `the transaction was rejected: ${rejection}`)
+    const rejection = this.options.state.executor.waiting.rejectionOf(txId)
+    if (rejection) return rejectionFor(rejection)
     const stale = this.options.staleReason?.()
     const revoked = typeof signal.reason === 'string' ? signal.reason : undefined
     const cause = (revoked ?? stale) === undefined ? this.options.divergenceError?.() : undefined
@@ -157,8 +159,8 @@ export class ExecutionWaits {
 }
 
 /**
- * Returns the advice for a transaction whose outcome is unknown. Clients, including earlier
- * releases, parse this text, so it must not be reworded.
+ * Returns the advice for a transaction whose outcome is unknown. Clients search this text
+ * (`parsed-messages.ts`), so it must not be reworded.
  */
 export function unknownOutcomeAdvice(txId: Id): string {
   return `it may have happened: ask again with tx show ${txId}`

@@ -9,7 +9,7 @@ import { fromJson, rejectValue, uint } from '../../../base/codec.js'
 import { getOrAdd } from '../../../base/collections.js'
 import { invariant, MusigError, present } from '../../../base/errors.js'
 import { packResults } from '../../../contract/packed-results.js'
-import { kindOfReason, Rejection } from '../../../contract/rejection.js'
+import { Rejection } from '../../../contract/rejection.js'
 import { type LinkFault, MAX_FAULT_DURATION_MS } from '../../../contract/signer-set.js'
 import { decodeTransactions, type Transaction } from '../../../core/model/transaction.js'
 import type { Reply } from '../../../replica/driver.js'
@@ -373,7 +373,7 @@ export class SignerWriteHandler implements WriteHandler {
     const { reason } = reply
     const error =
       reply.status === 'rejected'
-        ? recordRejection(this.#state, { txId, reason, kind: kindOfReason(reason) }, transaction?.expiry)
+        ? recordRejection(this.#state, reply, transaction?.expiry)
         : new MusigError('BUSY', `this signer cannot accept more transactions at the moment: ${reason}`, {
             afterMs: reply.afterMs,
           })
