@@ -113,7 +113,8 @@ test('an import resumes under another name, or with other rows after those that 
   const record = await killMidway(commandOf('edited', file), 'edited.csv')
   assert.is(statSync(record).mode & 0o077, 0)
   const rest = ['--rest', join(cluster.folder, 'edited.rest')]
-  await cluster.refused([...commandOf('edited', file), ...rest], 2, 'ALREADY_EXISTS', /without --rest/)
+  for (const flags of [rest, [...rest, '--again']])
+    await cluster.refused([...commandOf('edited', file), ...flags], 2, 'ALREADY_EXISTS', /without --rest/)
   await cluster.refused(commandOf('other', file), 2, 'ALREADY_EXISTS', /which it has sent, have changed/)
   const copy = join(cluster.folder, 'copy.csv')
   copyFileSync(file, copy)

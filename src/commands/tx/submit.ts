@@ -80,7 +80,7 @@ export default class TxSubmit extends MusigCommand {
     }),
     again: Flags.boolean({
       description:
-        'With --batch, apply the rows of a file although it was imported before. An unfinished import still resumes if it can.',
+        'With --batch, apply the rows of a file although it was imported before. An unfinished import still resumes if it can, unless it had --rest: then all rows are applied again, and only the file of --rest resumes it.',
       dependsOn: ['batch'],
     }),
     'dry-run': Flags.boolean({

@@ -13,6 +13,7 @@ import { isAccepted } from '../submission/submit-one.js'
 import type { Claim, FileIdentity, ImportRecords, OpenRow, UnfinishedImport } from './import-records.js'
 import type { Outcome } from './retrying-submitter.js'
 import type { RowDigests, RowPlace } from './row-digests.js'
+import { addToSample } from './row-sample.js'
 import type { Step } from './run-planner.js'
 
 /** The most numbers of unsuccessful rows that a resumed import lists. */
@@ -115,7 +116,7 @@ export class ImportJournal {
       if (unsuccessful.count++ < MAX_LISTED_LINES) unsuccessful.lines.push(item.line)
     } else if (!isRepeatable) {
       this.#record.hasEffect = true
-      this.#record.firstApplied ??= this.parts.digests.digestOf(this.#resumed.get(item) ?? item)
+      addToSample(this.#record.applied, this.parts.digests.digestOf(this.#resumed.get(item) ?? item))
     }
   }
 

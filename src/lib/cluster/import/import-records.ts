@@ -11,6 +11,7 @@ import { MusigError, reasonOf } from '../../base/errors.js'
 import { takeLock, withFileLock } from '../../system/lock-file.js'
 import { makePrivateFolder, systemCode, writePrivateFile } from '../../system/private-files.js'
 import type { ClusterFolder } from '../cluster-folder.js'
+import type { RowSample } from './row-sample.js'
 
 /** A program may import another file under the same path every minute. */
 const MAX_LISTED_IMPORTS = 100
@@ -31,8 +32,10 @@ export interface ImportRecord extends FileIdentity {
   firstDigest: string
   /** The file of `--rest`, which then has the progress instead. */
   rest?: string | undefined
-  /** The digest of the first row that took effect. A finished import keeps it only if another row has failed. */
-  firstApplied?: string | undefined
+  /** Some of the rows that took effect. */
+  applied: RowSample
+  /** How many rows were declined or rejected, and the numbers of the first ones. */
+  unsuccessful: { count: number; lines: number[] }
 }
 
 /** A row that has had its turn, but has no outcome. */
@@ -51,8 +54,6 @@ export interface UnfinishedImport extends ImportRecord {
   /** Whether a row that has its outcome may have changed the state. */
   hasEffect: boolean
   open: OpenRow[]
-  /** How many rows were declined or rejected, and the numbers of the first ones. */
-  unsuccessful: { count: number; lines: number[] }
 }
 
 /** The right to work on the import of one file. */
@@ -115,13 +116,13 @@ export class ImportRecords {
   }
 
   /** Lists an import as finished, or takes it off the lists if it has had no effect. */
-  async setFinished(record: UnfinishedImport, hasEffect: boolean): Promise<void> {
-    const { id, path, content, startedAt, count, digest, firstDigest, rest } = record
-    const firstApplied = record.unsuccessful.count > 0 ? record.firstApplied : undefined
+  async setFinished(record: ImportRecord, hasEffect: boolean): Promise<void> {
+    const { id, path, content, startedAt, count, digest, firstDigest, rest, applied, unsuccessful } = record
     await makePrivateFolder(join(this.#folder, 'finished'))
     for (const listPath of this.#listsOf(record)) {
       const list = ((await readJson<ImportRecord[]>(listPath)) ?? []).filter((other) => other.id !== id)
-      if (hasEffect) list.push({ id, path, content, startedAt, count, digest, firstDigest, rest, firstApplied })
+      if (hasEffect)
+        list.push({ id, path, content, startedAt, count, digest, firstDigest, rest, applied, unsuccessful })
       if (list.length === 0) await rm(listPath, { force: true })
       else await writePrivateFile(listPath, JSON.stringify(list.slice(-MAX_LISTED_IMPORTS)), { replace: true })
     }
@@ -157,6 +158,7 @@ export function newImport(file: FileIdentity, isAgain: boolean): UnfinishedImpor
     count: 0,
     digest: '',
     firstDigest: '',
+    applied: {},
     hasEffect: false,
     open: [],
     unsuccessful: { count: 0, lines: [] },

@@ -12,6 +12,7 @@ import type { ImportSource } from './import-source.js'
 import type { InputFile } from './input-file.js'
 import type { RetryFile } from './retry-file.js'
 import { RowDigests } from './row-digests.js'
+import { SampleComparison } from './row-sample.js'
 import { LineRanges } from './tally.js'
 
 interface JournalRequest {
@@ -58,7 +59,7 @@ async function settleEarlierImports(
   claim: Claim,
   file: FileIdentity,
 ): Promise<void> {
-  const { source, again } = request
+  const { source, rest, again } = request
   const { count, isAgain, startedAt } = claim.record
   if (count === 0) {
     if (again) return
@@ -69,20 +70,24 @@ async function settleEarlierImports(
     return previous && refuseCorrectedFile(request, previous)
   }
   const obstacle = await findObstacle(request, claim)
-  if (obstacle === undefined) return
+  const unfinished = `the import of ${source.name} that began at ${startedAt} is unfinished`
+  if (obstacle === undefined) {
+    if (!rest) return
+    // A file of `--rest` cannot take over the progress, and `--again` does not restart an import that can resume.
+    throw new MusigError('ALREADY_EXISTS', `${unfinished}; to resume it, repeat the command without --rest`)
+  }
   // Someone who repeats an interrupted command that had `--again` has not asked for a third time.
   if (again && !isAgain) return records.save(claim, newImport(file, again))
   const wayOut = isAgain ? `delete ${claim.path}` : 'add --again'
   throw new MusigError(
     'ALREADY_EXISTS',
-    `the import of ${source.name} that began at ${startedAt} is unfinished, and ${obstacle} remove the rows that took effect from the file, and ${wayOut} to import the others`,
+    `${unfinished}, and ${obstacle} remove the rows that took effect from the file, and ${wayOut} to import the others`,
   )
 }
 
 /** Returns why an unfinished import cannot be resumed, and what to do. */
 async function findObstacle(request: JournalRequest, { record }: Claim): Promise<string | undefined> {
-  const { connection, source, rest } = request
-  if (rest) return 'has no file of --rest; repeat the command without --rest, or'
+  const { connection, source } = request
   if (!(await findRepeated(request, [record])))
     return `the first ${record.count} transactions, which it has sent, have changed; restore them and the flags that it had, or`
   const expired = record.open.flatMap(({ line, transaction: json }) => {
@@ -115,17 +120,18 @@ async function findRepeated(
   return undefined
 }
 
-/** After some rows have failed, people correct them in the file and repeat the command, which would apply the others again. */
-async function refuseCorrectedFile(request: JournalRequest, { firstApplied, startedAt }: ImportRecord): Promise<void> {
-  if (firstApplied === undefined) return
+/** People correct a few rows of a file and repeat the command, which would apply all other rows again. */
+async function refuseCorrectedFile(request: JournalRequest, previous: ImportRecord): Promise<void> {
   const { source, senderKey } = request
   const digests = new RowDigests(senderKey)
-  for await (const item of rowsOf(request))
-    if (digests.digestOf(item) === firstApplied)
-      throw new MusigError(
-        'ALREADY_EXISTS',
-        `${source.unit} ${item.line} of ${source.name} already took effect in the import at ${startedAt}, so nothing was sent; keep only the transactions that failed then, or to apply the whole file, add --again`,
-      )
+  const comparison = new SampleComparison(previous.applied)
+  let repeatedLine: number | undefined
+  for await (const item of rowsOf(request)) if (comparison.add(digests.digestOf(item))) repeatedLine ??= item.line
+  if (!comparison.isSimilar(previous.unsuccessful.count)) return
+  throw new MusigError(
+    'ALREADY_EXISTS',
+    `${source.name} has much in common with its import at ${previous.startedAt}, and ${source.unit} ${repeatedLine} for example already took effect then, so nothing was sent; keep only the transactions that are new or have failed, or to apply the whole file, add --again`,
+  )
 }
 
 function alreadyImported(name: string, { count, startedAt, rest }: ImportRecord): MusigError {
