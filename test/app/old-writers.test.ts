@@ -21,24 +21,34 @@ const bench = new Bench()
 const clusterFile = join(bench.home, 'clusters/default/cluster.json')
 const clients: Client[] = []
 
+const ROWS_IN_CENTS =
+  'for (const one of [claims, paid]) one.migrate(2, (old) => ({ ...old, amount: 100 * old.amount }));'
+const TIMERS_IN_CENTS = 'due.migrate(2, (id, euros) => [id, 100 * euros]);'
+
 /** Version 2 has cents, and version 3 has lost that migration. Like a strict schema, `exactly` refuses further fields. */
-const bundle = (version: number, library = '../../src/app.js') =>
-  bundleOfText(`import { anyKey, defineApp, eventLog, table } from ${JSON.stringify(library)}
+const bundle = (
+  version: number,
+  library = '../../src/app.js',
+  migrations = version === 2 ? ROWS_IN_CENTS + TIMERS_IN_CENTS : '',
+) =>
+  bundleOfText(`import { anyKey, defineApp, eventLog, table, timer } from ${JSON.stringify(library)}
 const claims = table('claim', ({ id }) => ['public', id])
 const notes = table('note', ({ id }) => ['public', id])
 const paid = eventLog('paid', () => 'public')
-if (${version} === 2) for (const one of [claims, paid]) one.migrate(2, (old) => ({ ...old, amount: 100 * old.amount }))
 function exactly({ id, amount, ...others }) {
   if (Object.keys(others).length > 0) throw new Error('unknown fields')
   return { id, amount }
 }
+const due = timer('due', (_, id, amount) => claims.put({ id, amount }))
+${migrations}
 const operations = {
+  schedule: anyKey(exactly, ({ timeMs }, { id, amount }) => due.set(timeMs + 86_400_000, id, amount)),
   claim: anyKey(exactly, (_, claim) => claims.put(claim)),
   withdraw: anyKey(exactly, (_, { id }) => claims.delete('public', id)),
   note: anyKey(exactly, (_, { id }) => notes.put({ id, isClaimed: claims.get('public', id) !== undefined })),
   pay: anyKey(exactly, (_, payment) => paid.append(payment)),
 }
-export const { apply, onTimer, keysOf, query, migrate, dataVersion } = defineApp({ dataVersion: ${version}, tables: [], operations })`)
+export const { apply, onTimer, keysOf, query, migrate, ${migrations.includes('due') ? 'migrateTimer,' : ''} dataVersion } = defineApp({ dataVersion: ${version}, tables: [], operations })`)
 
 async function musig(...args: string[]): Promise<void> {
   const { code, stdout, stderr } = await bench.here(args)
@@ -103,6 +113,9 @@ async function changeUnit(): Promise<void> {
   const { page, backEnd } = await startCluster()
   const payOnce = (app: AppClient<App>) => app.submit('pay', { id: 'rent', amount: 6 }, { ...AS_STAFF, id: 'once' })
   assert.equal(await payOnce(backEnd), { ok: true, result: 1 })
+  assert.is(codeOf(await backEnd.submit('schedule', { id: 'later', amount: 600 }, AS_STAFF)), 'ok')
+  const forgetful = await bench.here(['machine', 'upgrade', bundle(2, undefined, ROWS_IN_CENTS), '--yes'])
+  assert.match(forgetful.stderr.replace(/\s+/g, ' '), 'a pending timer “due” has the argument 600')
   const [claimKey, noteKey] = [
     (id: string) => storedKey('claim', ['public', id]),
     (id: string) => storedKey('note', ['public', id]),
@@ -122,6 +135,8 @@ async function changeUnit(): Promise<void> {
     await load.stop()
   }
   const current = connect(2)
+  const pending = await current.client.query('musig:timer:due:*', { timeoutMs })
+  assert.match(JSON.stringify(pending), '"id":["later",60000]')
   const amounts = await amountsOfClaims(current)
   assert.equal([...new Set(amounts)], [60_000])
   const accepted = [...load.codes].flatMap(([name, codes]) =>
@@ -143,6 +158,12 @@ async function changeUnit(): Promise<void> {
     { ...AS_STAFF, deps: 'auto' },
   )
   assert.ok(unversioned.receipt.ok)
+
+  // A caller that lists its keys is judged by the migrations in the code alone.
+  const { stderr } = await bench.here(['machine', 'upgrade', bundle(2, undefined, ''), '--yes'])
+  const withKeys = await backEnd.submit('claim', { id: 'late', amount: 6 }, { ...AS_STAFF, deps: [claimKey('late')] })
+  assert.is(codeOf(withKeys), 'VERSION_MISMATCH')
+  assert.match(stderr, 'the table “claim”')
 
   await musig('machine', 'upgrade', bundle(3), '--yes')
   const codes = [await attempt(backEnd, 'claim'), await attempt(backEnd, 'note'), await attempt(current, 'claim')]

@@ -22,20 +22,29 @@ const timers = {
     if (claim) claims.put({ id, amount: claim.amount + amount })
   }),
   note: timer('note', (_, id: string, _amount: number) => notes.put({ id })),
+  kept: timer('kept', (_, id: string, _days: number) => notes.put({ id })).migrate(2),
+  converted: timer('converted', (_, id: string, _amount: number) => notes.put({ id })).migrate(2, (id, euros) => [
+    id,
+    100 * euros,
+  ]),
 }
 const schedule = anyKey(
   (input) => input as { kind: keyof typeof timers },
   (_, { kind }) => timers[kind].set(1000, 'rent', 600),
 )
-const app = defineApp({ dataVersion: 2, tables: [], operations: { schedule } })
+const cancel = anyKey(
+  (input) => input as { kind: keyof typeof timers },
+  (_, { kind }) => timers[kind].cancel('rent', 600),
+)
+const app = defineApp({ dataVersion: 2, tables: [], operations: { schedule, cancel } })
 
 /** Returns the code of the failure, or else the timers that were set. */
-function scheduleAs(version: number, kind: string): string {
+function scheduleAs(version: number, kind: string, op = 'schedule'): string {
   const names: string[] = []
   const state = { get() {}, set() {}, deleteTimer() {}, setTimer: (name: string) => names.push(name) }
   const transaction = {
     client: { toHex: () => '00'.repeat(32) },
-    payload: utf8(JSON.stringify({ op: 'schedule', kind })),
+    payload: utf8(JSON.stringify({ op, kind })),
     nonce: Uint8Array.of(
       ...new Uint8Array(16),
       ...nonceSuffixOf({ versions: [version, version], hasFixedKeys: false }),
@@ -48,6 +57,11 @@ function scheduleAs(version: number, kind: string): string {
 
 test('an outdated operation cannot set a timer that uses a migrated table or log', () => {
   for (const kind of ['claim', 'pay', 'raise']) assert.is(scheduleAs(1, kind), 'VERSION_MISMATCH', kind)
+})
+
+test('it can neither set nor cancel a timer whose arguments were converted', () => {
+  for (const op of ['schedule', 'cancel']) assert.is(scheduleAs(1, 'converted', op), 'VERSION_MISMATCH', op)
+  assert.equal([scheduleAs(1, 'kept'), scheduleAs(1, 'kept', 'cancel')], ['kept', ''])
 })
 
 test('it can set a timer on another table, and a current operation can set any', () => {

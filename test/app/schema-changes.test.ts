@@ -35,6 +35,13 @@ test('a migration whose version has passed is refused until it gets a new number
   assert.equal(stored(), [{ key: 'in:public:fee:a', value: { amount: 300 } }])
 })
 
+test('a migration stays until the version rises, because it keeps outdated programs from writing', async () => {
+  const { upgrade } = await open()
+  await upgrade(2, "define('fee').migrate(2, inCents)")
+  assert.match(await upgrade(2, "define('fee')"), /the table “fee”.* restore it, or raise dataVersion to 3/)
+  assert.is(await upgrade(3, "define('fee')"), 'no error')
+})
+
 test('data without a record of its migrations accepts a file that keeps an old one', () => {
   const stored = { dataVersion: 2, indexes: {} }
   const migrations = [{ type: 'convert', table: 'fee', version: 2 } as const]

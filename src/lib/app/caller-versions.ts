@@ -12,6 +12,7 @@ import { explainChange, explainOlderData, formsOf, type VersionRange } from './d
 import { collectionOf, isIndexName, LAYOUT_KEY, type Layout } from './keys.js'
 import type { Operation } from './operations.js'
 import { layoutOf } from './queries.js'
+import { timerCollectionOf } from './timer-migrations.js'
 
 export interface CallerVersions {
   versions: VersionRange
@@ -65,7 +66,7 @@ function versionAt(nonce: Uint8Array, start: number): number {
 function writeCheckFor({ versions, hasFixedKeys }: CallerVersions, dataVersion: number): (key: string) => void {
   const checked = new Set<string>()
   return (key) => {
-    const table = collectionOf(key)
+    const table = collectionOf(key) ?? timerCollectionOf(key)
     if (table === undefined || isIndexName(table) || checked.has(table)) return
     checked.add(table)
     // The code may have lost a migration. This read bypasses `usedKeys`, from which timers take their keys.

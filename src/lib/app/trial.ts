@@ -2,7 +2,7 @@
 import type { Json } from '../base/canonical-json.js'
 import type { Receipt } from '../machines/state-machine.js'
 import { type Call, type CallState, newCall, runHandler, setPendingTimers, writePendingRows } from './call.js'
-import { readerKey } from './keys.js'
+import { readerKey, TIMER_PREFIX } from './keys.js'
 
 /** The most keys that a timer can have, besides its own. */
 export const MAX_TIMER_KEYS = 63
@@ -61,7 +61,7 @@ export class Trial implements CallState {
   setTimer(): void {}
 
   deleteTimer(name: string): void {
-    if (name !== this.timerName) this.use(`musig:timer:${name}`)
+    if (name !== this.timerName) this.use(TIMER_PREFIX + name)
   }
 
   protected use(key: string): void {

@@ -1,5 +1,6 @@
 /** Runs an application in the real sandbox, without a cluster, on a clock that a test moves. */
 
+import { LAYOUT_PATH, type Layout } from '../app/keys.js'
 import { compareText, fromHex } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { MusigError } from '../base/errors.js'
@@ -7,6 +8,7 @@ import { parseExactly } from '../base/json-depth.js'
 import { jsonPayload } from '../client/submitting/submit-new.js'
 import { checkingLayout } from '../cluster/apps/check-layout.js'
 import { checkingSealedRows } from '../cluster/apps/check-sealed-rows.js'
+import { checkingTimers } from '../cluster/apps/check-timers.js'
 import { checkDataVersion } from '../cluster/reconfiguration/check-data-version.js'
 import { entriesOf } from '../cluster/state-export/initial-entries.js'
 import { PLACEHOLDER_KEY } from '../contract/dry-run.js'
@@ -344,9 +346,12 @@ async function upgradedEntries(old: OpenVersion, next: OpenVersion, migrates: bo
   for await (const _ of checkingSealedRows(next.code, entries()));
   const kept = introducesGrants(old.name, next.name) ? withoutGrantsKeys(entries()) : entries()
   const groups: (readonly StoredEntry[])[] = []
+  if (migrates)
+    for await (const _ of checkingTimers(next.code, entries({ prefix: TIMER_PREFIX }), openInSharedSandbox));
+  const readRunningLayout = async () => old.machine.query(LAYOUT_PATH) as Layout | undefined
   for await (const group of migrates
     ? migratedEntries(next.code, oldStateIn({ entries }, old.name), scratchInMemory)
-    : checkingLayout(next.code, kept, openInSharedSandbox))
+    : checkingLayout(next.code, kept, readRunningLayout, openInSharedSandbox))
     groups.push(group)
   return groups.flat()
 }

@@ -21,7 +21,7 @@ export class AppFile {
       if (layout?.dataVersion === machine.dataFormat().version) return new AppFile(machine, layout)
       throw new MusigError(
         'BAD_INPUT',
-        `${code.file} uses defineApp, but lacks some of its results; write: export const { apply, onTimer, keysOf, query, migrate, dataVersion } = app`,
+        `${code.file} uses defineApp, but lacks some of its results; write: export const { apply, onTimer, keysOf, query, migrate, migrateTimer, dataVersion } = app`,
       )
     } catch (error) {
       machine.close()

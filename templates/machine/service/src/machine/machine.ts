@@ -46,4 +46,4 @@ const app = defineApp({
 })
 
 export type Invoices = typeof app
-export const { apply, onTimer, keysOf, query, migrate, dataVersion } = app
+export const { apply, onTimer, keysOf, query, migrate, migrateTimer, dataVersion } = app
