@@ -61,6 +61,13 @@ test('a file without failures is refused after a row was changed, added or remov
   }
 })
 
+test('a file of a few recurring rows is refused after several of them were changed', async () => {
+  const tickets = Array.from({ length: 300 }, (_, i) => `ticket-${i % 3}`)
+  assert.is(await importRows('tickets.csv', tickets), 'sent')
+  const corrected = tickets.map((row, i) => (i % 60 === 0 ? 'ticket-1' : row))
+  assert.match(await importRows('tickets.csv', corrected), REFUSAL)
+})
+
 test('a file is refused whose failed rows were corrected to equal those that took effect', async () => {
   assert.is(await importRows('b.csv', ['ann', 'bad', 'bad', 'bad']), 'sent')
   assert.match(await importRows('b.csv', ['ann', 'ann', 'ann', 'ann']), REFUSAL)

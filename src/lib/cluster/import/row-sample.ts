@@ -44,7 +44,9 @@ export class SampleComparison {
       if (found < count) missing += count - found
       else added += found - count
     }
-    const maxEdits = Math.max(1, counts.length / 2)
+    // By chance alone, another day's counts differ by about the square root of their sum. Less is taken for edits.
+    const sum = counts.reduce((total, [, count]) => total + count, 0)
+    const maxEdits = Math.max(1, counts.length / 2, Math.sqrt(sum) / 2)
     return this.#found.size > 0 && missing <= maxEdits && added <= maxEdits + failures
   }
 }
