@@ -16,7 +16,10 @@ function fileOf(dataVersion: number, migrations = '', exportsMigrateTimer = true
     const close = timer('close', (_, id) => claims.delete('public', id))
     // The trial finds no order, so the keys of this timer do not show that it writes a claim.
     const refund = timer('refund', (_, id, amount) => orders.get('public', id) && claims.put({ id, amount }))
-    const timers = { pay, close, refund }
+    const offers = table('offer', ({ price }) => ['public', price])
+    const offer = timer('offer', (_, price) => offers.put({ price }))
+    const ship = timer('ship', (_, id) => orders.delete('public', id))
+    const timers = { pay, close, refund, offer, ship }
     ${migrations}
     const operations = {
       set: anyKey((input) => input, ({ timeMs }, { kind, id }) => timers[kind].set(timeMs + 1000, ...id)),
@@ -48,6 +51,16 @@ test('an upgrade that converts rows is refused while a pending timer has an amou
   }
 })
 
+test('a number in the key of a converted table may be an amount too', async () => {
+  const offersInCents = 'offers.migrate(2, (old) => ({ price: 100 * old.price }));'
+  const { kit, upgrade } = await openWith(['offer', 600])
+  for (const exportsMigrateTimer of [true, false])
+    assert.match(await upgrade(fileOf(2, offersInCents, exportsMigrateTimer)), /“offer”.* 600.*\.migrate\(2/)
+  assert.is(await upgrade(fileOf(2, `${offersInCents} offer.migrate(2, (euros) => [100 * euros])`)), 'no error')
+  kit.advance(10_000)
+  assert.equal(kit.get(`in:public:offer:${'60000'.padStart(16, '0')}`), { price: 60_000 })
+})
+
 test('a converted timer fires in the new unit, is cancelled by its new arguments, and is converted only once', async () => {
   const { kit, upgrade, amountOf } = await openWith(['pay', 'rent', 600], ['pay', 'gas', 7], ['pay', 'void', 1])
   const migrations = CLAIMS_IN_CENTS + PAY_IN_CENTS
@@ -60,7 +73,7 @@ test('a converted timer fires in the new unit, is cancelled by its new arguments
 })
 
 test('timers stay as they are if their numbers name rows, if their kind says so, or if no row is converted', async () => {
-  const { kit, upgrade } = await openWith(['close', 17], ['close', '007'], ['pay', 'rent', 600])
+  const { kit, upgrade } = await openWith(['ship', 17], ['close', '007'], ['pay', 'rent', 600])
   const { timers } = kit
   assert.is(await upgrade(fileOf(2, `${CLAIMS_IN_CENTS} pay.migrate(2)`, false)), 'no error')
   assert.is(await upgrade(fileOf(3, CLAIMS_IN_CENTS)), 'no error')

@@ -4,6 +4,7 @@
  */
 import type { Timer } from '../machines/keyed-state-machine.js'
 import { appendParts, collectionOf, isIndexName, type KeyPart, type Layout, TIMER_PREFIX } from './keys.js'
+import { dueConversions } from './layout-changes.js'
 
 /** A timer's argument cannot be a fraction or negative, so such an amount is passed as a text. */
 const NUMBER_TEXT = /^[+-]?\d[\d.,]*$/
@@ -39,11 +40,19 @@ function isNumber(part: KeyPart): boolean {
   return typeof part === 'number' || NUMBER_TEXT.test(part)
 }
 
-/** The key of an index can contain an amount, and that of a log has a number that can equal one. */
-function namesRow(part: KeyPart, { deps }: Timer, { eventLogs = [] }: Layout): boolean {
+function namesRow(part: KeyPart, { deps }: Timer, layout: Layout): boolean {
   const encoded = `${appendParts('', [part], 0)}:`
   return deps.some((key) => {
     const table = collectionOf(key)
-    return table !== undefined && !isIndexName(table) && !eventLogs.includes(table) && `${key}:`.includes(encoded)
+    if (table === undefined || !`${key}:`.includes(encoded)) return false
+    // The key of an index can contain an amount, and that of a log has a number that can equal one.
+    if (isIndexName(table) || layout.eventLogs?.includes(table)) return false
+    // A table can have a price or a time in its key, whose unit a conversion changes. A text there counts as an id.
+    return typeof part === 'string' || keepsRows(table, layout)
   })
+}
+
+/** A table that is no longer defined may be converted under its new name. */
+function keepsRows(table: string, layout: Layout): boolean {
+  return layout.tables?.includes(table) === true && !dueConversions(layout).some((one) => one.table === table)
 }
