@@ -78,6 +78,7 @@ const record = await createCluster(
       archive: [],
       retentionSeconds: 0,
       seed: 'a',
+      salt: 'a',
     },
   },
   servers.map((server) => (server.address() as AddressInfo).port),
