@@ -5,5 +5,5 @@ export {
   type AppTestKitOptions,
   type TestCaller,
   type TestSignInOptions,
-} from './lib/test-kit/app-test-kit.js'
-export { publicKeyOf } from './lib/test-kit/starting-state.js'
+} from './lib/tools/test-kit/app-test-kit.js'
+export { publicKeyOf } from './lib/tools/test-kit/starting-state.js'

@@ -4,34 +4,10 @@
  * more.
  */
 
+export type { Bls, Crypto, Ed25519, SignedBy } from './lib/base/bls/backend.js'
 export type { Id } from './lib/base/bytes.js'
 export type { Json } from './lib/base/canonical-json.js'
 export { type ErrorCode, type ErrorDetail, MusigError } from './lib/base/errors.js'
-export type { Bls, Crypto, Ed25519, SignedBy } from './lib/bls/backend.js'
-export type { TreeParameters } from './lib/core/model/aggregation-tree.js'
-export type { EvidenceKind } from './lib/core/model/evidence.js'
-export {
-  type Bounds,
-  type Manifest,
-  type ManifestContent,
-  manifestToJson,
-  readManifest,
-  type SignerEntry,
-  type Thresholds,
-  type Timing,
-  type Tolerance,
-} from './lib/core/model/manifest.js'
-export type { OrderFile } from './lib/core/model/order-file.js'
-export type { BatchPriority } from './lib/core/model/signer-priority.js'
-export type { Batch, Transaction } from './lib/core/model/transaction.js'
-export type {
-  BatchDescription,
-  BatchStatus,
-  DescribedNode,
-  DescribedTallies,
-  DescribedVotes,
-  DirectPredecessor,
-} from './lib/diagnostics/batch-description.js'
 export type { DescribedBatch } from './lib/inspect/batch/build-diagram-data.js'
 export type {
   AskedBatch,
@@ -55,18 +31,6 @@ export type {
 } from './lib/inspect/batch/diagram-data.js'
 export type { SignerKey } from './lib/inspect/drawing/signer-keys.js'
 export { drawOrderSvg } from './lib/inspect/order/order-svg.js'
-export { drawTreeSvg } from './lib/inspect/tree/tree-svg.js'
-export type { OrderDoubt } from './lib/inspect/verification/order-check.js'
-export type { CertificateVerdict } from './lib/inspect/verification/verify-certificate.js'
-export type { EvidenceVerdict } from './lib/inspect/verification/verify-evidence.js'
-export type {
-  OrderedBatch,
-  OrderedTransaction,
-  OrderVerdict,
-  ProvedOrder,
-  ReportEvidence,
-} from './lib/inspect/verification/verify-order.js'
-export type { SignatureVerdict } from './lib/inspect/verification/verify-signature.js'
 export {
   type Arrivals,
   type BatchTree,
@@ -80,7 +44,7 @@ export {
   type VoteCount,
   type VotedBatches,
   type VoteSets,
-} from './lib/library/derive-order-from-votes.js'
+} from './lib/inspect/public/derive-order-from-votes.js'
 export {
   type CryptoOptions,
   type ForCluster,
@@ -97,9 +61,8 @@ export {
   verifyOrder,
   verifyProof,
   verifySignature,
-} from './lib/library/offline-verification.js'
-export { readJson } from './lib/library/read-json.js'
-export { type SimulationResult, simulate } from './lib/library/simulate.js'
+} from './lib/inspect/public/offline-verification.js'
+export { readJson } from './lib/inspect/public/read-json.js'
 export {
   type NewTransaction,
   newTransaction,
@@ -107,10 +70,30 @@ export {
   signTransaction,
   transactionId,
   transactionToJson,
-} from './lib/library/transactions.js'
-export type { DocumentChange } from './lib/machines/apply-document-change.js'
-export { machineByName } from './lib/machines/built-in-machines.js'
-export { inMemory } from './lib/machines/in-memory-keyed-machine.js'
+} from './lib/inspect/public/transactions.js'
+export { drawTreeSvg } from './lib/inspect/tree/tree-svg.js'
+export type { OrderDoubt } from './lib/inspect/verification/order-check.js'
+export type { CertificateVerdict } from './lib/inspect/verification/verify-certificate.js'
+export type { EvidenceVerdict } from './lib/inspect/verification/verify-evidence.js'
+export type {
+  OrderedBatch,
+  OrderedTransaction,
+  OrderVerdict,
+  ProvedOrder,
+  ReportEvidence,
+} from './lib/inspect/verification/verify-order.js'
+export type { SignatureVerdict } from './lib/inspect/verification/verify-signature.js'
+export type {
+  BatchDescription,
+  BatchStatus,
+  DescribedNode,
+  DescribedTallies,
+  DescribedVotes,
+  DirectPredecessor,
+} from './lib/protocol/diagnostics/batch-description.js'
+export type { DocumentChange } from './lib/protocol/machines/apply-document-change.js'
+export { machineByName } from './lib/protocol/machines/built-in-machines.js'
+export { inMemory } from './lib/protocol/machines/in-memory-keyed-machine.js'
 export {
   allPayload,
   createPayload,
@@ -119,7 +102,7 @@ export {
   patchPayload,
   putPayload,
   updatePayload,
-} from './lib/machines/json-document-store.js'
+} from './lib/protocol/machines/json-document-store.js'
 export type {
   Grants,
   KeyedState,
@@ -130,19 +113,36 @@ export type {
   StoredEntry,
   Timer,
   TimerSettings,
-} from './lib/machines/keyed-state-machine.js'
-export { accountKey, openPayload, transferPayload } from './lib/machines/ledger.js'
-export type { Draft } from './lib/machines/parse-operation-payloads.js'
-export type { Position, Receipt, StateMachine } from './lib/machines/state-machine.js'
-export type { Disclosure, ProvedSealedValue } from './lib/protocols/results/disclosed-values.js'
-export type { PrunedTree } from './lib/protocols/results/fact-tree.js'
-export type { Proof } from './lib/protocols/results/proof.js'
-export type { ProofFile, ProvedValue, ReceiptClaim, ValuesClaim } from './lib/protocols/results/proof-file.js'
+} from './lib/protocol/machines/keyed-state-machine.js'
+export { accountKey, openPayload, transferPayload } from './lib/protocol/machines/ledger.js'
+export type { Draft } from './lib/protocol/machines/parse-operation-payloads.js'
+export type { Position, Receipt, StateMachine } from './lib/protocol/machines/state-machine.js'
+export type { TreeParameters } from './lib/protocol/model/aggregation-tree.js'
+export type { EvidenceKind } from './lib/protocol/model/evidence.js'
+export {
+  type Bounds,
+  type Manifest,
+  type ManifestContent,
+  manifestToJson,
+  readManifest,
+  type SignerEntry,
+  type Thresholds,
+  type Timing,
+  type Tolerance,
+} from './lib/protocol/model/manifest.js'
+export type { OrderFile } from './lib/protocol/model/order-file.js'
+export type { BatchPriority } from './lib/protocol/model/signer-priority.js'
+export type { Batch, Transaction } from './lib/protocol/model/transaction.js'
+export type { Disclosure, ProvedSealedValue } from './lib/protocol/results/disclosed-values.js'
+export type { PrunedTree } from './lib/protocol/results/fact-tree.js'
+export type { Proof } from './lib/protocol/results/proof.js'
+export type { ProofFile, ProvedValue, ReceiptClaim, ValuesClaim } from './lib/protocol/results/proof-file.js'
 export type {
   ProofSigners,
   ProofVerdict,
   ProvedReceipt,
   ProvedValues,
-} from './lib/protocols/results/verify-proof-file.js'
+} from './lib/protocol/results/verify-proof-file.js'
 export type { Violation } from './lib/simulator/history-of-simulated-run.js'
+export { type SimulationResult, simulate } from './lib/simulator/public-simulation.js'
 export type { Scenario, Topology } from './lib/simulator/settings.js'

@@ -1,16 +1,16 @@
 /** The package's exports for tests of state machines: the test kit and the compliance tests. */
 
-export type { LoadedMachine } from './lib/execution/loaded-machine.js'
+export type { LoadedMachine } from './lib/node/execution/loaded-machine.js'
 export {
   clientKey,
   positionOf,
   type Sample,
   type Suite,
   transactionOf,
-} from './lib/machines/compliance-test-harness.js'
-export { complies } from './lib/machines/compliance-tests.js'
-export { openMachine } from './lib/test-kit/open-machine.js'
-export { type InitialValues, publicKeyOf } from './lib/test-kit/starting-state.js'
+} from './lib/protocol/machines/compliance-test-harness.js'
+export { complies } from './lib/protocol/machines/compliance-tests.js'
+export { openMachine } from './lib/tools/test-kit/open-machine.js'
+export { type InitialValues, publicKeyOf } from './lib/tools/test-kit/starting-state.js'
 export {
   type FiredTimer,
   TestKit,
@@ -18,4 +18,4 @@ export {
   type TestReadOptions,
   type TestSecretOptions,
   type TestSubmitOptions,
-} from './lib/test-kit/test-kit.js'
+} from './lib/tools/test-kit/test-kit.js'

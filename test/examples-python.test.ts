@@ -7,16 +7,16 @@ import * as assert from 'uvu/assert'
 import { bitmapOf } from '../src/lib/base/bitmap.js'
 import { fromHex } from '../src/lib/base/bytes.js'
 import { toJson } from '../src/lib/base/codec.js'
-import { certificateCodec } from '../src/lib/core/model/certificate.js'
+import { certificateCodec } from '../src/lib/protocol/model/certificate.js'
 import {
   boundsOf,
   manifestToJson,
   nextEpochManifest,
   parseTolerance,
   readManifest,
-} from '../src/lib/core/model/manifest.js'
-import { acceptDigest, valueDigest } from '../src/lib/core/model/signed-statement-digests.js'
-import { loadCrypto } from '../src/lib/crypto/load-crypto.js'
+} from '../src/lib/protocol/model/manifest.js'
+import { acceptDigest, valueDigest } from '../src/lib/protocol/model/signed-statement-digests.js'
+import { loadCrypto } from '../src/lib/system/crypto/load-crypto.js'
 import { skipped } from './skip.js'
 
 const folder = fileURLToPath(new URL('../examples/python', import.meta.url))

@@ -3,7 +3,7 @@
  * and the test released could go to another process before the test's server binds it.
  */
 import { createServer } from 'node:net'
-import { isFree } from '../src/lib/cluster/local/find-free-ports.js'
+import { isFree } from '../src/lib/tools/cluster/local/find-free-ports.js'
 
 /** The blocks lie above the ports that Linux chooses, and above those of local clusters. */
 const BLOCKS = { first: 61_000, count: 90, size: 50 }

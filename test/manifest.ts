@@ -4,7 +4,7 @@ import {
   type ManifestContent,
   makeManifest,
   type SignerEntry,
-} from '../src/lib/core/model/manifest.js'
+} from '../src/lib/protocol/model/manifest.js'
 
 /** The manifest of a test cluster with these signers. `other` overrides the defaults. */
 export function testManifest(signers: SignerEntry[], other: Partial<ManifestContent> = {}): Manifest {

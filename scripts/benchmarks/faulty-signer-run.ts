@@ -4,18 +4,18 @@
  * results.
  */
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import { ATTACK_NAMES } from '../../src/lib/byzantine/attack-catalog.js'
-import { timingFor } from '../../src/lib/cluster/default-timeouts.js'
-import type { Effect } from '../../src/lib/core/events-and-effects.js'
-import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
-import { RootShares } from '../../src/lib/core/shares/root-shares.js'
-import { Signer } from '../../src/lib/core/signer.js'
+import { ATTACK_NAMES } from '../../src/lib/protocol/attacks/attack-catalog.js'
+import type { Effect } from '../../src/lib/protocol/core/events-and-effects.js'
+import { RootShares } from '../../src/lib/protocol/core/shares/root-shares.js'
+import { Signer } from '../../src/lib/protocol/core/signer.js'
+import { type Transaction, transactionId } from '../../src/lib/protocol/model/transaction.js'
 import { chooseByzantineSigners } from '../../src/lib/simulator/choose-byzantine-signers.js'
 import type { Fault } from '../../src/lib/simulator/fault-planning.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { type Run, startRun } from '../../src/lib/simulator/set-up-simulation.js'
 import { START_UNIX_SECONDS } from '../../src/lib/simulator/simulated-cluster.js'
 import type { SimulatedSigner } from '../../src/lib/simulator/simulated-machine-running-a-signer.js'
+import { timingFor } from '../../src/lib/tools/cluster/default-timeouts.js'
 import { newClusterScenario } from './new-cluster-scenario.js'
 
 /** Every attack strategy, and three faults that are none. */

@@ -8,7 +8,7 @@
  */
 import { parseArgs } from 'node:util'
 import { getOrAdd } from '../../src/lib/base/collections.js'
-import { FAIR_ORDER_ATTACKS } from '../../src/lib/byzantine/attack-catalog.js'
+import { FAIR_ORDER_ATTACKS } from '../../src/lib/protocol/attacks/attack-catalog.js'
 import { type Experiment, FAULTS, measureSlowestLoneMs, measureThroughput } from './faulty-signer-run.js'
 
 const SECONDS = 12

@@ -1,8 +1,9 @@
 /** The settings with which the simulator behaves like a new local cluster. */
-import { deltaFor } from '../../src/lib/cluster/default-timeouts.js'
-import { defaultFanout } from '../../src/lib/core/model/fanout.js'
-import { parseTolerance } from '../../src/lib/core/model/manifest.js'
+
+import { defaultFanout } from '../../src/lib/protocol/model/fanout.js'
+import { parseTolerance } from '../../src/lib/protocol/model/manifest.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
+import { deltaFor } from '../../src/lib/tools/cluster/default-timeouts.js'
 
 /** The scenario has no transactions; the caller submits its own. */
 export function newClusterScenario(n: number, tolerance: string): Scenario {

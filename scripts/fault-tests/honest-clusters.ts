@@ -6,15 +6,15 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { verifiedEpochs } from '../../src/lib/cluster/load-and-verify-manifests.js'
-import { healCluster, partitionCluster } from '../../src/lib/cluster/local/inject-network-faults.js'
-import { withCluster } from '../../src/lib/cluster/open-cluster-client.js'
-import { processesOf } from '../../src/lib/cluster/process-control.js'
-import { FaultReportCollector } from '../../src/lib/cluster/status/fault-reports.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { isHeldBack } from '../../src/lib/inspect/faults/describe-disruption.js'
 import { FaultCollector } from '../../src/lib/inspect/faults/fault-collector.js'
 import type { FaultsData } from '../../src/lib/inspect/faults/merge-fault-reports.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
+import { verifiedEpochs } from '../../src/lib/tools/cluster/load-and-verify-manifests.js'
+import { healCluster, partitionCluster } from '../../src/lib/tools/cluster/local/inject-network-faults.js'
+import { withCluster } from '../../src/lib/tools/cluster/open-cluster-client.js'
+import { processesOf } from '../../src/lib/tools/cluster/process-control.js'
+import { FaultReportCollector } from '../../src/lib/tools/cluster/status/fault-reports.js'
 import { TemporaryCluster } from './chaos/temporary-cluster.js'
 
 const { values, positionals } = parseArgs({

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Client, newTransaction } from '../../src/index.js'
 import { utf8 } from '../../src/lib/base/bytes.js'
-import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
+import { LIMITS } from '../../src/lib/protocol/model/protocol-limits.js'
 import { TemporaryCluster } from './chaos/temporary-cluster.js'
 
 /** A text with one wide character takes twice its size on the heap, and `{}` twenty times. */

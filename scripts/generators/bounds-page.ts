@@ -6,7 +6,7 @@
  */
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { type Bounds, boundsOf } from '../../src/lib/core/model/manifest.js'
+import { type Bounds, boundsOf } from '../../src/lib/protocol/model/manifest.js'
 
 const ONE_THIRD = { a: 1, b: 3 }
 const HALF = { a: 1, b: 2 }

@@ -1,13 +1,14 @@
 /** The test vectors of fair order: the example of spec/protocol/fair-order.md, with signatures. */
+
+import type { Crypto } from '../../src/lib/base/bls/backend.js'
 import { toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { toJson } from '../../src/lib/base/codec.js'
-import type { Crypto } from '../../src/lib/bls/backend.js'
-import { type ArrivalReport, reportCodec, signReport } from '../../src/lib/core/model/arrival-report.js'
-import { timestampAt } from '../../src/lib/core/model/batch-time.js'
-import { encodeReports, fairOrderOf, fairThresholdsOf, watermarkOf } from '../../src/lib/core/model/fair-order.js'
-import { type Manifest, makeManifest, manifestToJson } from '../../src/lib/core/model/manifest.js'
-import type { MessageOf } from '../../src/lib/core/model/message.js'
-import { makeBatch, type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
+import { type ArrivalReport, reportCodec, signReport } from '../../src/lib/protocol/model/arrival-report.js'
+import { timestampAt } from '../../src/lib/protocol/model/batch-time.js'
+import { encodeReports, fairOrderOf, fairThresholdsOf, watermarkOf } from '../../src/lib/protocol/model/fair-order.js'
+import { type Manifest, makeManifest, manifestToJson } from '../../src/lib/protocol/model/manifest.js'
+import type { MessageOf } from '../../src/lib/protocol/model/message.js'
+import { makeBatch, type Transaction, transactionId } from '../../src/lib/protocol/model/transaction.js'
 
 const START_MS = 1_800_000_000_000
 /** For each signer, the end of its report and its arrivals, in milliseconds after the start. */

@@ -6,11 +6,11 @@
  */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { API_LIMITS } from '../../src/lib/contract/api-constants.js'
-import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
-import { QUEUE_LIMITS } from '../../src/lib/execution/execution-queue.js'
 import { VOTES_LIMITS } from '../../src/lib/inspect/order/votes-file.js'
+import { QUEUE_LIMITS } from '../../src/lib/node/execution/execution-queue.js'
 import { LINK_LIMITS, LINK_TIMING } from '../../src/lib/node/links/transport-options.js'
+import { API_LIMITS } from '../../src/lib/protocol/contract/api-constants.js'
+import { LIMITS } from '../../src/lib/protocol/model/protocol-limits.js'
 import { type ReferenceTable, writeTables } from './reference-table.js'
 
 /** The protocol's limits that a user can hit. The others are only in constants.md. */
@@ -61,12 +61,12 @@ function rowsOf(values: Readonly<Record<string, number>>, file: string, ...decla
 export function limitTables(): ReferenceTable[] {
   const header = ['Limit', 'Value', 'Meaning']
   const table = (page: string, name: string, rows: string[][]) => ({ page: `reference/${page}`, name, header, rows })
-  const protocolRows = (values: Record<string, number>) => rowsOf(values, 'core/model/protocol-limits.ts', 'LIMITS')
+  const protocolRows = (values: Record<string, number>) => rowsOf(values, 'protocol/model/protocol-limits.ts', 'LIMITS')
   const links = { ...LINK_TIMING, ...LINK_LIMITS }
   return [
     table('limits.md', 'user', protocolRows(Object.fromEntries(USER_LIMITS.map((name) => [name, LIMITS[name]])))),
-    table('limits.md', 'api', rowsOf(API_LIMITS, 'contract/api-constants.ts', 'API_LIMITS')),
-    table('limits.md', 'execution', rowsOf(QUEUE_LIMITS, 'execution/execution-queue.ts', 'QUEUE_LIMITS')),
+    table('limits.md', 'api', rowsOf(API_LIMITS, 'protocol/contract/api-constants.ts', 'API_LIMITS')),
+    table('limits.md', 'execution', rowsOf(QUEUE_LIMITS, 'node/execution/execution-queue.ts', 'QUEUE_LIMITS')),
     table('limits.md', 'votes', rowsOf(VOTES_LIMITS, 'inspect/order/votes-file.ts', 'VOTES_LIMITS')),
     table('constants.md', 'protocol', protocolRows(LIMITS)),
     table('constants.md', 'links', rowsOf(links, 'node/links/transport-options.ts', 'LinkTiming', 'LinkLimits')),

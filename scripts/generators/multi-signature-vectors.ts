@@ -7,18 +7,18 @@
  */
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { toHex, utf8 } from '../../src/lib/base/bytes.js'
-import { toCbor, toJson } from '../../src/lib/base/codec.js'
-import { sha256 } from '../../src/lib/base/hash.js'
-import type { Bls } from '../../src/lib/bls/backend.js'
+import type { Bls } from '../../src/lib/base/bls/backend.js'
 import {
   type MultiSignature,
   mergeMultiSignatures,
   singleSignature,
   validateMultiSignatureForm,
-} from '../../src/lib/bls/multi-signature.js'
-import { noble } from '../../src/lib/bls/noble-backend.js'
-import { multiSignatureCodec } from '../../test/bls/multi-signature-codec.js'
+} from '../../src/lib/base/bls/multi-signature.js'
+import { noble } from '../../src/lib/base/bls/noble-backend.js'
+import { toHex, utf8 } from '../../src/lib/base/bytes.js'
+import { toCbor, toJson } from '../../src/lib/base/codec.js'
+import { sha256 } from '../../src/lib/base/hash.js'
+import { multiSignatureCodec } from '../../test/base/bls/multi-signature-codec.js'
 
 const N = 11
 

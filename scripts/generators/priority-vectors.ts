@@ -1,7 +1,7 @@
 /** Generates the test vectors of priority lists and coordinators (protocol/batches.md, *Priority*). */
-import { type Manifest, makeManifest, manifestToJson } from '../../src/lib/core/model/manifest.js'
-import { renewedManifest } from '../../src/lib/core/model/reconfiguration.js'
-import { coordinatorsOf, priorityOf } from '../../src/lib/core/model/signer-priority.js'
+import { type Manifest, makeManifest, manifestToJson } from '../../src/lib/protocol/model/manifest.js'
+import { renewedManifest } from '../../src/lib/protocol/model/reconfiguration.js'
+import { coordinatorsOf, priorityOf } from '../../src/lib/protocol/model/signer-priority.js'
 
 /** Returns the vectors of a cluster with the signers of `base` and the field `priority`. */
 export function priorityVectors(base: Manifest) {

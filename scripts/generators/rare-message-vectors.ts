@@ -4,16 +4,16 @@
  */
 
 import { encode as encodeCbor } from 'cborg'
+import type { Crypto } from '../../src/lib/base/bls/backend.js'
+import { jointSignature } from '../../src/lib/base/bls/multi-signature.js'
 import { fromHex, type Id, toHex, utf8 } from '../../src/lib/base/bytes.js'
 import type { Plain } from '../../src/lib/base/cbor.js'
 import { toCbor, toJson } from '../../src/lib/base/codec.js'
 import { statementDigest } from '../../src/lib/base/hash.js'
 import { SetDigest } from '../../src/lib/base/set-digest.js'
-import type { Crypto } from '../../src/lib/bls/backend.js'
-import { jointSignature } from '../../src/lib/bls/multi-signature.js'
-import { closingCertificateCodec, closingDigest } from '../../src/lib/core/model/epoch-closing-certificate.js'
-import { evidenceCodec } from '../../src/lib/core/model/evidence.js'
-import { manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
+import { closingCertificateCodec, closingDigest } from '../../src/lib/protocol/model/epoch-closing-certificate.js'
+import { evidenceCodec } from '../../src/lib/protocol/model/evidence.js'
+import { manifestToJson, signerEntry } from '../../src/lib/protocol/model/manifest.js'
 import {
   approve,
   decodeReconfiguration,
@@ -21,9 +21,9 @@ import {
   manifestAfter,
   type ReconfigurationStep,
   type ReconfigurationVersion,
-} from '../../src/lib/core/model/reconfiguration.js'
-import { transactionCodec, transactionId } from '../../src/lib/core/model/transaction.js'
-import { Liars, type Signing } from '../../test/core/model/evidence-samples.js'
+} from '../../src/lib/protocol/model/reconfiguration.js'
+import { transactionCodec, transactionId } from '../../src/lib/protocol/model/transaction.js'
+import { Liars, type Signing } from '../../test/protocol/model/evidence-samples.js'
 
 const map = (fields: Record<string, Plain>): Map<string, Plain> => new Map(Object.entries(fields))
 

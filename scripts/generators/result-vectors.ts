@@ -2,16 +2,17 @@
  * Generates the test vectors for spec/protocol/results.md: facts, a result certificate, proofs and
  * messages. They are part of test/vectors/protocol.json.
  */
+
+import type { Crypto } from '../../src/lib/base/bls/backend.js'
+import { jointSignature } from '../../src/lib/base/bls/multi-signature.js'
 import { type Id, toHex } from '../../src/lib/base/bytes.js'
-import type { Crypto } from '../../src/lib/bls/backend.js'
-import { jointSignature } from '../../src/lib/bls/multi-signature.js'
-import type { ResultMessage, ResultMessageOf, Subject } from '../../src/lib/core/model/result-messages.js'
-import type { Batch } from '../../src/lib/core/model/transaction.js'
-import { valueHash } from '../../src/lib/machines/keyed-state-digest.js'
-import { leavesOf } from '../../src/lib/protocols/results/fact-tree.js'
-import { leafHash, OwnReceiptFact, type ReceiptFact, type ValueFact } from '../../src/lib/protocols/results/facts.js'
-import { resultsDigest, resultThreshold } from '../../src/lib/protocols/results/proof.js'
-import { ResultCertificate } from '../../src/lib/protocols/results/result-certificate.js'
+import { valueHash } from '../../src/lib/protocol/machines/keyed-state-digest.js'
+import type { ResultMessage, ResultMessageOf, Subject } from '../../src/lib/protocol/model/result-messages.js'
+import type { Batch } from '../../src/lib/protocol/model/transaction.js'
+import { leavesOf } from '../../src/lib/protocol/results/fact-tree.js'
+import { leafHash, OwnReceiptFact, type ReceiptFact, type ValueFact } from '../../src/lib/protocol/results/facts.js'
+import { resultsDigest, resultThreshold } from '../../src/lib/protocol/results/proof.js'
+import { ResultCertificate } from '../../src/lib/protocol/results/result-certificate.js'
 import {
   certifiedTree,
   pagesSubtree,
@@ -19,8 +20,8 @@ import {
   requestId,
   valueSubtree,
   writesSubtree,
-} from '../../src/lib/protocols/results/subjects.js'
-import type { Signing } from '../../test/core/model/evidence-samples.js'
+} from '../../src/lib/protocol/results/subjects.js'
+import type { Signing } from '../../test/protocol/model/evidence-samples.js'
 
 /** Returns the receipt facts of a batch whose transaction 2 is a duplicate, and 3 has no keys. */
 function receiptFacts(batchId: Id): ReceiptFact[] {

@@ -6,8 +6,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { present } from '../../src/lib/base/errors.js'
-import { ATTACK_DESCRIPTIONS, ATTACK_NAMES } from '../../src/lib/byzantine/attack-catalog.js'
-import { FORGERY_DESCRIPTIONS, FORGERY_NAMES } from '../../src/lib/byzantine/forgery-catalog.js'
+import { ATTACK_DESCRIPTIONS, ATTACK_NAMES } from '../../src/lib/protocol/attacks/attack-catalog.js'
+import { FORGERY_DESCRIPTIONS, FORGERY_NAMES } from '../../src/lib/protocol/attacks/forgery-catalog.js'
 
 /** Whether each strategy leaves evidence. */
 const PROVABLE: Readonly<Record<string, string>> = {

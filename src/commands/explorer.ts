@@ -1,15 +1,15 @@
 /** `musig explorer`: shows a running cluster in the browser. */
 import { once } from 'node:events'
 import { Flags } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
-import { fileFlag } from '../lib/cli/path-flags.js'
-import { writeOutput } from '../lib/cli/write-output-file.js'
-import { withCluster } from '../lib/cluster/open-cluster-client.js'
-import { loadCrypto } from '../lib/crypto/load-crypto.js'
-import { ClusterInspector } from '../lib/explorer/cluster-data-source.js'
-import { Explorer } from '../lib/explorer/explorer-server.js'
-import { playPage, recordedPage } from '../lib/explorer/playground-page.js'
-import { recordCluster } from '../lib/explorer/record-transactions-for-replay.js'
+import { loadCrypto } from '../lib/system/crypto/load-crypto.js'
+import { clusterFlag, MusigCommand } from '../lib/tools/cli/base-command.js'
+import { fileFlag } from '../lib/tools/cli/path-flags.js'
+import { writeOutput } from '../lib/tools/cli/write-output-file.js'
+import { withCluster } from '../lib/tools/cluster/open-cluster-client.js'
+import { ClusterInspector } from '../lib/tools/explorer/cluster-data-source.js'
+import { Explorer } from '../lib/tools/explorer/explorer-server.js'
+import { playPage, recordedPage } from '../lib/tools/explorer/playground-page.js'
+import { recordCluster } from '../lib/tools/explorer/record-transactions-for-replay.js'
 
 export default class ExplorerCommand extends MusigCommand {
   static override summary =

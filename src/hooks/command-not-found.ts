@@ -5,9 +5,9 @@
 import type { Hook } from '@oclif/core'
 import { distance } from 'fastest-levenshtein'
 import { jsonText } from '../lib/base/sanitize-output.js'
-import { JSON_SCHEMA, printWarning } from '../lib/cli/base-command.js'
-import { carriageReturnIn, dashIn } from '../lib/cli/detect-typographic-dashes.js'
-import { printNote, printResult } from '../lib/cli/terminal-output.js'
+import { JSON_SCHEMA, printWarning } from '../lib/tools/cli/base-command.js'
+import { carriageReturnIn, dashIn } from '../lib/tools/cli/detect-typographic-dashes.js'
+import { printNote, printResult } from '../lib/tools/cli/terminal-output.js'
 
 /** The verbs of other tools, each with the verbs that mean the same here, best first. */
 const SYNONYMS: readonly [typed: string, meant: string][] = [

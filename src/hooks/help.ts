@@ -1,8 +1,8 @@
 /** Gives `-h` a help of one screen, and groups the commands in the `--help` of a topic. */
 import { type Command, Help, type Interfaces } from '@oclif/core'
-import { COMMAND_GROUPS } from '../lib/cli/command-groups.js'
-import { shortCommandHelp, shortRootHelp, shortTopicHelp } from '../lib/cli/short-help.js'
-import { printDocument } from '../lib/cli/terminal-output.js'
+import { COMMAND_GROUPS } from '../lib/tools/cli/command-groups.js'
+import { shortCommandHelp, shortRootHelp, shortTopicHelp } from '../lib/tools/cli/short-help.js'
+import { printDocument } from '../lib/tools/cli/terminal-output.js'
 
 export default class MusigHelp extends Help {
   #isShort = false

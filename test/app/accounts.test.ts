@@ -3,8 +3,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { AppTestKit, publicKeyOf } from '../../src/app-testing.js'
-import { outcomeOf } from '../../src/lib/app/failures.js'
-import type { TestKit } from '../../src/lib/test-kit/test-kit.js'
+import { outcomeOf } from '../../src/lib/app/machine/failures.js'
+import type { TestKit } from '../../src/lib/tools/test-kit/test-kit.js'
 import { codeOf, idsOf, initialValues, notesFile, openNotes } from './notes-kit.js'
 
 /** Sends what a login server would, with a login that is later than every sign-out of the kit. */

@@ -4,8 +4,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { writeMachineProject } from '../../src/lib/execution/starter-project.js'
 import { packageFolder } from '../../src/lib/system/package-folder.js'
+import { writeMachineProject } from '../../src/lib/tools/cluster/starter-project.js'
 
 export class BookingProject {
   readonly #parent = mkdtempSync(join(tmpdir(), 'musig-booking-'))

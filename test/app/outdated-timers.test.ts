@@ -3,8 +3,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { anyKey, defineApp, eventLog, table, timer } from '../../src/app.js'
-import { nonceSuffixOf } from '../../src/lib/app/caller-versions.js'
-import { outcomeFor } from '../../src/lib/app/payloads.js'
+import { nonceSuffixOf } from '../../src/lib/app/machine/caller-versions.js'
+import { outcomeFor } from '../../src/lib/app/machine/payloads.js'
 import { utf8 } from '../../src/lib/base/bytes.js'
 
 type Claim = { id: string; amount: number }

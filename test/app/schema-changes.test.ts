@@ -2,8 +2,8 @@
 /** No upgrade skips a migration, or leaves the rows of a table behind. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { upgradeProblem } from '../../src/lib/app/layout-changes.js'
-import { TestKit } from '../../src/lib/test-kit/test-kit.js'
+import { upgradeProblem } from '../../src/lib/app/machine/layout-changes.js'
+import { TestKit } from '../../src/lib/tools/test-kit/test-kit.js'
 import { bankFile, openBank } from './bank-kit.js'
 import { bundleOfText, failureOf } from './notes-kit.js'
 

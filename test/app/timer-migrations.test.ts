@@ -2,7 +2,7 @@
 /** No upgrade from euros to cents lets a pending timer store its amount in the old unit. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { TestKit } from '../../src/lib/test-kit/test-kit.js'
+import { TestKit } from '../../src/lib/tools/test-kit/test-kit.js'
 import { bundleOfText, failureOf } from './notes-kit.js'
 
 const CLAIMS_IN_CENTS = 'claims.migrate(2, (old) => ({ ...old, amount: 100 * old.amount }));'

@@ -5,7 +5,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import * as bytes from '../../src/lib/base/bytes.js'
-import { readJson } from '../../src/lib/machines/deterministic-json.js'
+import { readJson } from '../../src/lib/protocol/machines/deterministic-json.js'
 import { digestResults } from './fixed-results.js'
 
 test('hex, UTF-8 and JSON give the results and errors of 0.10.0', () => {

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import type * as Bytes from '../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import type { readJson } from '../../src/lib/machines/deterministic-json.js'
+import type { readJson } from '../../src/lib/protocol/machines/deterministic-json.js'
 
 /** The functions under test. They are a parameter, so that the build of a release can supply the expected results. */
 export type Subjects = Pick<typeof Bytes, 'toHex' | 'fromHex' | 'bytesOfIds' | 'utf8' | 'fromUtf8'> & {

@@ -4,7 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { findExcessiveNesting, parseJson } from '../../src/lib/base/json-depth.js'
 import { readJsonDocuments, readJsonText } from '../../src/lib/base/text-decoding.js'
-import { parseFields } from '../../src/lib/cli/read-flags-from-yaml.js'
+import { parseFields } from '../../src/lib/tools/cli/read-flags-from-yaml.js'
 
 const nested = (depth: number) => '['.repeat(depth) + ']'.repeat(depth)
 

@@ -4,7 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bool, fromJson, object, text, uint } from '../../src/lib/base/codec.js'
 import { codecsOf, having, lacking, type SettingTable, settingsOf } from '../../src/lib/base/settings.js'
-import { flagsOf, settingsFromFlags } from '../../src/lib/cli/flags-from-table.js'
+import { flagsOf, settingsFromFlags } from '../../src/lib/tools/cli/flags-from-table.js'
 
 const TABLE = {
   store: { codec: text(20), isRequired: true, flag: { name: 'store', type: 'folder' } },

@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { buildSync } from 'esbuild'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { HEARTBEAT } from '../../src/lib/contract/watch.js'
+import { HEARTBEAT } from '../../src/lib/protocol/contract/watch.js'
 import { packageFolder } from '../../src/lib/system/package-folder.js'
 
 const PROGRAM = `import { WatchTransport } from './src/lib/client/watching/watch-transport.js'

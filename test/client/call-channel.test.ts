@@ -13,9 +13,8 @@ import * as assert from 'uvu/assert'
 import { present } from '../../src/lib/base/errors.js'
 import { Client, type ClientOptions } from '../../src/lib/client/client.js'
 import { ticketFor } from '../../src/lib/client/issue-tickets.js'
-import { manifestToJson } from '../../src/lib/core/model/manifest.js'
 import { addToken } from '../../src/lib/node/api/access/token-file.js'
-import { chromiumPath, withChromium } from '../library/chromium.js'
+import { manifestToJson } from '../../src/lib/protocol/model/manifest.js'
 import {
   grantOwn,
   publicKeyOf,
@@ -24,6 +23,7 @@ import {
   timeoutMs,
   type UserCluster,
 } from '../node/api/users/user-cluster.js'
+import { chromiumPath, withChromium } from '../package/chromium.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
 import { OBSTACLES, SocketRelay } from './socket-relay.js'

@@ -2,10 +2,10 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
-import { ConnectionFailed } from '../../src/lib/client/connections/http-response.js'
 import { encodeForSocket } from '../../src/lib/client/connections/socket-call.js'
-import { API_LIMITS } from '../../src/lib/contract/api-constants.js'
-import { CALL_LIMITS, NEXT_PIECE } from '../../src/lib/contract/calls.js'
+import { ConnectionFailed } from '../../src/lib/client/platform/http-response.js'
+import { API_LIMITS } from '../../src/lib/protocol/contract/api-constants.js'
+import { CALL_LIMITS, NEXT_PIECE } from '../../src/lib/protocol/contract/calls.js'
 import { until } from '../until.js'
 import { answer, type Respond, withNode } from './fake-call-node.js'
 

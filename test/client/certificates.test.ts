@@ -9,12 +9,12 @@ import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../src/lib/base/bitmap.js'
 import { fromCbor, toCbor } from '../../src/lib/base/codec.js'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { type Certificate, certificateCodec, validateCertificate } from '../../src/lib/core/model/certificate.js'
-import type { MessageOf } from '../../src/lib/core/model/message.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import { Learner } from '../../src/lib/protocols/following/learner.js'
-import { SmallCluster } from '../core/small-cluster.js'
+import { Learner } from '../../src/lib/protocol/following/learner.js'
+import { type Certificate, certificateCodec, validateCertificate } from '../../src/lib/protocol/model/certificate.js'
+import type { MessageOf } from '../../src/lib/protocol/model/message.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
 import { longTest } from '../long-run.js'
+import { SmallCluster } from '../protocol/core/small-cluster.js'
 
 const N = 4
 const blst = loadCrypto('blst')

@@ -4,9 +4,9 @@ import { test } from 'uvu'
 import { Client } from '../../src/lib/client/client.js'
 import { resolveOptions } from '../../src/lib/client/client-options.js'
 import { NodeConnections } from '../../src/lib/client/connections/node-connections.js'
-import { manifestToJson } from '../../src/lib/core/model/manifest.js'
 import { newToken } from '../../src/lib/node/api/access/token-digests.js'
-import { SmallCluster } from '../core/small-cluster.js'
+import { manifestToJson } from '../../src/lib/protocol/model/manifest.js'
+import { SmallCluster } from '../protocol/core/small-cluster.js'
 
 const { manifest } = new SmallCluster({ n: 1 })
 const url = 'http://127.0.0.1:1'

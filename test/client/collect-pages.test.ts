@@ -3,7 +3,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../src/lib/base/errors.js'
 import { collectPages } from '../../src/lib/client/reading/collect-pages.js'
-import type { TransactionResult } from '../../src/lib/contract/transactions.js'
+import type { TransactionResult } from '../../src/lib/protocol/contract/transactions.js'
 
 const PAGES = [['a'], [], ['b', 'c'], ['d']]
 

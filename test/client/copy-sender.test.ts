@@ -10,8 +10,8 @@ import { CopySender, MAX_COPIES_IN_FLIGHT } from '../../src/lib/client/submittin
 import { PendingTransaction, type SendOptions } from '../../src/lib/client/submitting/pending-transaction.js'
 import { SignerSelector } from '../../src/lib/client/submitting/signer-selection.js'
 import { TransactionSender } from '../../src/lib/client/submitting/transaction-sender.js'
-import type { OrderRules } from '../../src/lib/contract/fair-order-header.js'
-import { transactionsCodec } from '../../src/lib/core/model/transaction.js'
+import type { OrderRules } from '../../src/lib/protocol/contract/fair-order-header.js'
+import { transactionsCodec } from '../../src/lib/protocol/model/transaction.js'
 import { until } from '../until.js'
 
 const SIGNERS = [0, 1, 2, 3, 4]

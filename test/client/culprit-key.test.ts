@@ -4,9 +4,9 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../src/lib/base/bytes.js'
 import { present } from '../../src/lib/base/errors.js'
 import { resolveOptions } from '../../src/lib/client/client-options.js'
+import type { Culprit } from '../../src/lib/client/connections/culprits.js'
 import { NodeConnections } from '../../src/lib/client/connections/node-connections.js'
-import type { Culprit } from '../../src/lib/client/verifying/culprits.js'
-import { SmallCluster } from '../core/small-cluster.js'
+import { SmallCluster } from '../protocol/core/small-cluster.js'
 
 test('the warning and the callback name the key of a signer that sent a forged receipt', async () => {
   const { manifest: original } = new SmallCluster({ n: 4 })

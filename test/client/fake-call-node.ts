@@ -6,7 +6,7 @@ import { type WebSocket, WebSocketServer } from 'ws'
 import { CallChannel } from '../../src/lib/client/connections/call-channel.js'
 import { platform } from '../../src/lib/client/platform/node.js'
 import type { CallOptions } from '../../src/lib/client/platform/platform.js'
-import { HELLO, readCallHead } from '../../src/lib/contract/calls.js'
+import { HELLO, readCallHead } from '../../src/lib/protocol/contract/calls.js'
 import { until } from '../until.js'
 
 export type Respond = (id: number, socket: WebSocket) => void

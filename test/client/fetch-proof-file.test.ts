@@ -9,10 +9,10 @@ import { resolveOptions } from '../../src/lib/client/client-options.js'
 import { NodeConnections } from '../../src/lib/client/connections/node-connections.js'
 import { ProofFileFetcher } from '../../src/lib/client/reading/fetch-proof-file.js'
 import { ResultVerifier } from '../../src/lib/client/verifying/result-verifier.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import { EpochsFixture } from '../core/model/epochs-fixture.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
 import { afterTest, cleanUp } from '../node/subscription-fixture.js'
-import { valuesFile } from '../protocols/results/proof-file-fixture.js'
+import { EpochsFixture } from '../protocol/model/epochs-fixture.js'
+import { valuesFile } from '../protocol/results/proof-file-fixture.js'
 
 const KEYS = ['acct:zoë', 'acct:nobody'] as const
 const [OLD, NEW] = [3, 4]

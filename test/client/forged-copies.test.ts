@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../src/lib/client/client.js'
-import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
+import { type Transaction, transactionId } from '../../src/lib/protocol/model/transaction.js'
 import { clusterFiles, putDocument, TOKEN } from '../node/cluster-fixture.js'
 import { startSigner } from '../node/signers-fixture.js'
 

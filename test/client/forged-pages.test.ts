@@ -4,9 +4,9 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
 import type { ClientResult } from '../../src/lib/client/verifying/verify-results.js'
-import type { PagedResults } from '../../src/lib/contract/packed-results.js'
-import { type Manifest, makeManifest } from '../../src/lib/core/model/manifest.js'
-import type { Transaction } from '../../src/lib/core/model/transaction.js'
+import type { PagedResults } from '../../src/lib/protocol/contract/packed-results.js'
+import { type Manifest, makeManifest } from '../../src/lib/protocol/model/manifest.js'
+import type { Transaction } from '../../src/lib/protocol/model/transaction.js'
 import {
   assertTrue,
   cluster,

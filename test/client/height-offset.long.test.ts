@@ -3,7 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../src/lib/client/client.js'
-import type { ReceivedTransaction } from '../../src/lib/client/subscription.js'
+import type { ReceivedTransaction } from '../../src/lib/client/subscribing/subscription.js'
 import { LyingProxy, withDocument } from '../node/lying-proxy.js'
 import { RetentionCluster } from '../node/retention-fixture.js'
 import { until } from '../until.js'

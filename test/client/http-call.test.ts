@@ -9,7 +9,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { ConnectionFailed, call } from '../../src/lib/client/connections/http-call.js'
-import { API_LIMITS } from '../../src/lib/contract/api-constants.js'
+import { API_LIMITS } from '../../src/lib/protocol/contract/api-constants.js'
 import { within } from '../../src/lib/system/within.js'
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => void

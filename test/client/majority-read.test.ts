@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { ConnectionFailed } from '../../src/lib/client/connections/http-response.js'
 import { unreachableError } from '../../src/lib/client/connections/retry-policy.js'
+import { ConnectionFailed } from '../../src/lib/client/platform/http-response.js'
 import { readMajorityValue } from '../../src/lib/client/reading/majority-read.js'
 
 const gone = () => Promise.reject(new MusigError('UNREACHABLE', 'gone'))

@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { NodeConnections } from '../../src/lib/client/connections/node-connections.js'
-import { formatToken } from '../../src/lib/contract/credentials.js'
+import { formatToken } from '../../src/lib/protocol/contract/credentials.js'
 
 const bytesOf = (value: number) => new Uint8Array(32).fill(value)
 const listOf = (ports: number[], publicKeys = ['aa', 'bb']) => ({

@@ -8,7 +8,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
 import { MusigError, present } from '../../src/lib/base/errors.js'
-import { checkMachineFile } from '../../src/lib/execution/state-machine-loader.js'
+import { checkMachineFile } from '../../src/lib/node/execution/state-machine-loader.js'
 import { asError, withDocument } from '../node/lying-proxy.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
 

@@ -6,10 +6,10 @@ import { resolveOptions } from '../../src/lib/client/client-options.js'
 import { NodeConnections } from '../../src/lib/client/connections/node-connections.js'
 import { valueFact } from '../../src/lib/client/reading/request-key.js'
 import { ResultVerifier } from '../../src/lib/client/verifying/result-verifier.js'
-import type { Manifest } from '../../src/lib/core/model/manifest.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import { provedDigest } from '../../src/lib/protocols/results/proof.js'
-import { EpochsFixture } from '../core/model/epochs-fixture.js'
+import type { Manifest } from '../../src/lib/protocol/model/manifest.js'
+import { provedDigest } from '../../src/lib/protocol/results/proof.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
+import { EpochsFixture } from '../protocol/model/epochs-fixture.js'
 
 test('only the signers of the latest manifest can confirm it', async () => {
   const cluster = new EpochsFixture(loadCrypto(), 3)

@@ -1,8 +1,8 @@
 /** A cluster in the test's process whose clients reach every signer through a `LyingProxy`. */
 
 import { Client, type ClientOptions } from '../../src/lib/client/client.js'
-import type { ManifestContent } from '../../src/lib/core/model/manifest.js'
-import type { Json } from '../../src/lib/machines/deterministic-json.js'
+import type { Json } from '../../src/lib/protocol/machines/deterministic-json.js'
+import type { ManifestContent } from '../../src/lib/protocol/model/manifest.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../node/cluster-fixture.js'
 import { LyingProxy } from '../node/lying-proxy.js'
 import { startSigner } from '../node/signers-fixture.js'

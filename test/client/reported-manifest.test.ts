@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../src/lib/client/client.js'
-import { manifestToJson } from '../../src/lib/core/model/manifest.js'
-import { renewedManifest } from '../../src/lib/core/model/reconfiguration.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import { EpochsFixture } from '../core/model/epochs-fixture.js'
+import { manifestToJson } from '../../src/lib/protocol/model/manifest.js'
+import { renewedManifest } from '../../src/lib/protocol/model/reconfiguration.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
+import { EpochsFixture } from '../protocol/model/epochs-fixture.js'
 
 const { genesis } = new EpochsFixture(loadCrypto(), 3, 60)
 

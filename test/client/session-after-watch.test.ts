@@ -5,7 +5,7 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import type { Endpoint } from '../../src/lib/client/connections/endpoints.js'
 import { Session } from '../../src/lib/client/connections/session.js'
 import { WatchedValues } from '../../src/lib/client/watching/watched-values.js'
-import type { Proof } from '../../src/lib/protocols/results/proof.js'
+import type { Proof } from '../../src/lib/protocol/results/proof.js'
 
 const first = { name: 'signer 0' } as Endpoint
 const second = { name: 'signer 1' } as Endpoint

@@ -3,12 +3,12 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
+import { Subscription } from '../../src/lib/client/subscribing/subscription.js'
 import {
   type ReceivedTransaction,
   SubscriptionProgress,
 } from '../../src/lib/client/subscribing/subscription-progress.js'
 import { type StreamVerification, UNSETTLED_LIMIT } from '../../src/lib/client/subscribing/verified-stream.js'
-import { Subscription } from '../../src/lib/client/subscription.js'
 import { transactionResponse } from '../../src/lib/node/api/reads/response-builders.js'
 import { afterTest, cleanUp, honestNode, newBatch, scriptedNode, txIdsOf } from '../node/subscription-fixture.js'
 import { until } from '../until.js'

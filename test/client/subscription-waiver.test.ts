@@ -5,12 +5,12 @@ import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
 import { utf8 } from '../../src/lib/base/bytes.js'
 import type { Endpoint } from '../../src/lib/client/connections/endpoints.js'
+import { Subscription } from '../../src/lib/client/subscribing/subscription.js'
 import type { StreamVerification } from '../../src/lib/client/subscribing/verified-stream.js'
-import { Subscription } from '../../src/lib/client/subscription.js'
-import { historyBits, historyText } from '../../src/lib/contract/cursor.js'
-import { formatWatermark } from '../../src/lib/contract/session-token.js'
-import { ExecutedWatermark } from '../../src/lib/core/model/executed-batches-watermark.js'
-import type { Batch } from '../../src/lib/core/model/transaction.js'
+import { historyBits, historyText } from '../../src/lib/protocol/contract/cursor.js'
+import { formatWatermark } from '../../src/lib/protocol/contract/session-token.js'
+import { ExecutedWatermark } from '../../src/lib/protocol/model/executed-batches-watermark.js'
+import type { Batch } from '../../src/lib/protocol/model/transaction.js'
 import {
   afterTest,
   batchOf,

@@ -10,10 +10,10 @@ import { NodeConnections } from '../../src/lib/client/connections/node-connectio
 import { SubscriptionProgress } from '../../src/lib/client/subscribing/subscription-progress.js'
 import { Witnesses } from '../../src/lib/client/subscribing/subscription-witnesses.js'
 import { ResultVerifier } from '../../src/lib/client/verifying/result-verifier.js'
-import { readCursor } from '../../src/lib/contract/cursor.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import { EpochsFixture } from '../core/model/epochs-fixture.js'
+import { readCursor } from '../../src/lib/protocol/contract/cursor.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
 import { afterTest, cleanUp } from '../node/subscription-fixture.js'
+import { EpochsFixture } from '../protocol/model/epochs-fixture.js'
 
 const claim = { ...readCursor('0-9'), history: 'a'.repeat(32) }
 

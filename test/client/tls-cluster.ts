@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { toHex } from '../../src/lib/base/bytes.js'
-import type { ManifestContent } from '../../src/lib/core/model/manifest.js'
 import { addToken } from '../../src/lib/node/api/access/token-file.js'
+import type { ManifestContent } from '../../src/lib/protocol/model/manifest.js'
 import { clusterFiles } from '../node/cluster-fixture.js'
 
 export async function tlsClusterFiles(n: number, seed: string, settings: Partial<ManifestContent> = {}) {

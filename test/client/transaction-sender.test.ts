@@ -6,7 +6,7 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import { FailureDetector } from '../../src/lib/client/connections/failure-detector.js'
 import { SignerSelector } from '../../src/lib/client/submitting/signer-selection.js'
 import { TransactionSender } from '../../src/lib/client/submitting/transaction-sender.js'
-import { transactionsCodec } from '../../src/lib/core/model/transaction.js'
+import { transactionsCodec } from '../../src/lib/protocol/model/transaction.js'
 
 const AFTER_MS = 300
 const TRANSACTION = {

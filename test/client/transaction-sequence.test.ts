@@ -3,8 +3,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { PendingTransaction, takeNextRequest } from '../../src/lib/client/submitting/pending-transaction.js'
 import { asSequence } from '../../src/lib/client/submitting/transaction-sequence.js'
-import { findOvertaken } from '../../src/lib/cluster/import/overtaking.js'
-import type { Transaction } from '../../src/lib/core/model/transaction.js'
+import type { Transaction } from '../../src/lib/protocol/model/transaction.js'
+import { findOvertaken } from '../../src/lib/tools/cluster/import/overtaking.js'
 
 const numbered = (number: number): Transaction => ({
   deps: ['k'],

@@ -7,7 +7,7 @@ import { utf8 } from '../../src/lib/base/bytes.js'
 import { Client } from '../../src/lib/client/client.js'
 import { platform } from '../../src/lib/client/platform/node.js'
 import type { SocketEvents } from '../../src/lib/client/platform/platform.js'
-import { HEARTBEAT } from '../../src/lib/contract/watch.js'
+import { HEARTBEAT } from '../../src/lib/protocol/contract/watch.js'
 
 const STEP_MS = 50
 const ROWS = Array.from({ length: 50 }, (_, i) => `row:${i}`)

@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { WebSocket, WebSocketServer } from 'ws'
-import { readToken } from '../../src/lib/client/connections/cluster-file.js'
-import { answerChallenges } from '../../src/lib/crypto/connection-proof.js'
-import { tokenHeader } from '../cluster/fetch-with-token.js'
+import { readToken } from '../../src/lib/client/platform/cluster-file.js'
+import { answerChallenges } from '../../src/lib/system/tls/connection-proof.js'
+import { tokenHeader } from '../tools/cluster/fetch-with-token.js'
 import type { LiveCluster } from './live-cluster.js'
 
 /** Modifies or replaces the response for a path, including error responses. */

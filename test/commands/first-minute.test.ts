@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { shellWord } from '../../src/lib/base/errors.js'
-import { checkOpenFileLimit } from '../../src/lib/cluster/local/check-open-file-limit.js'
+import { checkOpenFileLimit } from '../../src/lib/tools/cluster/local/check-open-file-limit.js'
 import { skipped } from '../skip.js'
 import { Bench, jsonOf } from './musig.js'
 

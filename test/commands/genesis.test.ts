@@ -5,19 +5,19 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { parseAllDocuments } from 'yaml'
 import { toHex } from '../../src/lib/base/bytes.js'
-import { startCluster } from '../../src/lib/cluster/local/start-cluster.js'
-import { settingsOf } from '../../src/lib/cluster/state-export/cluster-settings.js'
-import type { ExportHeader } from '../../src/lib/contract/state-export.js'
+import { writeExportFile } from '../../src/lib/node/execution/state-export-file.js'
+import type { ExportHeader } from '../../src/lib/protocol/contract/state-export.js'
+import { Ledger } from '../../src/lib/protocol/machines/ledger.js'
 import {
   type Manifest,
   makeManifest,
   manifestToJson,
   nextEpochManifest,
   readManifest,
-} from '../../src/lib/core/model/manifest.js'
-import { writeExportFile } from '../../src/lib/execution/state-export-file.js'
-import { Ledger } from '../../src/lib/machines/ledger.js'
-import { kubernetesFaults } from '../cluster/deployment-schemas.js'
+} from '../../src/lib/protocol/model/manifest.js'
+import { startCluster } from '../../src/lib/tools/cluster/local/start-cluster.js'
+import { settingsOf } from '../../src/lib/tools/cluster/state-export/cluster-settings.js'
+import { kubernetesFaults } from '../tools/cluster/deployment-schemas.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()

@@ -6,9 +6,9 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { checkSameGenesis } from '../../src/lib/cluster/state-export/import-state.js'
-import type { Manifest } from '../../src/lib/core/model/manifest.js'
-import { readManifest } from '../../src/lib/core/model/manifest.js'
+import type { Manifest } from '../../src/lib/protocol/model/manifest.js'
+import { readManifest } from '../../src/lib/protocol/model/manifest.js'
+import { checkSameGenesis } from '../../src/lib/tools/cluster/state-export/import-state.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()

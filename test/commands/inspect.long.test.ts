@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../src/lib/base/bytes.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { batchSignatures, withBadVoters } from '../../src/lib/inspect/verification/verify-batch-signatures.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
 import { LiveCluster, type TxDocument } from './live-cluster.js'
 
 const cluster = new LiveCluster()

@@ -6,8 +6,8 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, request, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { readToken } from '../../src/lib/client/connections/cluster-file.js'
-import { answerChallenges } from '../../src/lib/crypto/connection-proof.js'
+import { readToken } from '../../src/lib/client/platform/cluster-file.js'
+import { answerChallenges } from '../../src/lib/system/tls/connection-proof.js'
 
 /**
  * Of every `EVERY` submissions, request number `REQUEST_LOST` and response number `ANSWER_LOST` are

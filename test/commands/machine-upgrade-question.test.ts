@@ -5,9 +5,9 @@ import { once } from 'node:events'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { shellWord } from '../../src/lib/base/errors.js'
-import { withCounters } from '../cluster/reconfiguration/counter-cluster.js'
-import { bench } from '../cluster/reconfiguration-fixture.js'
 import { skipped } from '../skip.js'
+import { withCounters } from '../tools/cluster/reconfiguration/counter-cluster.js'
+import { bench } from '../tools/cluster/reconfiguration-fixture.js'
 import { BIN } from './musig.js'
 
 const fileOf = (version: number) =>

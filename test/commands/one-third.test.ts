@@ -3,8 +3,8 @@
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { BenchResult } from '../../src/lib/bench/benchmark.js'
-import { benchRows } from '../../src/lib/bench/format-benchmark-results.js'
+import type { BenchResult } from '../../src/lib/tools/bench/benchmark.js'
+import { benchRows } from '../../src/lib/tools/bench/format-benchmark-results.js'
 import { LiveCluster } from './live-cluster.js'
 
 const cluster = new LiveCluster()

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { EVERYDAY_FLAGS } from '../../src/lib/cli/everyday-flags.js'
+import { EVERYDAY_FLAGS } from '../../src/lib/tools/cli/everyday-flags.js'
 import { Bench } from './musig.js'
 
 const bench = new Bench()

@@ -4,7 +4,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { createFirstStore, isFirstStore } from '../../src/lib/storage/first-store.js'
+import { createFirstStore, isFirstStore } from '../../src/lib/node/storage/first-store.js'
 import { Bench } from './musig.js'
 
 const bench = new Bench()

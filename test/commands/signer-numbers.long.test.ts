@@ -5,9 +5,9 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import { Explorer } from '../../src/lib/explorer/explorer-server.js'
-import { secretHeader } from '../explorer/opened.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
+import { Explorer } from '../../src/lib/tools/explorer/explorer-server.js'
+import { secretHeader } from '../tools/explorer/opened.js'
 import { LiveCluster } from './live-cluster.js'
 
 const cluster = new LiveCluster()

@@ -1,10 +1,10 @@
 /** `musig verify order` prints the derived order, and exits like the other `verify` commands. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { type Manifest, manifestToJson } from '../../src/lib/core/model/manifest.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import { Liars } from '../core/model/evidence-samples.js'
+import { type Manifest, manifestToJson } from '../../src/lib/protocol/model/manifest.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
 import { SignedOrder } from '../inspect/order-file-fixture.js'
+import { Liars } from '../protocol/model/evidence-samples.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()

@@ -1,11 +1,11 @@
 /** `musig verify proof` says what a file proves, and exits like the other `verify` commands. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { manifestToJson } from '../../src/lib/core/model/manifest.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import { proofFileText } from '../../src/lib/protocols/results/proof-file.js'
-import { EpochsFixture } from '../core/model/epochs-fixture.js'
-import { receiptFile, valuesFile } from '../protocols/results/proof-file-fixture.js'
+import { manifestToJson } from '../../src/lib/protocol/model/manifest.js'
+import { proofFileText } from '../../src/lib/protocol/results/proof-file.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
+import { EpochsFixture } from '../protocol/model/epochs-fixture.js'
+import { receiptFile, valuesFile } from '../protocol/results/proof-file-fixture.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()

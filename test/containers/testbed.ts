@@ -7,7 +7,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { execa } from 'execa'
-import { whyNoNamespace } from '../cluster/namespace.js'
+import { whyNoNamespace } from '../tools/cluster/namespace.js'
 import { until } from '../until.js'
 
 export const PROJECT = fileURLToPath(new URL('../..', import.meta.url))

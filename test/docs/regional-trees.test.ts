@@ -1,7 +1,7 @@
 /** The manual promises no more of regional trees than they keep. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
+import { treeOf } from '../../src/lib/protocol/model/aggregation-tree.js'
 import { pageText } from './shell-examples.js'
 
 const REGIONS = ['eu', 'us', 'asia']

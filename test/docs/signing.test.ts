@@ -9,15 +9,15 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromHex, toHex } from '../../src/lib/base/bytes.js'
 import { toCbor, toJson } from '../../src/lib/base/codec.js'
+import { readBody } from '../../src/lib/node/api/request-validation.js'
+import { readJsonTransaction, readJsonTransactions } from '../../src/lib/node/api/writes/read-json-transactions.js'
 import {
   signTransaction,
   transactionCodec,
   transactionId,
   unsignedTransactionCodec,
-} from '../../src/lib/core/model/transaction.js'
-import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
-import { readBody } from '../../src/lib/node/api/request-validation.js'
-import { readJsonTransaction, readJsonTransactions } from '../../src/lib/node/api/writes/read-json-transactions.js'
+} from '../../src/lib/protocol/model/transaction.js'
+import { nodeEd25519 } from '../../src/lib/system/crypto/ed25519.js'
 import { skipped } from '../skip.js'
 import { blocksOf, pageText, runShell, succeeds } from './shell-examples.js'
 

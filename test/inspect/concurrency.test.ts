@@ -4,8 +4,6 @@ import * as assert from 'uvu/assert'
 import { present } from '../../src/lib/base/errors.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { columns } from '../../src/lib/base/terminal-width.js'
-import { describeBatch, directPredecessorsOf, neighboursOf } from '../../src/lib/diagnostics/batch-description.js'
-import { BatchTimeline, type TimelineEvent } from '../../src/lib/diagnostics/batch-timeline.js'
 import { orderDataOf } from '../../src/lib/inspect/batch/build-diagram-data.js'
 import { DIAGRAM_LIMITS, type OrderData } from '../../src/lib/inspect/batch/diagram-data.js'
 import {
@@ -19,8 +17,14 @@ import { drawConcurrencyText } from '../../src/lib/inspect/concurrency/concurren
 import { waitSentence } from '../../src/lib/inspect/concurrency/wait-sentence.js'
 import { nearestBatches } from '../../src/lib/inspect/order/order-layout.js'
 import { drawOrderText } from '../../src/lib/inspect/order/order-text.js'
-import { HOP_MS, SmallCluster } from '../core/small-cluster.js'
+import {
+  describeBatch,
+  directPredecessorsOf,
+  neighboursOf,
+} from '../../src/lib/protocol/diagnostics/batch-description.js'
+import { BatchTimeline, type TimelineEvent } from '../../src/lib/protocol/diagnostics/batch-timeline.js'
 import { freshSeed } from '../fresh-seed.js'
+import { HOP_MS, SmallCluster } from '../protocol/core/small-cluster.js'
 import { overlaps, readSvg } from './read-svg.js'
 
 const SCREEN = { width: 80, color: false }

@@ -1,9 +1,9 @@
 /** An order diagram shows the executed order, also if its signer lacks the votes that decided it. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { describeBatch } from '../../src/lib/diagnostics/batch-description.js'
 import { orderDataOf } from '../../src/lib/inspect/batch/build-diagram-data.js'
-import { SmallCluster } from '../core/small-cluster.js'
+import { describeBatch } from '../../src/lib/protocol/diagnostics/batch-description.js'
+import { SmallCluster } from '../protocol/core/small-cluster.js'
 
 /** Orders four conflicting batches with some long delays, and describes them at every signer. */
 function contend(n: number, seed: number, longestDelayMs: number) {

@@ -1,14 +1,20 @@
 /** Batches with chosen arrival reports, and a node that serves them, for the tests of fair order. */
+
+import { fake } from '../../src/lib/base/bls/fake-signatures.js'
 import { toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { fake } from '../../src/lib/bls/fake-signatures.js'
-import { signReport } from '../../src/lib/core/model/arrival-report.js'
-import { encodeReports, fairOrderOf, fairThresholdsOf, millisecondsOf } from '../../src/lib/core/model/fair-order.js'
-import { type Manifest, signerEntry } from '../../src/lib/core/model/manifest.js'
-import { type Batch, makeBatch, type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
-import { nodeEd25519 as ed25519 } from '../../src/lib/crypto/ed25519.js'
 import type { ArrivalTimes } from '../../src/lib/inspect/arrivals/arrival-times.js'
 import { type ArrivalSource, ArrivalTimesFetcher } from '../../src/lib/inspect/arrivals/fetch-arrival-times.js'
+import { signReport } from '../../src/lib/protocol/model/arrival-report.js'
+import {
+  encodeReports,
+  fairOrderOf,
+  fairThresholdsOf,
+  millisecondsOf,
+} from '../../src/lib/protocol/model/fair-order.js'
+import { type Manifest, signerEntry } from '../../src/lib/protocol/model/manifest.js'
+import { type Batch, makeBatch, type Transaction, transactionId } from '../../src/lib/protocol/model/transaction.js'
+import { nodeEd25519 as ed25519 } from '../../src/lib/system/crypto/ed25519.js'
 import { testManifest } from '../manifest.js'
 
 /** The time from which the times of a `Report` count. */

@@ -5,7 +5,6 @@
  * rules.
  */
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import { rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
 import { rankOf, viewsOf } from '../../src/lib/inspect/batch/build-diagram-data.js'
 import type {
   NodeState,
@@ -16,6 +15,7 @@ import type {
   TreeData,
   TreeNode,
 } from '../../src/lib/inspect/batch/diagram-data.js'
+import { rankedOrder } from '../../src/lib/protocol/core/ordering/ranked-pairs.js'
 
 const REGIONS = ['eu-west', 'us-east', 'ap-south']
 

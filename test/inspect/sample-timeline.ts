@@ -4,10 +4,10 @@
  * `scripts/generators/sample-diagrams.ts`.
  */
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import { type Tree, treeOf } from '../../src/lib/core/model/aggregation-tree.js'
-import type { TimelineEvent, TimelineEventKind } from '../../src/lib/diagnostics/batch-timeline.js'
 import type { TimelineData } from '../../src/lib/inspect/batch/diagram-data.js'
 import { buildTimeline, type TimelineReport } from '../../src/lib/inspect/timeline/build-timeline.js'
+import type { TimelineEvent, TimelineEventKind } from '../../src/lib/protocol/diagnostics/batch-timeline.js'
+import { type Tree, treeOf } from '../../src/lib/protocol/model/aggregation-tree.js'
 
 const REGIONS = ['eu-west', 'us-east', 'ap-south']
 

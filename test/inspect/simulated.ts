@@ -4,10 +4,6 @@
  * `scripts/generators/sample-diagrams.ts`.
  */
 
-import type { Manifest } from '../../src/lib/core/model/manifest.js'
-import { Signer } from '../../src/lib/core/signer.js'
-import { describeBatch, neighboursOf } from '../../src/lib/diagnostics/batch-description.js'
-import { BatchTimeline, phase3MsOf } from '../../src/lib/diagnostics/batch-timeline.js'
 import {
   type DescribedBatch,
   orderDataOf,
@@ -16,6 +12,10 @@ import {
 } from '../../src/lib/inspect/batch/build-diagram-data.js'
 import type { OrderData, SignatureData, TimelineData, TreeData } from '../../src/lib/inspect/batch/diagram-data.js'
 import { buildTimeline, type TimelineReport } from '../../src/lib/inspect/timeline/build-timeline.js'
+import { Signer } from '../../src/lib/protocol/core/signer.js'
+import { describeBatch, neighboursOf } from '../../src/lib/protocol/diagnostics/batch-description.js'
+import { BatchTimeline, phase3MsOf } from '../../src/lib/protocol/diagnostics/batch-timeline.js'
+import type { Manifest } from '../../src/lib/protocol/model/manifest.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { newTransaction } from '../../src/lib/library/transactions.js'
+import { newTransaction } from '../../src/lib/inspect/public/transactions.js'
 import { until } from '../until.js'
 import { RetentionCluster } from './retention-fixture.js'
 

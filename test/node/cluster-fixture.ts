@@ -7,13 +7,18 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { digestOf } from '../../src/lib/base/hash.js'
-import { type Manifest, type ManifestContent, manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
-import { signTransaction, type Transaction } from '../../src/lib/core/model/transaction.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
-import type { Json } from '../../src/lib/machines/deterministic-json.js'
-import { putPayload } from '../../src/lib/machines/json-document-store.js'
 import { insecureKey, keyFileText, openSecret } from '../../src/lib/node/keys/keystore.js'
 import type { SignerConfig } from '../../src/lib/node/signer/signer-config.js'
+import type { Json } from '../../src/lib/protocol/machines/deterministic-json.js'
+import { putPayload } from '../../src/lib/protocol/machines/json-document-store.js'
+import {
+  type Manifest,
+  type ManifestContent,
+  manifestToJson,
+  signerEntry,
+} from '../../src/lib/protocol/model/manifest.js'
+import { signTransaction, type Transaction } from '../../src/lib/protocol/model/transaction.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
 import { freePorts } from '../free-ports.js'
 import { testManifest } from '../manifest.js'
 

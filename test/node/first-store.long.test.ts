@@ -4,7 +4,7 @@
 import { rmSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { createFirstStore } from '../../src/lib/storage/first-store.js'
+import { createFirstStore } from '../../src/lib/node/storage/first-store.js'
 import { RetentionCluster } from './retention-fixture.js'
 
 const SURVIVORS = [0, 1, 2]

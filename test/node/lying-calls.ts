@@ -1,7 +1,7 @@
 /** The side of a `LyingProxy` that serves calls over a WebSocket, with the same lies as over HTTP. */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { WebSocket } from 'ws'
-import { PARTS_TYPE, REACHED_HEADER } from '../../src/lib/contract/api-constants.js'
+import { PARTS_TYPE, REACHED_HEADER } from '../../src/lib/protocol/contract/api-constants.js'
 import {
   BODY_TYPES,
   formatReply,
@@ -10,7 +10,7 @@ import {
   type ReplyKind,
   readCallHead,
   readCancellation,
-} from '../../src/lib/contract/calls.js'
+} from '../../src/lib/protocol/contract/calls.js'
 
 /** In characters, of which each has at most three bytes. */
 const PIECE_LENGTH = 16 * 1024

@@ -1,5 +1,5 @@
 /** An in-memory store and transport whose calls a test can inspect and delay. */
-import type { Store, Transport, TransportHandlers } from '../../src/lib/storage/interfaces.js'
+import type { Store, Transport, TransportHandlers } from '../../src/lib/node/storage/interfaces.js'
 
 /** Appends wait until the test lets them through. */
 export class HeldStore implements Store {

@@ -11,7 +11,7 @@ import {
   HELLO,
   NEXT_PIECE,
   readReply,
-} from '../../src/lib/contract/calls.js'
+} from '../../src/lib/protocol/contract/calls.js'
 
 export interface RawResponse {
   /** 200 for a streamed response, and 0 for a call that was lost. */

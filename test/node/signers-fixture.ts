@@ -1,8 +1,6 @@
 /** Signers and peers of a cluster inside the test's own process. */
 import { join } from 'node:path'
 import { pino } from 'pino'
-import type { PeerStatusResponse } from '../../src/lib/contract/status.js'
-import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { loadPeer, type PeerConfig } from '../../src/lib/node/peer/peer-config.js'
 import { RunningPeer } from '../../src/lib/node/peer/running-peer.js'
 import { ManifestCache } from '../../src/lib/node/process/manifest-cache.js'
@@ -10,6 +8,8 @@ import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig } from '../../src/lib/node/signer/signer-config.js'
+import type { PeerStatusResponse } from '../../src/lib/protocol/contract/status.js'
+import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
 import { freePorts } from '../free-ports.js'
 import { type ClusterFiles, TOKEN } from './cluster-fixture.js'
 

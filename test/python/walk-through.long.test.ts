@@ -6,7 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { BIN } from '../commands/musig.js'
 import { blocksOf, pageText, runShell, succeeds } from '../docs/shell-examples.js'
-import { Project } from '../library/packed.js'
+import { Project } from '../package/packed.js'
 import { skipped } from '../skip.js'
 import { OFFLINE_PIP, pythonProblem } from './installed-client.js'
 

@@ -10,8 +10,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { SEED_VARIABLE } from '../../scripts/test-runner/seed.mjs'
-import { rebaseView } from '../../src/lib/core/model/arrival-view.js'
-import { validateCertificate } from '../../src/lib/core/model/certificate.js'
+import { rebaseView } from '../../src/lib/protocol/model/arrival-view.js'
+import { validateCertificate } from '../../src/lib/protocol/model/certificate.js'
 import { BUGS } from './bugs.js'
 import { loadSweep, parseMeasurement } from './sweep-bundle.js'
 

@@ -1,7 +1,7 @@
 /** Runs a range of seeds of a sweep, and adds up their results. */
 import { setImmediate } from 'node:timers/promises'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import { ALL_RULES } from '../../src/lib/protocol/core/rules-that-tests-can-disable.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import type { Verdict } from '../../src/lib/simulator/simulate.js'

@@ -10,8 +10,8 @@
  */
 import { parseArgs } from 'node:util'
 import { chosenSeed, SEED_VARIABLE } from '../../scripts/test-runner/seed.mjs'
-import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
-import { ALL_RESULT_RULES } from '../../src/lib/protocols/results/result-rules.js'
+import { ALL_RULES } from '../../src/lib/protocol/core/rules-that-tests-can-disable.js'
+import { ALL_RESULT_RULES } from '../../src/lib/protocol/results/result-rules.js'
 import { formatTraceLine, type TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { USER_SCENARIO } from '../../src/lib/simulator/scenario.js'

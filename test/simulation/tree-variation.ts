@@ -1,5 +1,5 @@
 /** Derives from a seed the trees of a run, and whether a small cluster acts like a large one. */
-import { THRESHOLDS } from '../../src/lib/core/model/thresholds.js'
+import { THRESHOLDS } from '../../src/lib/protocol/model/thresholds.js'
 import { Dice } from './dice.js'
 
 /** A simulated batch has a few hundred bytes, so these give one run trees of several widths. */

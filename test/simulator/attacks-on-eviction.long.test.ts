@@ -2,8 +2,8 @@
 /** A flood beyond both limits of version 1 prevents a version 1 eviction, but not a fence. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { FULL_FLOOD } from '../../src/lib/byzantine/flood-attack.js'
-import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
+import { FULL_FLOOD } from '../../src/lib/protocol/attacks/flood-attack.js'
+import { LIMITS } from '../../src/lib/protocol/model/protocol-limits.js'
 import { evictAttacker } from './attacks-on-eviction.js'
 
 /** With this seed, the operators act when the flood has passed the limits. */

@@ -2,7 +2,7 @@
 /** A signer that floods the cluster or obstructs the closing of the epoch is evicted anyway. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { isFence } from '../../src/lib/core/model/dependency-keys.js'
+import { isFence } from '../../src/lib/protocol/model/dependency-keys.js'
 import type { RunOptions } from '../../src/lib/simulator/simulate.js'
 import { evictAttacker } from './attacks-on-eviction.js'
 

@@ -1,7 +1,7 @@
 /** A simulated host whose signer takes time for each step. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Event } from '../../src/lib/core/events-and-effects.js'
+import type { Event } from '../../src/lib/protocol/core/events-and-effects.js'
 import { Host, type HostPorts } from '../../src/lib/simulator/simulated-machine-running-a-signer.js'
 import { Timeline } from '../../src/lib/simulator/virtual-clock.js'
 

@@ -4,7 +4,7 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { boundsOf } from '../../src/lib/core/model/manifest.js'
+import { boundsOf } from '../../src/lib/protocol/model/manifest.js'
 import { ATTACK_CHOICES, DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'

@@ -1,7 +1,7 @@
 /** A simulated run with fair order in which a Byzantine root signer censors one client. */
 
 import { utf8 } from '../../src/lib/base/bytes.js'
-import { transactionId } from '../../src/lib/core/model/transaction.js'
+import { transactionId } from '../../src/lib/protocol/model/transaction.js'
 import { findViolations } from '../../src/lib/simulator/invariant-checkers.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { historyOf, startRun } from '../../src/lib/simulator/set-up-simulation.js'

@@ -1,8 +1,8 @@
 /** Tests a cluster with retention in which all clocks jump ahead together. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { CLOCK_PROBATION_MS, ClockJumps } from '../../src/lib/core/model/clock-jumps.js'
-import { Signer, type SignerOptions } from '../../src/lib/core/signer.js'
+import { Signer, type SignerOptions } from '../../src/lib/protocol/core/signer.js'
+import { CLOCK_PROBATION_MS, ClockJumps } from '../../src/lib/protocol/model/clock-jumps.js'
 import { START, transactionWith, watch } from './retention-runs.js'
 
 const DAY = 86_400

@@ -10,7 +10,7 @@
 import { setImmediate } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import { isReconfiguration } from '../../src/lib/core/model/dependency-keys.js'
+import { isReconfiguration } from '../../src/lib/protocol/model/dependency-keys.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'

@@ -1,7 +1,7 @@
 /** Reconfigurations under load and faults, shared by `epochs.test.ts` and `epochs.long.test.ts`. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import type { Rules } from '../../src/lib/protocol/core/rules-that-tests-can-disable.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'

@@ -2,7 +2,7 @@
 /** A sweep with fair order, every attack strategy in this mode, and a censoring root signer. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { ATTACK_NAMES } from '../../src/lib/byzantine/attack-catalog.js'
+import { ATTACK_NAMES } from '../../src/lib/protocol/attacks/attack-catalog.js'
 import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import { DEFAULT_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'

@@ -2,8 +2,8 @@
 /** Simulated runs with fair order. `planted.test.ts` removes its rules. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { fairOrderMessages } from '../../src/lib/core/model/fair-order-messages.js'
-import { Signer } from '../../src/lib/core/signer.js'
+import { Signer } from '../../src/lib/protocol/core/signer.js'
+import { fairOrderMessages } from '../../src/lib/protocol/model/fair-order-messages.js'
 import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'

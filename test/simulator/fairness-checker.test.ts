@@ -6,7 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import { deriveOrder } from '../../src/lib/library/derive-order-from-votes.js'
+import { deriveOrder } from '../../src/lib/inspect/public/derive-order-from-votes.js'
 import { fairnessViolations } from '../../src/lib/simulator/fairness-checker.js'
 import { quorumsOf } from '../../src/lib/simulator/reference-ordering.js'
 

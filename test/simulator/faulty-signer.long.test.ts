@@ -7,8 +7,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { measureSlowestLoneMs, measureThroughput } from '../../scripts/benchmarks/faulty-signer-run.js'
-import { timingFor } from '../../src/lib/cluster/default-timeouts.js'
 import { quantile } from '../../src/lib/simulator/quantile.js'
+import { timingFor } from '../../src/lib/tools/cluster/default-timeouts.js'
 
 const FAULTS_BY_ORDER = [
   ['default', ['slow-links', 'abandon', 'split', 'boast', 'censor', 'front-run', 'false-time']],

@@ -3,8 +3,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import type { Effect } from '../../src/lib/core/events-and-effects.js'
-import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
+import type { Effect } from '../../src/lib/protocol/core/events-and-effects.js'
+import { type Transaction, transactionId } from '../../src/lib/protocol/model/transaction.js'
 import { DEFAULT_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { type RunOptions, startRun } from '../../src/lib/simulator/set-up-simulation.js'
 

@@ -7,7 +7,7 @@
 import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import type { Rules } from '../../src/lib/protocol/core/rules-that-tests-can-disable.js'
 import { FaultInjector } from '../../src/lib/simulator/fault-injector.js'
 import { Recorder } from '../../src/lib/simulator/history-recorder.js'
 import { longTest } from '../long-run.js'

@@ -3,7 +3,7 @@
  * prune. These signers start from snapshots and rejoin.
  */
 import * as assert from 'uvu/assert'
-import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import type { Rules } from '../../src/lib/protocol/core/rules-that-tests-can-disable.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import type { RunOptions } from '../../src/lib/simulator/set-up-simulation.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'

@@ -1,10 +1,10 @@
 /** Runs a simulation in which every signer tracks omissions, and judges the reports like `musig inspect faults`. */
 import { toHex } from '../../src/lib/base/bytes.js'
 import { present } from '../../src/lib/base/errors.js'
-import type { Effect } from '../../src/lib/core/events-and-effects.js'
-import { Signer } from '../../src/lib/core/signer.js'
-import { OmissionTracker } from '../../src/lib/diagnostics/omission-tracker.js'
 import { type FaultsData, mergeFaultReports } from '../../src/lib/inspect/faults/merge-fault-reports.js'
+import type { Effect } from '../../src/lib/protocol/core/events-and-effects.js'
+import { Signer } from '../../src/lib/protocol/core/signer.js'
+import { OmissionTracker } from '../../src/lib/protocol/diagnostics/omission-tracker.js'
 import { chooseByzantineSigners } from '../../src/lib/simulator/choose-byzantine-signers.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunOptions, type RunResult, simulate } from '../../src/lib/simulator/simulate.js'

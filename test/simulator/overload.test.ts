@@ -5,8 +5,8 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
-import { Signer } from '../../src/lib/core/signer.js'
+import type { Rules } from '../../src/lib/protocol/core/rules-that-tests-can-disable.js'
+import { Signer } from '../../src/lib/protocol/core/signer.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 import { longTest } from '../long-run.js'

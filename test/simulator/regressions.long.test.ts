@@ -3,7 +3,7 @@
 import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { ImmediateFinality } from '../../src/lib/core/finality/immediate-finality.js'
+import { ImmediateFinality } from '../../src/lib/protocol/core/finality/immediate-finality.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 

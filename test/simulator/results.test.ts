@@ -2,7 +2,7 @@
 /** Tests the result protocol in simulated runs, and that its checkers notice a removed rule. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { ResultRules } from '../../src/lib/protocols/results/result-rules.js'
+import type { ResultRules } from '../../src/lib/protocol/results/result-rules.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 import { resultRun } from '../simulation/core/result-scenarios.js'

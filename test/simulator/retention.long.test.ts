@@ -2,7 +2,7 @@
 /** Tests automatic garbage-collection epochs over many periods (protocol/retention.md). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Transaction } from '../../src/lib/core/model/transaction.js'
+import type { Transaction } from '../../src/lib/protocol/model/transaction.js'
 import { findViolations } from '../../src/lib/simulator/invariant-checkers.js'
 import { historyOf } from '../../src/lib/simulator/set-up-simulation.js'
 

@@ -5,8 +5,8 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { transactionId } from '../../src/lib/core/model/transaction.js'
-import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import type { Rules } from '../../src/lib/protocol/core/rules-that-tests-can-disable.js'
+import { transactionId } from '../../src/lib/protocol/model/transaction.js'
 import { PERIOD, proposing, requesting, START, type Step, tampered, transactionWith, watch } from './retention-runs.js'
 
 test('a cluster without retention never sends the messages, and a new idle one starts no epoch', () => {

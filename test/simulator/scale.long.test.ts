@@ -4,10 +4,10 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { fake, fakeEd25519 } from '../../src/lib/base/bls/fake-signatures.js'
 import { toHex } from '../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import { fake, fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
-import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
+import { treeOf } from '../../src/lib/protocol/model/aggregation-tree.js'
 import { parseDelay } from '../../src/lib/simulator/delay-distributions.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { TransactionHistory } from '../../src/lib/simulator/history-of-simulated-run.js'

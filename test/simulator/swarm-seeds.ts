@@ -3,7 +3,7 @@
  * synchrony guard. `MUSIG_TEST_SEED` repeats a run.
  */
 import * as assert from 'uvu/assert'
-import { type Bounds, boundsOf } from '../../src/lib/core/model/manifest.js'
+import { type Bounds, boundsOf } from '../../src/lib/protocol/model/manifest.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate, type Verdict } from '../../src/lib/simulator/simulate.js'

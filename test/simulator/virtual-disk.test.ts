@@ -5,8 +5,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import type { Effect } from '../../src/lib/core/events-and-effects.js'
-import type { DurableRecord } from '../../src/lib/core/model/write-ahead-log-records.js'
+import type { Effect } from '../../src/lib/protocol/core/events-and-effects.js'
+import type { DurableRecord } from '../../src/lib/protocol/model/write-ahead-log-records.js'
 import { VirtualDisk } from '../../src/lib/simulator/virtual-disk.js'
 
 const record = (name: string): DurableRecord => ({ type: 'promise', batchId: name, ballot: 1 })

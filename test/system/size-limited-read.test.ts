@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { readToken, watchCluster } from '../../src/lib/client/connections/cluster-file.js'
-import { readJson } from '../../src/lib/cluster/cluster-folder.js'
+import { readToken, watchCluster } from '../../src/lib/client/platform/cluster-file.js'
 import { readAccess } from '../../src/lib/node/api/access/token-file.js'
 import { webCertificate } from '../../src/lib/node/api/browser-tls-certificate.js'
 import { readJsonFile } from '../../src/lib/node/process/config-files.js'
 import { MAX_FILE_BYTES, readLimited, readLimitedSync } from '../../src/lib/system/size-limited-read.js'
+import { readJson } from '../../src/lib/tools/cluster/cluster-folder.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-limited-'))
 const file = join(folder, 'file')

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import type { Account } from '../../../src/app.js'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
 
 export const START_BALANCE = 1e12
 

@@ -10,8 +10,8 @@ import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePorts } from '../../../src/lib/cluster/local/find-free-ports.js'
 import { quantile } from '../../../src/lib/simulator/quantile.js'
+import { freePorts } from '../../../src/lib/tools/cluster/local/find-free-ports.js'
 
 export interface EtcdSettings {
   clients: number

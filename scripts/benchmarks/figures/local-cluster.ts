@@ -1,10 +1,10 @@
 /** Measures a local cluster with the default settings and the built-in ledger. It needs Linux. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from '../../../src/lib/client/client.js'
-import { processesOf } from '../../../src/lib/cluster/process-control.js'
-import { newTransaction } from '../../../src/lib/library/transactions.js'
-import { openPayload, transferPayload } from '../../../src/lib/machines/ledger.js'
+import { newTransaction } from '../../../src/lib/inspect/public/transactions.js'
+import { openPayload, transferPayload } from '../../../src/lib/protocol/machines/ledger.js'
 import { quantile } from '../../../src/lib/simulator/quantile.js'
+import { processesOf } from '../../../src/lib/tools/cluster/process-control.js'
 import type { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import { residentBytesOf } from './library-shop/measure-orders.js'
 import type { Method, Run } from './loads.js'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
 import type { Account, Settings } from './shop/shop.js'
 import { ARTICLES, PRICE, secretKeys } from './shop/workload.mjs'
 

@@ -1,6 +1,6 @@
 /** Measures the rows of one table, which take turns. */
 import { present, unreachable } from '../../../src/lib/base/errors.js'
-import { BENCH_DEFAULTS } from '../../../src/lib/bench/benchmark-settings.js'
+import { BENCH_DEFAULTS } from '../../../src/lib/tools/bench/benchmark-settings.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import { measureCustomers } from './customers.js'
 import { withDeployedShop } from './deployed-shop.js'

@@ -3,11 +3,11 @@
  * Real replicas run in virtual time, so the figures are the same on every machine.
  */
 import assert from 'node:assert/strict'
-import { deploymentTiming } from '../../../src/lib/cluster/default-timeouts.js'
-import { defaultFanout, type Fanout, treeFields } from '../../../src/lib/core/model/fanout.js'
-import { boundsOf, parseTolerance } from '../../../src/lib/core/model/manifest.js'
 import { proveResults } from '../../../src/lib/node/api/writes/add-proofs.js'
+import { defaultFanout, type Fanout, treeFields } from '../../../src/lib/protocol/model/fanout.js'
+import { boundsOf, parseTolerance } from '../../../src/lib/protocol/model/manifest.js'
 import { quantile } from '../../../src/lib/simulator/quantile.js'
+import { deploymentTiming } from '../../../src/lib/tools/cluster/default-timeouts.js'
 import { resultAt } from '../../../test/simulation/replicas/client.js'
 import { type Scenario, scenario } from '../../../test/simulation/replicas/scenario.js'
 

@@ -12,8 +12,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Client, newTransaction } from '../../../src/index.js'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { FRONT_RUN } from '../../../src/lib/byzantine/front-run-attack.js'
-import { readToken } from '../../../src/lib/client/connections/cluster-file.js'
+import { readToken } from '../../../src/lib/client/platform/cluster-file.js'
+import { FRONT_RUN } from '../../../src/lib/protocol/attacks/front-run-attack.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import {
   MAX_HOP_MS,

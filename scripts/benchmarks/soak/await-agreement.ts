@@ -1,6 +1,6 @@
 /** Waits until all signers have executed the same batches and have the same state. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { clusterStatus } from '../../../src/lib/cluster/status/collect-status.js'
+import { clusterStatus } from '../../../src/lib/tools/cluster/status/collect-status.js'
 import type { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 
 /** The time in which signers must agree after the last transaction. */

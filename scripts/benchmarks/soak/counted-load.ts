@@ -6,9 +6,9 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import type { Client } from '../../../src/lib/client/client.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { newTransaction } from '../../../src/lib/library/transactions.js'
+import { newTransaction } from '../../../src/lib/inspect/public/transactions.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
+import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
 
 const GROUPS_PER_SECOND = 2
 const PAYLOAD_BYTES = 256

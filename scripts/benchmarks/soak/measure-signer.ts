@@ -1,6 +1,6 @@
 /** The quantities of one signer that must not keep growing. */
 import { loadavg } from 'node:os'
-import { REOPEN_AT_BYTES } from '../../../src/lib/replica/store-reopening.js'
+import { REOPEN_AT_BYTES } from '../../../src/lib/node/replica/store-reopening.js'
 import type { Measurement } from './growth.js'
 import { bytesByFile, schedulingOf } from './samples.js'
 

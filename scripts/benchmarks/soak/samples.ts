@@ -1,8 +1,8 @@
 /** External measurements for the soak test: the signers' use of memory, disk and cores. */
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
-import { processesOf } from '../../../src/lib/cluster/process-control.js'
+import type { ClusterFolder } from '../../../src/lib/tools/cluster/cluster-folder.js'
+import { processesOf } from '../../../src/lib/tools/cluster/process-control.js'
 
 export async function pidsOfSigners(folder: ClusterFolder): Promise<(number | undefined)[]> {
   const pids = new Map((await processesOf(folder)).map(({ name, pid }) => [name, pid]))

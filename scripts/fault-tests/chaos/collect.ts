@@ -2,16 +2,17 @@
  * Collects the signers' states after healing: waits until all agree that nothing is pending, asks
  * each signer for every transaction, and checks certificates offline.
  */
+
+import { noble } from '../../../src/lib/base/bls/noble-backend.js'
 import { fromHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
-import { noble } from '../../../src/lib/bls/noble-backend.js'
 import type { Client } from '../../../src/lib/client/client.js'
-import { verifiedManifest } from '../../../src/lib/cluster/load-and-verify-manifests.js'
-import type { SignerStatusResponse } from '../../../src/lib/contract/status.js'
-import { manifestOfEpoch } from '../../../src/lib/core/model/reconfiguration.js'
-import { followChain } from '../../../src/lib/core/model/reconfiguration-chain.js'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { readCertificateFile, verifyCertificate } from '../../../src/lib/inspect/verification/verify-certificate.js'
+import type { SignerStatusResponse } from '../../../src/lib/protocol/contract/status.js'
+import { manifestOfEpoch } from '../../../src/lib/protocol/model/reconfiguration.js'
+import { followChain } from '../../../src/lib/protocol/model/reconfiguration-chain.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
+import { verifiedManifest } from '../../../src/lib/tools/cluster/load-and-verify-manifests.js'
 import type { LogPosition, SignerState, Violation } from './checker.js'
 import type { TemporaryCluster } from './temporary-cluster.js'
 import { positionOf, type Transfers } from './transfers.js'

@@ -5,7 +5,7 @@
  * complete delayed work.
  */
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
-import type { LinkChange } from '../../../src/lib/cluster/local/inject-network-faults.js'
+import type { LinkChange } from '../../../src/lib/tools/cluster/local/inject-network-faults.js'
 import { untilCaughtUp } from './caught-up.js'
 import type { TemporaryCluster } from './temporary-cluster.js'
 

@@ -7,16 +7,16 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { BenchResult } from '../../../src/lib/bench/benchmark.js'
-import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
+import type { BenchResult } from '../../../src/lib/tools/bench/benchmark.js'
+import { ClusterFolder } from '../../../src/lib/tools/cluster/cluster-folder.js'
 import {
   changeLink,
   healCluster,
   type LinkChange,
   partitionCluster,
-} from '../../../src/lib/cluster/local/inject-network-faults.js'
-import { pauseNodes, resumeNodes } from '../../../src/lib/cluster/local/kill-pause-restart.js'
-import { processesOf } from '../../../src/lib/cluster/process-control.js'
+} from '../../../src/lib/tools/cluster/local/inject-network-faults.js'
+import { pauseNodes, resumeNodes } from '../../../src/lib/tools/cluster/local/kill-pause-restart.js'
+import { processesOf } from '../../../src/lib/tools/cluster/process-control.js'
 
 const BIN = fileURLToPath(new URL('../../../bin/run.js', import.meta.url))
 

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { type Node, SyntaxKind, type TypeNode } from 'typescript/unstable/ast'
 import * as is from 'typescript/unstable/ast/is'
 import { API, type Symbol as Field, type Project, SymbolFlags, type Type } from 'typescript/unstable/sync'
-import { LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../../src/lib/contract/signer-set.js'
+import { LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../../src/lib/protocol/contract/signer-set.js'
 import type { ResponseTypes } from './response-types.js'
 import {
   type AnyFields,

@@ -1,6 +1,7 @@
 /** Builds the OpenAPI document from the route table and the descriptions of its routes. */
-import { API_LIMITS, PARTS_TYPE } from '../../../src/lib/contract/api-constants.js'
+
 import { ROUTES, type Route } from '../../../src/lib/node/api/routes.js'
+import { API_LIMITS, PARTS_TYPE } from '../../../src/lib/protocol/contract/api-constants.js'
 import { packageVersion } from '../../../src/lib/system/package-folder.js'
 import { CLIENT_OPERATIONS } from './client-operations.js'
 import { CLUSTER_OPERATIONS } from './cluster-operations.js'

@@ -1,6 +1,6 @@
 /** The schema of an error response (reference/errors.md). */
 import { ERROR_DETAILS } from '../../../src/lib/base/errors.js'
-import { HTTP_STATUS } from '../../../src/lib/contract/api-constants.js'
+import { HTTP_STATUS } from '../../../src/lib/protocol/contract/api-constants.js'
 import { boolean, count, id, list, oneOf, optional, text, untypedComponent } from './schema.js'
 
 const error = untypedComponent('ApiError', 'What failed.', {

@@ -1,7 +1,7 @@
 /** The schemas of the signed structures of the protocol: certificates, manifests and evidence. */
 
-import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
-import type { Proof } from '../../../src/lib/protocols/results/proof.js'
+import type { ReconfigurationStep } from '../../../src/lib/protocol/model/reconfiguration.js'
+import type { Proof } from '../../../src/lib/protocol/results/proof.js'
 import { derived } from './derived-schemas.js'
 import {
   anyOf,

@@ -1,6 +1,10 @@
 /** The schemas of what is read from the state machine: queries and exports. */
 
-import { EXPORT_FORMAT, type ExportHeader, type ExportTrailer } from '../../../src/lib/contract/state-export.js'
+import {
+  EXPORT_FORMAT,
+  type ExportHeader,
+  type ExportTrailer,
+} from '../../../src/lib/protocol/contract/state-export.js'
 import { fieldsOf } from './derived-schemas.js'
 import {
   anyOf,

@@ -1,10 +1,10 @@
 /** The schemas of submitted transactions and their results. */
 
-import { MAX_KEY_SEARCHES, MAX_ORDERED_KEY_SEARCHES } from '../../../src/lib/contract/dry-run.js'
-import type { PackedResults } from '../../../src/lib/contract/packed-results.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import type { Phases } from '../../../src/lib/diagnostics/phase-durations.js'
-import type { Receipt } from '../../../src/lib/machines/state-machine.js'
+import { MAX_KEY_SEARCHES, MAX_ORDERED_KEY_SEARCHES } from '../../../src/lib/protocol/contract/dry-run.js'
+import type { PackedResults } from '../../../src/lib/protocol/contract/packed-results.js'
+import type { Phases } from '../../../src/lib/protocol/diagnostics/phase-durations.js'
+import type { Receipt } from '../../../src/lib/protocol/machines/state-machine.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
 import { derived, fieldsOf } from './derived-schemas.js'
 import { errorResponse } from './error-schemas.js'
 import {

@@ -1,12 +1,12 @@
 /** `musig access credentials`: derives a token's credential for each signer. */
 import { Flags } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { passphraseFlag } from '../../lib/cli/keyring-flag.js'
-import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
-import { namedClientKey } from '../../lib/cluster/client-key.js'
-import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
-import { type CredentialFile, writeCredentials } from '../../lib/cluster/deployment/write-credentials.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { passphraseFlag } from '../../lib/tools/cli/keyring-flag.js'
+import { readPassphrase } from '../../lib/tools/cli/passphrase-prompt.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { namedClientKey } from '../../lib/tools/cluster/client-key.js'
+import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
+import { type CredentialFile, writeCredentials } from '../../lib/tools/cluster/deployment/write-credentials.js'
 
 export default class AccessCredentials extends MusigCommand {
   static override summary = 'Write a token’s credential for each signer, for curl or Prometheus.'

@@ -1,9 +1,9 @@
 /** `musig access list`: lists the holders of API tokens, and the admitted peers. */
 
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
 import { readAccess } from '../../lib/node/api/access/token-file.js'
 import { type Quota, quotasOf } from '../../lib/node/api/admission/quotas.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
 
 const describe = ({ bytes, workMs }: Quota) => `${bytes || 'any'} bytes, ${workMs || 'any'} ms`
 

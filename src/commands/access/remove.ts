@@ -1,8 +1,8 @@
 /** `musig access remove`: revokes an API token, or removes a peer. */
 import { Args } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
 import { removeAccess } from '../../lib/node/api/access/token-file.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
 
 export default class AccessRemove extends MusigCommand {
   static override summary = 'Revoke an API token or a peer’s key; a running signer stops accepting it within a second.'

@@ -1,9 +1,9 @@
 /** `musig cluster connect`: registers a remote cluster, whose signers other operators run. */
 import { Args } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
-import { registerRemoteCluster } from '../../lib/cluster/deployment/register-remote-cluster.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { registerRemoteCluster } from '../../lib/tools/cluster/deployment/register-remote-cluster.js'
 
 export default class ClusterConnect extends MusigCommand {
   static override summary = 'Register a remote cluster, whose signers run on other machines.'

@@ -1,7 +1,7 @@
 /** `musig cluster down`: stops the processes of a cluster and keeps its data. */
 import { Flags } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { type Removal, stopCluster } from '../../lib/cluster/local/stop-cluster.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { type Removal, stopCluster } from '../../lib/tools/cluster/local/stop-cluster.js'
 
 export default class ClusterDown extends MusigCommand {
   static override summary = 'Stop a local cluster. Its keys, records and ports are kept for the next “cluster up”.'

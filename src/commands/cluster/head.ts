@@ -1,6 +1,6 @@
 /** `musig cluster head`: prints the full head of the history with the date, for an auditor. */
-import { fetchFullHead } from '../../lib/audit/cluster-head.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { fetchFullHead } from '../../lib/tools/audit/cluster-head.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
 
 export default class ClusterHead extends MusigCommand {
   static override summary = 'Print the date and the full head of the history, for an auditor’s records.'

@@ -1,6 +1,6 @@
 /** `musig cluster heal`: removes all injected network faults. */
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { changeWarnings, healCluster, type NetworkChange } from '../../lib/cluster/local/inject-network-faults.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { changeWarnings, healCluster, type NetworkChange } from '../../lib/tools/cluster/local/inject-network-faults.js'
 
 export default class ClusterHeal extends MusigCommand {
   static override summary = 'Remove the partition and all injected link faults.'

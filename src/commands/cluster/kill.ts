@@ -1,8 +1,8 @@
 /** `musig cluster kill`: kills the processes of signers and peers, as a crash would. */
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
-import { type Killed, killNodes } from '../../lib/cluster/local/kill-pause-restart.js'
-import { quorumWarning } from '../../lib/cluster/status/poll-cluster.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/tools/cli/parse-node-names.js'
+import { type Killed, killNodes } from '../../lib/tools/cluster/local/kill-pause-restart.js'
+import { quorumWarning } from '../../lib/tools/cluster/status/poll-cluster.js'
 
 export default class ClusterKill extends MusigCommand {
   static override summary = 'Kill the processes of signers or peers (SIGKILL), as a crash would.'

@@ -1,15 +1,15 @@
 /** `musig cluster link`: makes the link between two signers delay or lose messages. */
 import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { shareFlag } from '../../lib/cli/flags-from-settings.js'
-import { signerArg } from '../../lib/cli/parse-node-names.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { shareFlag } from '../../lib/tools/cli/flags-from-settings.js'
+import { signerArg } from '../../lib/tools/cli/parse-node-names.js'
 import {
   changeLink,
   changeWarnings,
   type NetworkChange,
   networkLines,
-} from '../../lib/cluster/local/inject-network-faults.js'
+} from '../../lib/tools/cluster/local/inject-network-faults.js'
 
 export default class ClusterLink extends MusigCommand {
   static override summary = 'Delay or drop messages on the link between two signers.'

@@ -1,8 +1,8 @@
 /** `musig cluster list`: lists the local clusters. */
 import { homeFlagSuffix } from '../../lib/base/home-flag-for-suggested-commands.js'
 import { timeText } from '../../lib/base/time.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { type ClusterSummary, listClusters } from '../../lib/cluster/status/list-clusters.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { type ClusterSummary, listClusters } from '../../lib/tools/cluster/status/list-clusters.js'
 
 export default class ClusterList extends MusigCommand {
   static override summary = 'List the clusters, and how many signers of each are running.'

@@ -2,11 +2,11 @@
 import { Flags } from '@oclif/core'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
 import { timeText } from '../../lib/base/time.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { nodeArg } from '../../lib/cli/parse-node-names.js'
-import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
-import { type LogLine, LogReader } from '../../lib/cluster/local/log-reader.js'
 import { type Line, printLines } from '../../lib/inspect/drawing/terminal-formatting.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { nodeArg } from '../../lib/tools/cli/parse-node-names.js'
+import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
+import { type LogLine, LogReader } from '../../lib/tools/cluster/local/log-reader.js'
 
 const WARN_LEVEL = 40
 

@@ -2,10 +2,10 @@
 
 import { writeFile } from 'node:fs/promises'
 import { MusigError, reasonOf } from '../../lib/base/errors.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
-import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
-import { type PageSettings, pageSettingsOf } from '../../lib/cluster/deployment/page-settings.js'
+import { type PageSettings, pageSettingsOf } from '../../lib/client/page-settings.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
 
 export default class ClusterPageSettings extends MusigCommand {
   static override summary = 'Write the manifest and the signers’ addresses into one file for a web page.'

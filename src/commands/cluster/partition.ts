@@ -1,12 +1,12 @@
 /** `musig cluster partition`: separates the signers into groups that cannot reach each other. */
 import { Args } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
 import {
   changeWarnings,
   type NetworkChange,
   networkLines,
   partitionCluster,
-} from '../../lib/cluster/local/inject-network-faults.js'
+} from '../../lib/tools/cluster/local/inject-network-faults.js'
 
 export default class ClusterPartition extends MusigCommand {
   static override summary = 'Split the signers into groups that cannot reach one another, until “cluster heal”.'

@@ -1,8 +1,8 @@
 /** `musig cluster pause`: pauses the processes of signers and peers. */
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
-import { type PauseResult, pauseNodes } from '../../lib/cluster/local/kill-pause-restart.js'
-import { quorumWarning } from '../../lib/cluster/status/poll-cluster.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/tools/cli/parse-node-names.js'
+import { type PauseResult, pauseNodes } from '../../lib/tools/cluster/local/kill-pause-restart.js'
+import { quorumWarning } from '../../lib/tools/cluster/status/poll-cluster.js'
 
 export default class ClusterPause extends MusigCommand {
   static override summary =

@@ -1,7 +1,7 @@
 /** `musig cluster resume`: resumes paused signers and peers. */
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
-import { type PauseResult, resumeNodes } from '../../lib/cluster/local/kill-pause-restart.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { nodeListArgs, othersText, parseNodes, sentenceSubjectOf } from '../../lib/tools/cli/parse-node-names.js'
+import { type PauseResult, resumeNodes } from '../../lib/tools/cluster/local/kill-pause-restart.js'
 
 export default class ClusterResume extends MusigCommand {
   static override summary = 'Resume paused signers or peers (SIGCONT).'

@@ -1,10 +1,10 @@
 /** `musig cluster rm`: stops a cluster and removes all its data. */
 import { existsSync } from 'node:fs'
 import { Flags } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
-import { previewRemoval, stopCluster } from '../../lib/cluster/local/stop-cluster.js'
-import { describeProcess } from '../../lib/cluster/process-control.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
+import { previewRemoval, stopCluster } from '../../lib/tools/cluster/local/stop-cluster.js'
+import { describeProcess } from '../../lib/tools/cluster/process-control.js'
 
 export default class ClusterRm extends MusigCommand {
   static override summary = 'Stop a local cluster and remove its keys, records and logs.'

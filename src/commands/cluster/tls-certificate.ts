@@ -1,9 +1,9 @@
 /** `musig cluster tls-certificate`: prints the TLS certificates and pins of signers' APIs. */
 import { Flags } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { signersFlag } from '../../lib/cli/parse-node-names.js'
-import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
-import { fetchTlsCertificates, type TlsCertificate } from '../../lib/cluster/deployment/tls-certificates.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { signersFlag } from '../../lib/tools/cli/parse-node-names.js'
+import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
+import { fetchTlsCertificates, type TlsCertificate } from '../../lib/tools/cluster/deployment/tls-certificates.js'
 
 export default class ClusterTlsCertificate extends MusigCommand {
   static override summary = 'Print the TLS certificates and pins of the signers’ APIs, for curl or Prometheus.'

@@ -2,16 +2,16 @@
 import { Flags } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
-import { fromFlag, inspectedIdArgs } from '../../lib/cli/transaction-flags.js'
-import { writeOutput } from '../../lib/cli/write-output-file.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
-import { withBatch } from '../../lib/explorer/open-batch.js'
 import { fetchSignatures } from '../../lib/inspect/batch/fetch-diagrams.js'
 import { drawSignatureSvg } from '../../lib/inspect/signature/signature-svg.js'
 import { drawSignatureText } from '../../lib/inspect/signature/signature-text.js'
 import type { BatchSignature } from '../../lib/inspect/verification/verify-batch-signatures.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { fromFlag, inspectedIdArgs } from '../../lib/tools/cli/transaction-flags.js'
+import { writeOutput } from '../../lib/tools/cli/write-output-file.js'
+import { withBatch } from '../../lib/tools/explorer/open-batch.js'
 
 export default class InspectSig extends MusigCommand {
   static override summary =

@@ -3,13 +3,13 @@
  * about it.
  */
 
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { signerArg } from '../../lib/cli/parse-node-names.js'
-import { clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
-import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
-import { ClusterInspector } from '../../lib/explorer/cluster-data-source.js'
 import { type SignerData, signerText } from '../../lib/inspect/faults/format-signer-report.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { signerArg } from '../../lib/tools/cli/parse-node-names.js'
+import { clusterFlagSuffix } from '../../lib/tools/cluster/cluster-folder.js'
+import { withCluster } from '../../lib/tools/cluster/open-cluster-client.js'
+import { ClusterInspector } from '../../lib/tools/explorer/cluster-data-source.js'
 
 export default class InspectSigner extends MusigCommand {
   static override summary =

@@ -1,12 +1,12 @@
 /** `musig keys aggregate`: combines BLS public keys into one aggregate public key. */
 import { Args, Flags } from '@oclif/core'
+import { aggregatePublicKeys } from '../../lib/base/bls/aggregate-keys.js'
 import { toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
-import { aggregatePublicKeys } from '../../lib/bls/aggregate-keys.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { proofDigest } from '../../lib/core/model/manifest.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { parsePublicKey, parseSignature } from '../../lib/inspect/verification/verify-signature.js'
+import { proofDigest } from '../../lib/protocol/model/manifest.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
 
 export default class KeysAggregate extends MusigCommand {
   static override summary =

@@ -8,21 +8,6 @@ import { basename, join } from 'node:path'
 import { Flags } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
 import { MusigError, shellWord } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { passphraseFlag, regionFlag } from '../../lib/cli/keyring-flag.js'
-import {
-  canPrompt,
-  promptForOptionalPassphrase,
-  promptForSecret,
-  readNewPassphrase,
-} from '../../lib/cli/passphrase-prompt.js'
-import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
-import { readTextInput } from '../../lib/cli/read-input.js'
-import { privateFolder } from '../../lib/cli/user-data-folder.js'
-import { ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
-import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
-import { LIMITS } from '../../lib/core/model/protocol-limits.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { encryptKeys, type KeyToEncrypt } from '../../lib/node/keys/encrypt-keys.js'
 import {
   describedWith,
@@ -39,8 +24,23 @@ import {
 } from '../../lib/node/keys/key-derivation.js'
 import { Keyring, type PublicKeyFile, publicKeyFields, publicKeyFile } from '../../lib/node/keys/keyring.js'
 import { insecureKey, type KeyFile, type KeyKind, openSecret } from '../../lib/node/keys/keystore.js'
+import { LIMITS } from '../../lib/protocol/model/protocol-limits.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
 import { isInside } from '../../lib/system/is-inside.js'
 import { readPrivateFile, writePrivateFile } from '../../lib/system/private-files.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { passphraseFlag, regionFlag } from '../../lib/tools/cli/keyring-flag.js'
+import {
+  canPrompt,
+  promptForOptionalPassphrase,
+  promptForSecret,
+  readNewPassphrase,
+} from '../../lib/tools/cli/passphrase-prompt.js'
+import { fileFlag, folderFlag } from '../../lib/tools/cli/path-flags.js'
+import { readTextInput } from '../../lib/tools/cli/read-input.js'
+import { privateFolder } from '../../lib/tools/cli/user-data-folder.js'
+import { ClusterFolder, clusterFlagSuffix } from '../../lib/tools/cluster/cluster-folder.js'
+import { exampleSubmitCommand } from '../../lib/tools/cluster/submission/suggest-command-for-first-transaction.js'
 
 export default class KeysGen extends MusigCommand {
   static override summary = 'Generate keys: BLS keys for signers, ed25519 keys for clients.'

@@ -1,16 +1,16 @@
 /** `musig keys import`: copies an existing keystore into the key folder. */
 import { join } from 'node:path'
 import { Flags } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { keysFlag, passphraseFlag, regionFlag } from '../../lib/cli/keyring-flag.js'
-import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
-import { fileArg } from '../../lib/cli/path-flags.js'
-import { nameOf, readTextInput } from '../../lib/cli/read-input.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { generatedPassphraseOf } from '../../lib/node/keys/generated-passphrases.js'
 import { Keyring, publicKeyFile, publicKeyJson } from '../../lib/node/keys/keyring.js'
 import { parseKeyFile, unlockKey } from '../../lib/node/keys/keystore.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
 import { checkPrivateFile, readPrivateFile } from '../../lib/system/private-files.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { keysFlag, passphraseFlag, regionFlag } from '../../lib/tools/cli/keyring-flag.js'
+import { readPassphrase } from '../../lib/tools/cli/passphrase-prompt.js'
+import { fileArg } from '../../lib/tools/cli/path-flags.js'
+import { nameOf, readTextInput } from '../../lib/tools/cli/read-input.js'
 
 export default class KeysImport extends MusigCommand {
   static override summary = 'Import an EIP-2335 keystore or a musig key file.'

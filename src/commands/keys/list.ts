@@ -2,9 +2,9 @@
 import { join } from 'node:path'
 import { toHex } from '../../lib/base/bytes.js'
 import { homeFlagSuffix } from '../../lib/base/home-flag-for-suggested-commands.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { keysFlag } from '../../lib/cli/keyring-flag.js'
 import { Keyring } from '../../lib/node/keys/keyring.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { keysFlag } from '../../lib/tools/cli/keyring-flag.js'
 
 export default class KeysList extends MusigCommand {
   static override summary = 'List the keys.'

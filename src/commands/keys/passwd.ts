@@ -4,11 +4,6 @@ import { basename, join } from 'node:path'
 import { Args } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
-import { readNewPassphrase, readPassphrase } from '../../lib/cli/passphrase-prompt.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { describedWith } from '../../lib/node/keys/generated-passphrases.js'
 import { Keyring } from '../../lib/node/keys/keyring.js'
 import {
@@ -19,7 +14,12 @@ import {
   unlockKey,
   writeKeyFile,
 } from '../../lib/node/keys/keystore.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
 import { withFileLock } from '../../lib/system/lock-file.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { keysFlag, passphraseFlag } from '../../lib/tools/cli/keyring-flag.js'
+import { readNewPassphrase, readPassphrase } from '../../lib/tools/cli/passphrase-prompt.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
 
 export default class KeysPasswd extends MusigCommand {
   static override summary = 'Change the passphrase of a key.'

@@ -2,10 +2,6 @@
 import { join } from 'node:path'
 import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
-import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import {
   checkPublicKey,
   Keyring,
@@ -14,6 +10,10 @@ import {
   publicKeyJson,
   type StoredKey,
 } from '../../lib/node/keys/keyring.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { keysFlag, passphraseFlag } from '../../lib/tools/cli/keyring-flag.js'
+import { readPassphrase } from '../../lib/tools/cli/passphrase-prompt.js'
 
 export default class KeysProve extends MusigCommand {
   static override summary = 'Print a signer’s proof of possession and its signed link key.'

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { Args } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
 import { homeFlagSuffix } from '../../lib/base/home-flag-for-suggested-commands.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { keysFlag } from '../../lib/cli/keyring-flag.js'
 import { Keyring, publicKeyJson } from '../../lib/node/keys/keyring.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { keysFlag } from '../../lib/tools/cli/keyring-flag.js'
 
 export default class KeysShow extends MusigCommand {
   static override summary = 'Show the kind, public key, proof of possession and file of a key, but never its secret.'

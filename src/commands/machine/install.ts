@@ -1,11 +1,11 @@
 /** `musig machine install`: copies a state machine file into the store of a signer or peer. */
 import { existsSync } from 'node:fs'
 import { MusigError, reasonOf } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, folderFlag } from '../../lib/cli/path-flags.js'
-import { installMachineFile } from '../../lib/execution/machine-files.js'
-import { PREPARATION_DAYS, requestPreparation } from '../../lib/execution/versions/preparation-request.js'
-import { databasePath } from '../../lib/storage/store-folder.js'
+import { installMachineFile } from '../../lib/node/execution/machine-files.js'
+import { PREPARATION_DAYS, requestPreparation } from '../../lib/node/execution/versions/preparation-request.js'
+import { databasePath } from '../../lib/node/storage/store-folder.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg, folderFlag } from '../../lib/tools/cli/path-flags.js'
 
 export default class MachineInstall extends MusigCommand {
   static override summary =

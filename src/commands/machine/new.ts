@@ -2,9 +2,9 @@
 import { lstatSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { Args, Flags } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
-import { MACHINE_LANGUAGES, PROJECT_TEMPLATES, writeMachineProject } from '../../lib/execution/starter-project.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { MACHINE_LANGUAGES, PROJECT_TEMPLATES, writeMachineProject } from '../../lib/tools/cluster/starter-project.js'
 
 export default class MachineNew extends MusigCommand {
   static override summary = 'Create a project for a keyed state machine, with example code, tests and instructions.'

@@ -1,31 +1,31 @@
 /** `musig manifest show`: describes a manifest or a reconfiguration proposal. */
 
 import { Args } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, pathOf } from '../../lib/cli/path-flags.js'
-import { printClusterSummary } from '../../lib/cli/print-cluster-summary.js'
-import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { withClusterFiles } from '../../lib/cluster/deployment/cluster-archive.js'
-import { readClusterInputs, readGenesisManifest, summarize } from '../../lib/cluster/deployment/cluster-inputs.js'
-import { findGenesisState, initialValueLines } from '../../lib/cluster/deployment/genesis-review.js'
-import { readVersion1Proposal } from '../../lib/cluster/formats/version-1-proposal.js'
-import {
-  approvalSubjectOf,
-  isProposal,
-  missingApprovals,
-  nextManifestOf,
-  readProposal,
-} from '../../lib/cluster/reconfiguration/proposal-file.js'
-import { loadManifest, type Manifest, manifestToJson } from '../../lib/core/model/manifest.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { manifestLines, signerRows, spellingWarning } from '../../lib/inspect/manifest/format-manifest.js'
 import {
   approvalText,
   type DescribedReconfiguration,
   reconfigurationLines,
 } from '../../lib/inspect/manifest/format-reconfiguration.js'
-import { isMachineFile, sandboxOf } from '../../lib/machines/state-machine-versions.js'
 import { type Approvals, genesisSubject, readApprovals } from '../../lib/node/keys/manifest-approvals.js'
+import { isMachineFile, sandboxOf } from '../../lib/protocol/machines/state-machine-versions.js'
+import { loadManifest, type Manifest, manifestToJson } from '../../lib/protocol/model/manifest.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg, pathOf } from '../../lib/tools/cli/path-flags.js'
+import { printClusterSummary } from '../../lib/tools/cli/print-cluster-summary.js'
+import { nameOf, readJsonInput } from '../../lib/tools/cli/read-input.js'
+import { withClusterFiles } from '../../lib/tools/cluster/deployment/cluster-archive.js'
+import { readClusterInputs, readGenesisManifest, summarize } from '../../lib/tools/cluster/deployment/cluster-inputs.js'
+import { findGenesisState, initialValueLines } from '../../lib/tools/cluster/deployment/genesis-review.js'
+import { readVersion1Proposal } from '../../lib/tools/cluster/formats/version-1-proposal.js'
+import {
+  approvalSubjectOf,
+  isProposal,
+  missingApprovals,
+  nextManifestOf,
+  readProposal,
+} from '../../lib/tools/cluster/reconfiguration/proposal-file.js'
 
 export default class ManifestShow extends MusigCommand {
   static override summary = 'Describe a cluster’s archive, a manifest or a reconfiguration proposal.'

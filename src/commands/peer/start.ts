@@ -1,16 +1,16 @@
 /** `musig peer start`: runs one peer in the foreground, with its log on stdout. */
 
 import { Flags } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { flagsOf, settingsFromFlags } from '../../lib/cli/flags-from-table.js'
-import { signersFlag } from '../../lib/cli/parse-node-names.js'
-import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
-import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
-import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { runPeer } from '../../lib/node/peer/run-peer-until-shutdown.js'
 import { LOG_LEVELS } from '../../lib/node/process/process-lifecycle.js'
-import { SIGNER_SETTINGS } from '../../lib/replica/signer-settings.js'
-import { checkSinks } from '../../lib/replica/sinks/sink-flag-parser.js'
+import { SIGNER_SETTINGS } from '../../lib/node/replica/signer-settings.js'
+import { checkSinks } from '../../lib/node/replica/sinks/sink-flag-parser.js'
+import { LIMITS } from '../../lib/protocol/model/protocol-limits.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { flagsOf, settingsFromFlags } from '../../lib/tools/cli/flags-from-table.js'
+import { signersFlag } from '../../lib/tools/cli/parse-node-names.js'
+import { fileFlag, folderFlag } from '../../lib/tools/cli/path-flags.js'
+import { sinkFlag } from '../../lib/tools/cli/transaction-sink-flag.js'
 
 /** The settings that a peer shares with a signer. */
 const MACHINE_SETTINGS = { machineWorkers: SIGNER_SETTINGS.machineWorkers, machineFiles: SIGNER_SETTINGS.machineFiles }

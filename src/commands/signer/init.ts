@@ -1,8 +1,8 @@
 /** `musig signer init`: creates the store of a signer whose key has never signed. */
 import { resolve } from 'node:path'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { folderFlag } from '../../lib/cli/path-flags.js'
-import { createFirstStore } from '../../lib/storage/first-store.js'
+import { createFirstStore } from '../../lib/node/storage/first-store.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { folderFlag } from '../../lib/tools/cli/path-flags.js'
 
 export default class SignerInit extends MusigCommand {
   static override summary = 'Create the store of a new signer, whose key has never signed.'

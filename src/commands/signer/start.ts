@@ -3,15 +3,15 @@
 import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { having, lacking, type SomeSettings } from '../../lib/base/settings.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { flagsOf, settingsFromFlags } from '../../lib/cli/flags-from-table.js'
-import { NO_VALUE, withOptionalValue } from '../../lib/cli/flags-with-optional-values.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
 import { LOG_LEVELS } from '../../lib/node/process/process-lifecycle.js'
+import { SIGNER_SETTINGS } from '../../lib/node/replica/signer-settings.js'
+import { checkSinks } from '../../lib/node/replica/sinks/sink-flag-parser.js'
 import { runSigners } from '../../lib/node/signer/run-signers-until-shutdown.js'
 import { readConfigs, type SignerConfig } from '../../lib/node/signer/signer-config.js'
-import { SIGNER_SETTINGS } from '../../lib/replica/signer-settings.js'
-import { checkSinks } from '../../lib/replica/sinks/sink-flag-parser.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { flagsOf, settingsFromFlags } from '../../lib/tools/cli/flags-from-table.js'
+import { NO_VALUE, withOptionalValue } from '../../lib/tools/cli/flags-with-optional-values.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
 
 /** The flags that `--pack` excludes, except those that already exclude it. */
 const REPLACED_BY_PACK = Object.entries(flagsOf(lacking(SIGNER_SETTINGS, 'isAllowedWithPack')))

@@ -5,13 +5,6 @@ import { once } from 'node:events'
 import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { readJsonText } from '../../lib/base/text-decoding.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { settingFlags } from '../../lib/cli/flags-from-settings.js'
-import { fileArg } from '../../lib/cli/path-flags.js'
-import { nameOf, readTextInput } from '../../lib/cli/read-input.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
-import { Explorer } from '../../lib/explorer/explorer-server.js'
-import { checkPlayable, formatFragment } from '../../lib/playground/shareable-simulation-url.js'
 import {
   formatTraceLine,
   headerLine,
@@ -20,10 +13,17 @@ import {
   traceText,
 } from '../../lib/simulator/format-event-trace.js'
 import type { History } from '../../lib/simulator/history-of-simulated-run.js'
+import { checkPlayable, formatFragment } from '../../lib/simulator/playground/shareable-simulation-url.js'
 import { type FinalOrder, finalOrder } from '../../lib/simulator/read-final-order.js'
 import { USER_SCENARIO } from '../../lib/simulator/scenario.js'
 import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
 import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { settingFlags } from '../../lib/tools/cli/flags-from-settings.js'
+import { fileArg } from '../../lib/tools/cli/path-flags.js'
+import { nameOf, readTextInput } from '../../lib/tools/cli/read-input.js'
+import { Explorer } from '../../lib/tools/explorer/explorer-server.js'
 
 export default class SimReplay extends MusigCommand {
   static override summary = 'Replay a simulated run and list its steps.'

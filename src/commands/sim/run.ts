@@ -2,10 +2,6 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { Flags } from '@oclif/core'
 import { MusigError, reasonOf } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { settingFlags } from '../../lib/cli/flags-from-settings.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { headerLine, type TraceLine, traceText } from '../../lib/simulator/format-event-trace.js'
 import type { History } from '../../lib/simulator/history-of-simulated-run.js'
 import type { LoadResult } from '../../lib/simulator/measure-throughput-and-latency.js'
@@ -13,6 +9,10 @@ import { type FinalOrder, finalOrder } from '../../lib/simulator/read-final-orde
 import { type Scenario, USER_SCENARIO } from '../../lib/simulator/scenario.js'
 import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
 import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { settingFlags } from '../../lib/tools/cli/flags-from-settings.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
 
 const START_NOTE =
   'These counts include the signers’ start: with the guard, a signer asks all others about each certificate until it has caught up. For a running cluster, see docs/reference/large-clusters.md.'

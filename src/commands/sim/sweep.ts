@@ -8,13 +8,13 @@ import { createInterface } from 'node:readline'
 import { setImmediate } from 'node:timers/promises'
 import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { settingFlags } from '../../lib/cli/flags-from-settings.js'
-import { boundsOf, parseTolerance } from '../../lib/core/model/manifest.js'
+import { boundsOf, parseTolerance } from '../../lib/protocol/model/manifest.js'
 import { type Scenario, USER_SCENARIO, validateScenario } from '../../lib/simulator/scenario.js'
 import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
 import { SweepAggregator, type SweepResult, scenarioForSeed } from '../../lib/simulator/seed-sweep.js'
 import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { settingFlags } from '../../lib/tools/cli/flags-from-settings.js'
 
 /**
  * The settings that the user chooses. A sweep derives the others from each seed or leaves their

@@ -1,13 +1,13 @@
 /** `musig tx all`: changes several documents in one transaction. */
 import { Args } from '@oclif/core'
 import { utf8 } from '../../lib/base/bytes.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { readInput } from '../../lib/cli/read-input.js'
-import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
-import { isAccepted, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { transactionText } from '../../lib/inspect/report/format-transaction.js'
-import { documentsDraft } from '../../lib/machines/json-document-store.js'
-import { readTypedJson } from '../../lib/machines/transaction-file-parser.js'
+import { documentsDraft } from '../../lib/protocol/machines/json-document-store.js'
+import { readTypedJson } from '../../lib/protocol/machines/transaction-file-parser.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { readInput } from '../../lib/tools/cli/read-input.js'
+import { sendFlags, submitSettingsOf } from '../../lib/tools/cli/transaction-flags.js'
+import { isAccepted, submitOne } from '../../lib/tools/cluster/submission/submit-one.js'
 
 export default class TxAll extends MusigCommand {
   static override summary = 'Change several documents atomically in one transaction.'

@@ -1,11 +1,11 @@
 /** `musig tx delete`: deletes a document. */
 import { Args, Flags } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
-import { isAccepted, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { transactionText } from '../../lib/inspect/report/format-transaction.js'
-import { deletePayload } from '../../lib/machines/json-document-store.js'
-import { typedName } from '../../lib/machines/parse-operation-payloads.js'
+import { deletePayload } from '../../lib/protocol/machines/json-document-store.js'
+import { typedName } from '../../lib/protocol/machines/parse-operation-payloads.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { sendFlags, submitSettingsOf } from '../../lib/tools/cli/transaction-flags.js'
+import { isAccepted, submitOne } from '../../lib/tools/cluster/submission/submit-one.js'
 
 export default class TxDelete extends MusigCommand {
   static override summary = 'Delete a document.'

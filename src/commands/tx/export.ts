@@ -3,11 +3,11 @@ import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
 import { jsonText } from '../../lib/base/sanitize-output.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg } from '../../lib/cli/path-flags.js'
-import { fromFlag } from '../../lib/cli/transaction-flags.js'
-import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { assertFairOrder, DEFAULT_RANGE_BATCHES, ORDER_FILE_LIMITS } from '../../lib/core/model/order-file.js'
+import { assertFairOrder, DEFAULT_RANGE_BATCHES, ORDER_FILE_LIMITS } from '../../lib/protocol/model/order-file.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg } from '../../lib/tools/cli/path-flags.js'
+import { fromFlag } from '../../lib/tools/cli/transaction-flags.js'
+import { withCluster } from '../../lib/tools/cluster/open-cluster-client.js'
 
 export default class TxExport extends MusigCommand {
   static override summary =

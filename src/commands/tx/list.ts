@@ -3,20 +3,20 @@
  */
 import { Flags } from '@oclif/core'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import type { Cell } from '../../lib/cli/render-table.js'
-import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import type { Client, ListOptions } from '../../lib/client/client.js'
 import { collectPages } from '../../lib/client/reading/collect-pages.js'
-import { readClientPublicKey } from '../../lib/cluster/client-public-key.js'
-import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import type { TransactionPage, TransactionResult } from '../../lib/contract/transactions.js'
 import {
   NARROW,
   PRUNED_NOTE,
   TRANSACTION_COLUMNS,
   transactionCells,
 } from '../../lib/inspect/report/format-transaction.js'
+import type { TransactionPage, TransactionResult } from '../../lib/protocol/contract/transactions.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import type { Cell } from '../../lib/tools/cli/render-table.js'
+import { fromFlag } from '../../lib/tools/cli/transaction-flags.js'
+import { readClientPublicKey } from '../../lib/tools/cluster/client-public-key.js'
+import { withCluster } from '../../lib/tools/cluster/open-cluster-client.js'
 
 /** How many digits of an id are shown. */
 const SHORT_ID_DIGITS = 8

@@ -1,11 +1,11 @@
 /** `musig tx open`: opens an account in the ledger. */
 import { Args } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { sendFlags, submitSettingsOf, wholeNumberArg } from '../../lib/cli/transaction-flags.js'
-import { isAccepted, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { transactionText } from '../../lib/inspect/report/format-transaction.js'
-import { openPayload } from '../../lib/machines/ledger.js'
-import { typedName } from '../../lib/machines/parse-operation-payloads.js'
+import { openPayload } from '../../lib/protocol/machines/ledger.js'
+import { typedName } from '../../lib/protocol/machines/parse-operation-payloads.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { sendFlags, submitSettingsOf, wholeNumberArg } from '../../lib/tools/cli/transaction-flags.js'
+import { isAccepted, submitOne } from '../../lib/tools/cluster/submission/submit-one.js'
 
 const DEFAULT_AMOUNT = 1000
 

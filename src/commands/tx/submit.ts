@@ -3,42 +3,42 @@
 import { Args, Flags } from '@oclif/core'
 import { utf8 } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { checkPayloadAfterKeys } from '../../lib/cli/key-taken-as-payload.js'
-import { fileFlag } from '../../lib/cli/path-flags.js'
-import { readInput } from '../../lib/cli/read-input.js'
-import { staleStateWarning } from '../../lib/cli/stale-state-warning.js'
-import { encodingOf, tableFlags, tableOptionsOf } from '../../lib/cli/table-flags.js'
-import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { explainChangingKeys } from '../../lib/client/submitting/changing-keys.js'
-import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
-import type { EarlierProgress } from '../../lib/cluster/import/import-journal.js'
-import { ImportRecords } from '../../lib/cluster/import/import-records.js'
-import { ImportReport } from '../../lib/cluster/import/import-report.js'
-import { ImportSource, type SourceOptions } from '../../lib/cluster/import/import-source.js'
-import { openInputFile } from '../../lib/cluster/import/input-file.js'
-import { RetryFile } from '../../lib/cluster/import/retry-file.js'
-import { runImport } from '../../lib/cluster/import/run-import.js'
-import type { RowOutcome } from '../../lib/cluster/import/tally.js'
-import { LineRanges, Tally } from '../../lib/cluster/import/tally.js'
-import { dryRunLines, exceptionLines } from '../../lib/cluster/submission/describe-dry-run.js'
+import { NARROW, TRANSACTION_COLUMNS, transactionText } from '../../lib/inspect/report/format-transaction.js'
+import { isEmptyTransaction } from '../../lib/protocol/machines/no-op-transaction.js'
+import { hasEmptyTransactions, parseMachineName } from '../../lib/protocol/machines/state-machine-versions.js'
+import { hasTrimmedKey, plainDraft } from '../../lib/protocol/machines/transaction-file-parser.js'
+import { preferOpenssl } from '../../lib/system/crypto/ed25519.js'
+import { withFileLock } from '../../lib/system/lock-file.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { checkPayloadAfterKeys } from '../../lib/tools/cli/key-taken-as-payload.js'
+import { fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { readInput } from '../../lib/tools/cli/read-input.js'
+import { staleStateWarning } from '../../lib/tools/cli/stale-state-warning.js'
+import { encodingOf, tableFlags, tableOptionsOf } from '../../lib/tools/cli/table-flags.js'
+import { sendFlags, submitSettingsOf } from '../../lib/tools/cli/transaction-flags.js'
+import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
+import type { EarlierProgress } from '../../lib/tools/cluster/import/import-journal.js'
+import { ImportRecords } from '../../lib/tools/cluster/import/import-records.js'
+import { ImportReport } from '../../lib/tools/cluster/import/import-report.js'
+import { ImportSource, type SourceOptions } from '../../lib/tools/cluster/import/import-source.js'
+import { openInputFile } from '../../lib/tools/cluster/import/input-file.js'
+import { RetryFile } from '../../lib/tools/cluster/import/retry-file.js'
+import { runImport } from '../../lib/tools/cluster/import/run-import.js'
+import type { RowOutcome } from '../../lib/tools/cluster/import/tally.js'
+import { LineRanges, Tally } from '../../lib/tools/cluster/import/tally.js'
+import { dryRunLines, exceptionLines } from '../../lib/tools/cluster/submission/describe-dry-run.js'
 import {
   dryRunAsAccount,
   dryRunOne,
   isAccepted,
   type SubmitSettings,
   submitOne,
-} from '../../lib/cluster/submission/submit-one.js'
+} from '../../lib/tools/cluster/submission/submit-one.js'
 import {
   exampleSubmitCommand,
   hasExampleTransaction,
-} from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
-import { preferOpenssl } from '../../lib/crypto/ed25519.js'
-import { NARROW, TRANSACTION_COLUMNS, transactionText } from '../../lib/inspect/report/format-transaction.js'
-import { isEmptyTransaction } from '../../lib/machines/no-op-transaction.js'
-import { hasEmptyTransactions, parseMachineName } from '../../lib/machines/state-machine-versions.js'
-import { hasTrimmedKey, plainDraft } from '../../lib/machines/transaction-file-parser.js'
-import { withFileLock } from '../../lib/system/lock-file.js'
+} from '../../lib/tools/cluster/submission/suggest-command-for-first-transaction.js'
 
 /** While the input is checked, the progress is shown after this many lines. */
 const CHECKED_PER_REPORT = 10_000

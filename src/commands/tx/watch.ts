@@ -1,10 +1,10 @@
 /** `musig tx watch`: prints every transaction when a signer executes it, until Ctrl-C. */
 import { Flags } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { printVerbatimNote } from '../../lib/cli/terminal-output.js'
-import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
-import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { transactionLine } from '../../lib/inspect/report/format-transaction.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { printVerbatimNote } from '../../lib/tools/cli/terminal-output.js'
+import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/tools/cli/transaction-flags.js'
+import { withCluster } from '../../lib/tools/cluster/open-cluster-client.js'
 
 export default class TxWatch extends MusigCommand {
   static override summary = 'Watch transactions as they are executed.'

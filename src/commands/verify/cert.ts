@@ -1,14 +1,14 @@
 /** `musig verify cert`: verifies a certificate offline, using only the manifest. */
 
 import { Flags } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
-import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { judgeCertificate } from '../../lib/cluster/load-and-verify-manifests.js'
-import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { certificateText } from '../../lib/inspect/verification/format-certificate.js'
 import { readCertificateFile } from '../../lib/inspect/verification/verify-certificate.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg, fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { nameOf, readJsonInput } from '../../lib/tools/cli/read-input.js'
+import { judgeCertificate } from '../../lib/tools/cluster/load-and-verify-manifests.js'
+import { readNumbers } from '../../lib/tools/cluster/open-cluster-client.js'
 
 export default class VerifyCert extends MusigCommand {
   static override summary =

@@ -6,12 +6,6 @@ import { readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Flags } from '@oclif/core'
 import { MusigError, reasonOf } from '../../lib/base/errors.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
-import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { MANIFEST_ADVICE, verifiedManifests } from '../../lib/cluster/load-and-verify-manifests.js'
-import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import {
   evidenceText,
   faultyKeysOf,
@@ -19,6 +13,12 @@ import {
   judgeWithFolder,
   OTHER_CLUSTER,
 } from '../../lib/inspect/verification/verify-evidence.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg, fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { nameOf, readJsonInput } from '../../lib/tools/cli/read-input.js'
+import { MANIFEST_ADVICE, verifiedManifests } from '../../lib/tools/cluster/load-and-verify-manifests.js'
+import { readNumbers } from '../../lib/tools/cluster/open-cluster-client.js'
 
 /** The most proofs in one folder. */
 const MAX_PROOFS = 100_000

@@ -1,12 +1,12 @@
 import { MusigError } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg } from '../../lib/cli/path-flags.js'
-import { readJsonInput } from '../../lib/cli/read-input.js'
-import { loadManifest, type Manifest, readManifest } from '../../lib/core/model/manifest.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { spellingWarning } from '../../lib/inspect/manifest/format-manifest.js'
-import { machineByName } from '../../lib/machines/built-in-machines.js'
-import { isMachineFile, parseMachineName } from '../../lib/machines/state-machine-versions.js'
+import { machineByName } from '../../lib/protocol/machines/built-in-machines.js'
+import { isMachineFile, parseMachineName } from '../../lib/protocol/machines/state-machine-versions.js'
+import { loadManifest, type Manifest, readManifest } from '../../lib/protocol/model/manifest.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg } from '../../lib/tools/cli/path-flags.js'
+import { readJsonInput } from '../../lib/tools/cli/read-input.js'
 
 export default class VerifyManifest extends MusigCommand {
   static override summary =

@@ -1,13 +1,13 @@
 /** `musig verify order`: derives the order of a range offline from the signed arrival reports. */
 import { Flags } from '@oclif/core'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
-import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { verifiedManifest } from '../../lib/cluster/load-and-verify-manifests.js'
-import { readOrderFile } from '../../lib/core/model/order-file.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { orderVerdictText, withSignerNumbers } from '../../lib/inspect/verification/format-order-verdict.js'
 import { verifyOrderFile } from '../../lib/inspect/verification/verify-order.js'
+import { readOrderFile } from '../../lib/protocol/model/order-file.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg, fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { nameOf, readJsonInput } from '../../lib/tools/cli/read-input.js'
+import { verifiedManifest } from '../../lib/tools/cluster/load-and-verify-manifests.js'
 
 export default class VerifyOrder extends MusigCommand {
   static override summary =

@@ -2,13 +2,13 @@
 import { Flags } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg } from '../../lib/cli/path-flags.js'
-import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { proofDigest } from '../../lib/core/model/manifest.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { parsePublicKey, parseSignature } from '../../lib/inspect/verification/verify-signature.js'
 import { checkPublicKey, readPublicKey } from '../../lib/node/keys/keyring.js'
+import { proofDigest } from '../../lib/protocol/model/manifest.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg } from '../../lib/tools/cli/path-flags.js'
+import { nameOf, readJsonInput } from '../../lib/tools/cli/read-input.js'
 
 export default class VerifyPop extends MusigCommand {
   static override summary =

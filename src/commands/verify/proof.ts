@@ -2,17 +2,17 @@
 
 import { Flags } from '@oclif/core'
 import { sha256Id } from '../../lib/base/hash.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
-import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { verifiedManifest } from '../../lib/cluster/load-and-verify-manifests.js'
-import { saveDisclosedFile } from '../../lib/cluster/save-disclosed-files.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { numbersAfter } from '../../lib/inspect/drawing/signer-numbers.js'
 import { proofVerdictText } from '../../lib/inspect/verification/format-proof-verdict.js'
-import type { ProvedSealedValue } from '../../lib/protocols/results/disclosed-values.js'
-import { readProofFile } from '../../lib/protocols/results/proof-file.js'
-import { verifyProofFile } from '../../lib/protocols/results/verify-proof-file.js'
+import type { ProvedSealedValue } from '../../lib/protocol/results/disclosed-values.js'
+import { readProofFile } from '../../lib/protocol/results/proof-file.js'
+import { verifyProofFile } from '../../lib/protocol/results/verify-proof-file.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg, fileFlag, folderFlag } from '../../lib/tools/cli/path-flags.js'
+import { nameOf, readJsonInput } from '../../lib/tools/cli/read-input.js'
+import { verifiedManifest } from '../../lib/tools/cluster/load-and-verify-manifests.js'
+import { saveDisclosedFile } from '../../lib/tools/cluster/save-disclosed-files.js'
 
 export default class VerifyProof extends MusigCommand {
   static override summary =

@@ -8,16 +8,6 @@ import { Flags } from '@oclif/core'
 import { fromHex, toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
 import { bareHex, idPrefix } from '../../lib/base/normalize-user-input.js'
-import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, fileFlag, pathOf } from '../../lib/cli/path-flags.js'
-import { nameOf, readInput, readJsonInput, readTextInput } from '../../lib/cli/read-input.js'
-import { ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
-import { judgeCertificate } from '../../lib/cluster/load-and-verify-manifests.js'
-import { type ClusterLocation, readNumbers, withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { latestTransaction } from '../../lib/cluster/submission/find-last-executed-transaction.js'
-import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
-import { loadManifest } from '../../lib/core/model/manifest.js'
-import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { listSigners } from '../../lib/inspect/drawing/signer-numbers.js'
 import { certificateText } from '../../lib/inspect/verification/format-certificate.js'
 import {
@@ -33,6 +23,16 @@ import {
   type SignatureVerdict,
   verifyClaim,
 } from '../../lib/inspect/verification/verify-signature.js'
+import { loadManifest } from '../../lib/protocol/model/manifest.js'
+import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg, fileFlag, pathOf } from '../../lib/tools/cli/path-flags.js'
+import { nameOf, readInput, readJsonInput, readTextInput } from '../../lib/tools/cli/read-input.js'
+import { ClusterFolder, clusterFlagSuffix } from '../../lib/tools/cluster/cluster-folder.js'
+import { judgeCertificate } from '../../lib/tools/cluster/load-and-verify-manifests.js'
+import { type ClusterLocation, readNumbers, withCluster } from '../../lib/tools/cluster/open-cluster-client.js'
+import { latestTransaction } from '../../lib/tools/cluster/submission/find-last-executed-transaction.js'
+import { exampleSubmitCommand } from '../../lib/tools/cluster/submission/suggest-command-for-first-transaction.js'
 
 /** The maximum number of signers that are listed individually. */
 const MAX_LISTED_SIGNERS = 64

@@ -1,11 +1,15 @@
 /** `musig verify state`: verifies a state export offline. */
 import { Flags } from '@oclif/core'
-import { MusigCommand } from '../../lib/cli/base-command.js'
-import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
-import { allowUnsandboxedFlag } from '../../lib/cli/state-machine-flag.js'
-import { requireSandbox } from '../../lib/cluster/require-sandbox.js'
-import { exportRows, lacksConfirmation, unconfirmedWarnings } from '../../lib/cluster/state-export/describe-export.js'
-import { verifyExportFile } from '../../lib/cluster/state-export/verify-export.js'
+import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { fileArg, fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { allowUnsandboxedFlag } from '../../lib/tools/cli/state-machine-flag.js'
+import { requireSandbox } from '../../lib/tools/cluster/require-sandbox.js'
+import {
+  exportRows,
+  lacksConfirmation,
+  unconfirmedWarnings,
+} from '../../lib/tools/cluster/state-export/describe-export.js'
+import { verifyExportFile } from '../../lib/tools/cluster/state-export/verify-export.js'
 
 export default class VerifyState extends MusigCommand {
   static override summary = 'Verify a state export: its format, its checksum and its digest.'

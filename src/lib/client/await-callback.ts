@@ -1,6 +1,6 @@
 /** Limits the wait for a callback of the program, which may ask a person, a device or a server. */
 import { MusigError } from '../base/errors.js'
-import { ConnectionFailed, NO_RESPONSE } from './connections/http-response.js'
+import { ConnectionFailed, NO_RESPONSE } from './platform/http-response.js'
 import { platform } from './platform/node.js'
 import type { CallOptions } from './platform/platform.js'
 

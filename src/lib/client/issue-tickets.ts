@@ -1,7 +1,7 @@
 /** Tickets, with which a company's login server decides who is a customer. */
 import { fromHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
-import { ticketFor as signTicket } from '../contract/credentials.js'
+import { ticketFor as signTicket } from '../protocol/contract/credentials.js'
 import { platform } from './platform/node.js'
 
 const DEFAULT_LIFETIME_MS = 15 * 60_000

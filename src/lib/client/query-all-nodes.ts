@@ -3,7 +3,7 @@
  * error, but an invalid request is.
  */
 import { MusigError } from '../base/errors.js'
-import type { Manifest } from '../core/model/manifest.js'
+import type { Manifest } from '../protocol/model/manifest.js'
 import type { Client } from './client.js'
 import { Unauthorized } from './connections/http-call.js'
 

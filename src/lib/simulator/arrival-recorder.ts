@@ -5,8 +5,8 @@
  */
 import type { Id } from '../base/bytes.js'
 import { getOrAdd } from '../base/collections.js'
-import type { Effect, Event } from '../core/events-and-effects.js'
-import { type Transaction, transactionId } from '../core/model/transaction.js'
+import type { Effect, Event } from '../protocol/core/events-and-effects.js'
+import { type Transaction, transactionId } from '../protocol/model/transaction.js'
 import type { FairOrderHistory, Holding, SignerArrivals } from './history-of-simulated-run.js'
 import type { SignerIndexes } from './map-machines-to-signer-indexes.js'
 import type { Host } from './simulated-machine-running-a-signer.js'

@@ -10,13 +10,13 @@ import {
   RANDOM_ATTACKS,
   type SoloAttackName,
   SPLIT,
-} from '../byzantine/attack-catalog.js'
-import type { FloodSize } from '../byzantine/byzantine-signer.js'
-import { Collusion } from '../byzantine/collusion.js'
-import { Split } from '../byzantine/split-order-attack.js'
-import { TWIN } from '../byzantine/twins-attack.js'
-import type { Message } from '../core/model/message.js'
-import type { Signer, SignerOptions } from '../core/signer.js'
+} from '../protocol/attacks/attack-catalog.js'
+import type { FloodSize } from '../protocol/attacks/byzantine-signer.js'
+import { Collusion } from '../protocol/attacks/collusion.js'
+import { Split } from '../protocol/attacks/split-order-attack.js'
+import { TWIN } from '../protocol/attacks/twins-attack.js'
+import type { Signer, SignerOptions } from '../protocol/core/signer.js'
+import type { Message } from '../protocol/model/message.js'
 import type { Scenario } from './scenario.js'
 import type { WorldOptions } from './simulated-cluster.js'
 import type { SimulatedSigner } from './simulated-machine-running-a-signer.js'

@@ -1,6 +1,6 @@
 /** Finds the signers that the evidence of a simulated run proves faulty. */
 import { getOrAdd } from '../base/collections.js'
-import type { EvidenceKind } from '../core/model/evidence.js'
+import type { EvidenceKind } from '../protocol/model/evidence.js'
 import type { History } from './history-of-simulated-run.js'
 
 interface Conviction {

@@ -6,8 +6,8 @@
  * rewording them makes stored traces differ.
  */
 import type { SeededRandom } from '../base/prng.js'
-import type { ExecutedBatch } from '../core/events-and-effects.js'
-import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
+import type { ExecutedBatch } from '../protocol/core/events-and-effects.js'
+import type { DurableRecord } from '../protocol/model/write-ahead-log-records.js'
 import { describeFault, type Fault } from './fault-planning.js'
 import { hostName } from './queries-on-simulation-history.js'
 import type { Host, UntimedEvent } from './simulated-machine-running-a-signer.js'

@@ -3,7 +3,7 @@
  * partitions, pauses, clock jumps and state loss. `fault-injector.ts` injects the planned faults.
  */
 import type { SeededRandom } from '../base/prng.js'
-import { boundsOf, parseTolerance } from '../core/model/manifest.js'
+import { boundsOf, parseTolerance } from '../protocol/model/manifest.js'
 import { hostName } from './queries-on-simulation-history.js'
 import { countNewSigners, type Scenario } from './scenario.js'
 

@@ -2,9 +2,10 @@
  * Formats the trace of a run: one line of JSON per event and effect, in order. The same seed and
  * settings produce the same bytes.
  */
+
+import type { Bls } from '../base/bls/backend.js'
 import { toHex } from '../base/bytes.js'
-import type { Bls } from '../bls/backend.js'
-import type { Effect, Event } from '../core/events-and-effects.js'
+import type { Effect, Event } from '../protocol/core/events-and-effects.js'
 import { DEFAULT_SCENARIO, type Scenario } from './scenario.js'
 
 /**

@@ -3,11 +3,11 @@
  * recorded and executed, and which responses the clients received at which time.
  */
 import type { Id } from '../base/bytes.js'
-import type { ArrivalView } from '../core/model/arrival-view.js'
-import type { Certificate, Order } from '../core/model/certificate.js'
-import type { EvidenceKind, EvidenceVerdict } from '../core/model/evidence.js'
-import type { BatchPriority } from '../core/model/signer-priority.js'
-import type { Value } from '../core/model/vote-tally.js'
+import type { ArrivalView } from '../protocol/model/arrival-view.js'
+import type { Certificate, Order } from '../protocol/model/certificate.js'
+import type { EvidenceKind, EvidenceVerdict } from '../protocol/model/evidence.js'
+import type { BatchPriority } from '../protocol/model/signer-priority.js'
+import type { Value } from '../protocol/model/vote-tally.js'
 
 /** A batch as one signer executed it. */
 export interface Execution {

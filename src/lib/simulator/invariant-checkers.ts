@@ -6,7 +6,7 @@
  */
 import type { Id } from '../base/bytes.js'
 import { getOrAdd } from '../base/collections.js'
-import { valueDigest } from '../core/model/signed-statement-digests.js'
+import { valueDigest } from '../protocol/model/signed-statement-digests.js'
 import { epochViolations } from './epoch-boundary-checker.js'
 import { fairOrderViolations } from './fair-order-checker.js'
 import type { Execution, History, SignerHistory, Violation } from './history-of-simulated-run.js'

@@ -4,9 +4,9 @@
  * are translated here.
  */
 import { toHex } from '../base/bytes.js'
-import type { Effect, Event } from '../core/events-and-effects.js'
-import type { Manifest } from '../core/model/manifest.js'
-import { signerIndexOf } from '../core/model/reconfiguration.js'
+import type { Effect, Event } from '../protocol/core/events-and-effects.js'
+import type { Manifest } from '../protocol/model/manifest.js'
+import { signerIndexOf } from '../protocol/model/reconfiguration.js'
 
 /**
  * The mapping for one manifest: the host of each signer index, the signer index of each host, and

@@ -5,7 +5,7 @@
  */
 import type { Id } from '../base/bytes.js'
 import type { SeededRandom } from '../base/prng.js'
-import { type Transaction, transactionId } from '../core/model/transaction.js'
+import { type Transaction, transactionId } from '../protocol/model/transaction.js'
 import type { TransactionHistory } from './history-of-simulated-run.js'
 import { quantile } from './quantile.js'
 import { BUNDLED_BYTES, type Scenario } from './scenario.js'

@@ -3,8 +3,9 @@
  * signers verify is computed only once. Each signer's operations are counted before they reach this
  * cache, so the reported costs are not affected.
  */
+
+import type { Bls, Crypto, Ed25519, SignedBy } from '../base/bls/backend.js'
 import { equalBytes } from '../base/bytes.js'
-import type { Bls, Crypto, Ed25519, SignedBy } from '../bls/backend.js'
 
 interface CachedVerification {
   parts: readonly SignedBy[]

@@ -4,16 +4,16 @@
  */
 import type { Id } from '../base/bytes.js'
 import { sha256OfText } from '../base/hash.js'
-import { type ExecutedBatch, hasOutcome } from '../core/events-and-effects.js'
-import type { Subject } from '../core/model/result-messages.js'
-import type { ReceiptFact } from '../protocols/results/facts.js'
+import { type ExecutedBatch, hasOutcome } from '../protocol/core/events-and-effects.js'
+import type { Subject } from '../protocol/model/result-messages.js'
+import type { ReceiptFact } from '../protocol/results/facts.js'
 import {
   receiptsSubtree,
   type Subtree,
   subjectName,
   valueSubtree,
   writesSubtree,
-} from '../protocols/results/subjects.js'
+} from '../protocol/results/subjects.js'
 
 /** The results of one node. */
 export class NodeResults {

@@ -5,8 +5,8 @@
  */
 import { fromUtf8, toHex, utf8 } from '../base/bytes.js'
 import { digestOf } from '../base/hash.js'
-import type { Transaction } from '../core/model/transaction.js'
-import type { Position, Receipt, StateMachine } from '../machines/state-machine.js'
+import type { Position, Receipt, StateMachine } from '../protocol/machines/state-machine.js'
+import type { Transaction } from '../protocol/model/transaction.js'
 
 /** The payload that marks a transaction as invalid, so that signers reject it. */
 export const INVALID_PAYLOAD = utf8('invalid')

@@ -5,8 +5,8 @@
  */
 import type { Id } from '../base/bytes.js'
 import { getOrAdd } from '../base/collections.js'
-import type { ArrivalView } from '../core/model/arrival-view.js'
-import type { Value } from '../core/model/vote-tally.js'
+import type { ArrivalView } from '../protocol/model/arrival-view.js'
+import type { Value } from '../protocol/model/vote-tally.js'
 import type { History, SignerHistory } from './history-of-simulated-run.js'
 
 /** Returns, for each key, the batches that one node executed on that key, in order. */

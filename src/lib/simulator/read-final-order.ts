@@ -5,7 +5,7 @@
 import type { Id } from '../base/bytes.js'
 import { toCbor } from '../base/codec.js'
 import { sha256Id } from '../base/hash.js'
-import { type Certificate, certificateCodec } from '../core/model/certificate.js'
+import { type Certificate, certificateCodec } from '../protocol/model/certificate.js'
 import type { History } from './history-of-simulated-run.js'
 
 /** One executed batch in the order of a run. */

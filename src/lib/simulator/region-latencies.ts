@@ -3,7 +3,7 @@
  * are typical, rounded figures from providers and public monitors. This project did not measure
  * them, and they vary by a few percent between years and routes.
  */
-import type { Timing } from '../core/model/manifest.js'
+import type { Timing } from '../protocol/model/manifest.js'
 
 /** The regions in the order in which runs use them; the first three are on three continents. */
 export const REGIONS = [

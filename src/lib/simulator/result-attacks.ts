@@ -4,14 +4,14 @@
  * them tell the same lie about a subject, so that their false shares add up.
  */
 import { bitmapOf } from '../base/bitmap.js'
+import type { Bls } from '../base/bls/backend.js'
 import { sha256OfText } from '../base/hash.js'
 import type { SeededRandom } from '../base/prng.js'
-import type { Bls } from '../bls/backend.js'
-import type { Manifest } from '../core/model/manifest.js'
-import type { ResultMessage, ResultMessageOf, Subject, SubjectSummary } from '../core/model/result-messages.js'
-import { resultsDigest } from '../protocols/results/proof.js'
-import type { Subtree } from '../protocols/results/subjects.js'
-import { certifiedTree, requestId, subjectName } from '../protocols/results/subjects.js'
+import type { Manifest } from '../protocol/model/manifest.js'
+import type { ResultMessage, ResultMessageOf, Subject, SubjectSummary } from '../protocol/model/result-messages.js'
+import { resultsDigest } from '../protocol/results/proof.js'
+import type { Subtree } from '../protocol/results/subjects.js'
+import { certifiedTree, requestId, subjectName } from '../protocol/results/subjects.js'
 
 /** What a Byzantine signer knows and can do. */
 export interface ResultAttacker {

@@ -1,7 +1,7 @@
 /**
  * Describes the scenario settings as command-line flags, in the order in which the help lists them.
  */
-import type { Bls } from '../bls/backend.js'
+import type { Bls } from '../base/bls/backend.js'
 import {
   ORDERS,
   PRIORITIES,

@@ -4,10 +4,10 @@
  * crashes, and which messages are lost.
  */
 import { MusigError } from '../base/errors.js'
-import { ATTACK_NAMES } from '../byzantine/attack-catalog.js'
-import { DEFAULT_FANOUT, readFanout } from '../core/model/fanout.js'
-import { type Manifest, parseTolerance } from '../core/model/manifest.js'
-import { LIMITS } from '../core/model/protocol-limits.js'
+import { ATTACK_NAMES } from '../protocol/attacks/attack-catalog.js'
+import { DEFAULT_FANOUT, readFanout } from '../protocol/model/fanout.js'
+import { type Manifest, parseTolerance } from '../protocol/model/manifest.js'
+import { LIMITS } from '../protocol/model/protocol-limits.js'
 import { parseDelay } from './delay-distributions.js'
 import { REGIONS } from './region-latencies.js'
 import { type Scenario as Settings, TOPOLOGIES } from './settings.js'

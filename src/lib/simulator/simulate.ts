@@ -3,7 +3,7 @@
  * checks the invariants against its history, and returns the result.
  */
 
-import { compactMemory } from '../storage/indexes/indexes.js'
+import { compactMemory } from '../protocol/indexes/indexes.js'
 import { convictionsIn } from './convictions.js'
 import type { History, Violation } from './history-of-simulated-run.js'
 import { findViolations } from './invariant-checkers.js'

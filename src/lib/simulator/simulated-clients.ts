@@ -5,7 +5,7 @@
  */
 import type { Id } from '../base/bytes.js'
 import type { SeededRandom } from '../base/prng.js'
-import type { Effect } from '../core/events-and-effects.js'
+import type { Effect } from '../protocol/core/events-and-effects.js'
 import type { TransactionHistory } from './history-of-simulated-run.js'
 import type { Timeline } from './virtual-clock.js'
 import type { PlannedTransaction } from './workload.js'

@@ -3,21 +3,27 @@
  * Routes each signer's effects, and counts the messages and signatures of each signer.
  * `workload.ts` and `fault-planning.ts` plan a run, and `simulate.ts` evaluates it.
  */
+
+import type { Bls, Crypto } from '../base/bls/backend.js'
+import { type CryptoCounts, countedCrypto, zeroCryptoCounts } from '../base/bls/signature-operation-counters.js'
 import type { Id } from '../base/bytes.js'
 import { getOrAdd } from '../base/collections.js'
 import { SeededRandom } from '../base/prng.js'
-import type { Bls, Crypto } from '../bls/backend.js'
-import { type CryptoCounts, countedCrypto, zeroCryptoCounts } from '../bls/signature-operation-counters.js'
-import type { Effect, ExecutedBatch } from '../core/events-and-effects.js'
-import type { JournalMemory } from '../core/journal/storage-interfaces.js'
-import { isFence } from '../core/model/dependency-keys.js'
-import type { Manifest } from '../core/model/manifest.js'
-import { batchIdOf, decodeMessage, encodeMessage, type Message, messageCodec } from '../core/model/message.js'
-import { isResultMessage } from '../core/model/result-messages.js'
-import { defaultExpiry } from '../core/model/retention.js'
-import { type Batch, type Transaction, transactionId } from '../core/model/transaction.js'
-import { type DurableRecord, decodeRecord, encodeRecord, recordCodec } from '../core/model/write-ahead-log-records.js'
-import type { ResultRules } from '../protocols/results/result-rules.js'
+import type { Effect, ExecutedBatch } from '../protocol/core/events-and-effects.js'
+import type { JournalMemory } from '../protocol/core/journal/storage-interfaces.js'
+import { isFence } from '../protocol/model/dependency-keys.js'
+import type { Manifest } from '../protocol/model/manifest.js'
+import { batchIdOf, decodeMessage, encodeMessage, type Message, messageCodec } from '../protocol/model/message.js'
+import { isResultMessage } from '../protocol/model/result-messages.js'
+import { defaultExpiry } from '../protocol/model/retention.js'
+import { type Batch, type Transaction, transactionId } from '../protocol/model/transaction.js'
+import {
+  type DurableRecord,
+  decodeRecord,
+  encodeRecord,
+  recordCodec,
+} from '../protocol/model/write-ahead-log-records.js'
+import type { ResultRules } from '../protocol/results/result-rules.js'
 import { ArrivalRecorder } from './arrival-recorder.js'
 import { drawMs, parseDelay } from './delay-distributions.js'
 import { FaultInjector } from './fault-injector.js'

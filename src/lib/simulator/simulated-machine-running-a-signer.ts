@@ -4,24 +4,30 @@
  * the signer. `fault-injector.ts` tracks which hosts are connected.
  */
 import { fromHex, type Id } from '../base/bytes.js'
-import { type Effect, type Event, type ExecutedBatch, hasOutcome, type Steppable } from '../core/events-and-effects.js'
-import type { EntrySummary, RestorableSummary } from '../core/journal/execution-history-entries.js'
+import {
+  type Effect,
+  type Event,
+  type ExecutedBatch,
+  hasOutcome,
+  type Steppable,
+} from '../protocol/core/events-and-effects.js'
+import type { EntrySummary, RestorableSummary } from '../protocol/core/journal/execution-history-entries.js'
 import {
   CompactedJournal,
   findGcHorizon,
   type GcHorizon,
   horizonEntryOf,
   keyEntriesAtHorizon,
-} from '../core/journal/garbage-collection.js'
-import type { Journal } from '../core/journal/journal.js'
-import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../core/journal/snapshot.js'
-import type { JournalMemory } from '../core/journal/storage-interfaces.js'
-import type { Manifest } from '../core/model/manifest.js'
-import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
-import type { CarriedArrival } from '../core/shared-signer-state.js'
-import { Signer } from '../core/signer.js'
-import { type Candidate, PruningPolicy } from '../protocols/pruning/pruning-policy.js'
-import type { RecordReader } from '../storage/indexes/archive.js'
+} from '../protocol/core/journal/garbage-collection.js'
+import type { Journal } from '../protocol/core/journal/journal.js'
+import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../protocol/core/journal/snapshot.js'
+import type { JournalMemory } from '../protocol/core/journal/storage-interfaces.js'
+import type { CarriedArrival } from '../protocol/core/shared-signer-state.js'
+import { Signer } from '../protocol/core/signer.js'
+import type { RecordReader } from '../protocol/indexes/archive.js'
+import type { Manifest } from '../protocol/model/manifest.js'
+import type { DurableRecord } from '../protocol/model/write-ahead-log-records.js'
+import { type Candidate, PruningPolicy } from '../protocol/pruning/pruning-policy.js'
 import type { SignerIndexes } from './map-machines-to-signer-indexes.js'
 import { ceilToResolution, type Timeline } from './virtual-clock.js'
 import { type DiskSnapshot, type TornWrite, VirtualDisk } from './virtual-disk.js'

@@ -4,16 +4,17 @@
  * submit the reconfiguration to a signer. If it is not executed in time, or another reconfiguration
  * is executed first, they submit a new one.
  */
+
+import type { Crypto } from '../base/bls/backend.js'
 import type { SeededRandom } from '../base/prng.js'
-import type { Crypto } from '../bls/backend.js'
-import { type Manifest, signerEntry } from '../core/model/manifest.js'
+import { type Manifest, signerEntry } from '../protocol/model/manifest.js'
 import {
   approve,
   makeReconfigurationTransaction,
   type ReconfigurationStep,
   type ReconfigurationVersion,
-} from '../core/model/reconfiguration.js'
-import type { Transaction } from '../core/model/transaction.js'
+} from '../protocol/model/reconfiguration.js'
+import type { Transaction } from '../protocol/model/transaction.js'
 import type { SignerIndexes } from './map-machines-to-signer-indexes.js'
 import type { Scenario } from './scenario.js'
 import type { SecretKeys } from './signer-keys.js'

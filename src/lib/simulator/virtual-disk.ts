@@ -7,11 +7,11 @@
 import type { Id } from '../base/bytes.js'
 import type { Codec } from '../base/codec.js'
 import { invariant } from '../base/errors.js'
-import type { Effect } from '../core/events-and-effects.js'
-import type { RestorableSummary } from '../core/journal/execution-history-entries.js'
-import type { ExecutedBatchSummary } from '../core/journal/snapshot.js'
-import { type DurableRecord, encodeRecord, recordCodec } from '../core/model/write-ahead-log-records.js'
-import type { RecordReader } from '../storage/indexes/archive.js'
+import type { Effect } from '../protocol/core/events-and-effects.js'
+import type { RestorableSummary } from '../protocol/core/journal/execution-history-entries.js'
+import type { ExecutedBatchSummary } from '../protocol/core/journal/snapshot.js'
+import type { RecordReader } from '../protocol/indexes/archive.js'
+import { type DurableRecord, encodeRecord, recordCodec } from '../protocol/model/write-ahead-log-records.js'
 
 /** The callbacks that a virtual disk needs from its host. */
 export interface DiskPorts {

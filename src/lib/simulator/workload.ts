@@ -4,7 +4,7 @@
  */
 import { compareText, type Id } from '../base/bytes.js'
 import type { SeededRandom } from '../base/prng.js'
-import { type Transaction, transactionId } from '../core/model/transaction.js'
+import { type Transaction, transactionId } from '../protocol/model/transaction.js'
 import { INVALID_PAYLOAD } from './order-sensitive-state-machine.js'
 import type { Scenario } from './scenario.js'
 

@@ -6,15 +6,21 @@ import { join } from 'node:path'
 import type { Account, Sealed } from '../../../src/app.js'
 import type { SealedOptions, SealedStore } from '../../../src/app-login.js'
 import { AppTestKit, publicKeyOf } from '../../../src/app-testing.js'
-import { outcomeOf } from '../../../src/lib/app/failures.js'
-import { deviceKey, issuerKey, issuerOf, storedKey } from '../../../src/lib/app/keys.js'
-import { changesPrefix, holdKey, ID_DIGITS, namedReaderKey, ownerKey } from '../../../src/lib/app/sealed/records.js'
-import { isCompany, originOf, ownerOf } from '../../../src/lib/app/sealed/references.js'
-import { Holder } from '../../../src/lib/app-client/sealed/holder.js'
-import type { ClusterAccess } from '../../../src/lib/app-client/sealed/holder-state.js'
-import { type SealedTransport, sealerOf } from '../../../src/lib/app-client/sealed/sealer.js'
+import { type SealedTransport, sealerOf } from '../../../src/lib/app/client/sealed/sealer.js'
+import { Holder } from '../../../src/lib/app/login/sealed/holder.js'
+import type { ClusterAccess } from '../../../src/lib/app/login/sealed/holder-state.js'
+import { outcomeOf } from '../../../src/lib/app/machine/failures.js'
+import { deviceKey, issuerKey, issuerOf, storedKey } from '../../../src/lib/app/machine/keys.js'
+import {
+  changesPrefix,
+  holdKey,
+  ID_DIGITS,
+  namedReaderKey,
+  ownerKey,
+} from '../../../src/lib/app/machine/sealed/records.js'
+import { isCompany, originOf, ownerOf } from '../../../src/lib/app/machine/sealed/references.js'
 import { sha256OfText } from '../../../src/lib/base/hash.js'
-import { accessToKit } from '../../../src/lib/test-kit/test-sealers.js'
+import { accessToKit } from '../../../src/lib/tools/test-kit/test-sealers.js'
 import { bundleOf, codeOf } from '../notes-kit.js'
 import type { Deal, Deals } from './deals.js'
 import { FolderPlace, type NewPlace, type Place } from './places.js'

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { folderStore } from '../../../src/lib/app-client/sealed/folder-store.js'
+import { folderStore } from '../../../src/lib/app/login/sealed/folder-store.js'
 
 const LABEL = { clusterId: 'first', issuer: 'north', id: 'a' }
-const MODULE = new URL('../../../dist/lib/app-client/sealed/folder-store.js', import.meta.url).href
+const MODULE = new URL('../../../dist/lib/app/login/sealed/folder-store.js', import.meta.url).href
 const SERVER = `const { folderStore } = await import(${JSON.stringify(MODULE)})
 console.log(await folderStore(process.argv[1]).open(${JSON.stringify(LABEL)}).then(() => 'opened', ({ code }) => code))
 process.stdin.resume()`

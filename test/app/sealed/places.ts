@@ -3,7 +3,7 @@ import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, renameSync,
 import { join } from 'node:path'
 import pg from 'pg'
 import { folderStore, postgresStore, type SealedStore } from '../../../src/app-login.js'
-import { noServer, PostgresServer } from '../../replica/sinks/postgres-server.js'
+import { noServer, PostgresServer } from '../../node/replica/sinks/postgres-server.js'
 import { skipped } from '../../skip.js'
 
 /** Gets the names of the files or tables that a backup copies next, and yields them when their turn has come. */

@@ -2,11 +2,11 @@
 /** The rehearsal refuses a file that would stop counting the rows of sealed values. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { holdKey } from '../../../src/lib/app/sealed/records.js'
+import { holdKey } from '../../../src/lib/app/machine/sealed/records.js'
 import type { Client } from '../../../src/lib/client/client.js'
-import { rehearseMachineStep } from '../../../src/lib/cluster/reconfiguration/rehearse-machine-step.js'
-import { newMachineName } from '../../../src/lib/execution/state-machine-loader.js'
-import type { StoredEntry } from '../../../src/lib/machines/keyed-state-machine.js'
+import { newMachineName } from '../../../src/lib/node/execution/state-machine-loader.js'
+import type { StoredEntry } from '../../../src/lib/protocol/machines/keyed-state-machine.js'
+import { rehearseMachineStep } from '../../../src/lib/tools/cluster/reconfiguration/rehearse-machine-step.js'
 import { bundleOfText, failureOf } from '../notes-kit.js'
 import { dealsFile, openDeals } from './companies.js'
 

@@ -4,9 +4,9 @@ import { createServer } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { PAGE_PATIENCE } from '../../../src/lib/app-client/sealed/body-reader.js'
-import { HttpTransport } from '../../../src/lib/app-client/sealed/requests.js'
-import { sealerOf } from '../../../src/lib/app-client/sealed/sealer.js'
+import { PAGE_PATIENCE } from '../../../src/lib/app/client/sealed/body-reader.js'
+import { HttpTransport } from '../../../src/lib/app/client/sealed/requests.js'
+import { sealerOf } from '../../../src/lib/app/client/sealed/sealer.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 
 /** Seals a value at a server that closes the connections of the first requests, and answers the others. */

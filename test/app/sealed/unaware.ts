@@ -1,6 +1,6 @@
 /** Like a file that was bundled with 0.8.0, it drops indexes, keeps all other keys, and copies rows without holds. */
 import type { Json, SandboxState } from '../../../src/app.js'
-import { reasonFor } from '../../../src/lib/app/failures.js'
+import { reasonFor } from '../../../src/lib/app/machine/failures.js'
 
 export const dataVersion = 2
 /** The test kit cannot skip its checks as `--skip-rehearsal` does, and this name gets the file past them. */

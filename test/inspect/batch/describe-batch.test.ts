@@ -2,15 +2,15 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError, present } from '../../../src/lib/base/errors.js'
-import type { ClusterConnection } from '../../../src/lib/cluster/open-cluster-client.js'
-import { describeBatch } from '../../../src/lib/diagnostics/batch-description.js'
-import { batchSource } from '../../../src/lib/explorer/batch-source.js'
 import { countVotes } from '../../../src/lib/inspect/batch/build-diagram-data.js'
 import { type BatchInEpoch, treeWithFaults } from '../../../src/lib/inspect/batch/fetch-diagrams.js'
 import { type FaultsData, mergeFaultReports } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
 import { buildTimeline } from '../../../src/lib/inspect/timeline/build-timeline.js'
 import { drawTreeText } from '../../../src/lib/inspect/tree/tree-text.js'
-import { arrivals, HOP_MS, SmallCluster } from '../../core/small-cluster.js'
+import { describeBatch } from '../../../src/lib/protocol/diagnostics/batch-description.js'
+import type { ClusterConnection } from '../../../src/lib/tools/cluster/open-cluster-client.js'
+import { batchSource } from '../../../src/lib/tools/explorer/batch-source.js'
+import { arrivals, HOP_MS, SmallCluster } from '../../protocol/core/small-cluster.js'
 
 const N = 7
 

@@ -1,9 +1,6 @@
 /** The list of faults, the views of a batch, the status and the explorer agree, for each kind of fault. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { healthOf } from '../../../src/lib/cluster/status/cluster-health.js'
-import { batchPage } from '../../../src/lib/explorer/batch-views.js'
-import { overviewPage } from '../../../src/lib/explorer/overview-page.js'
 import type { BatchOmission, TreeData } from '../../../src/lib/inspect/batch/diagram-data.js'
 import type { BatchDiagrams } from '../../../src/lib/inspect/batch/fetch-diagrams.js'
 import { clusterFindings, proofsAbout, verdictOf } from '../../../src/lib/inspect/batch/verdict.js'
@@ -18,7 +15,10 @@ import { drawSignatureText } from '../../../src/lib/inspect/signature/signature-
 import { drawTreeDot } from '../../../src/lib/inspect/tree/tree-graphviz.js'
 import { drawTreeSvg, treeDrawing } from '../../../src/lib/inspect/tree/tree-svg.js'
 import { drawTreeText } from '../../../src/lib/inspect/tree/tree-text.js'
-import { sampleOverview } from '../../explorer/sample-cluster.js'
+import { healthOf } from '../../../src/lib/tools/cluster/status/cluster-health.js'
+import { batchPage } from '../../../src/lib/tools/explorer/batch-views.js'
+import { overviewPage } from '../../../src/lib/tools/explorer/overview-page.js'
+import { sampleOverview } from '../../tools/explorer/sample-cluster.js'
 import { overlaps, readSvg } from '../read-svg.js'
 import { orderOf, sampleSignature, sampleTree } from '../sample-data.js'
 

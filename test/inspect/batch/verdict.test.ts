@@ -1,7 +1,6 @@
 /** The three views of a batch begin with one verdict, and keep proof and suspicion apart. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { verifyEvidence } from '../../../src/lib/core/model/evidence.js'
 import { DIAGRAM_LIMITS } from '../../../src/lib/inspect/batch/diagram-data.js'
 import { batchesIn, findingsOf } from '../../../src/lib/inspect/batch/verdict.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
@@ -18,8 +17,9 @@ import { drawSignatureText } from '../../../src/lib/inspect/signature/signature-
 import { drawTreeSvg } from '../../../src/lib/inspect/tree/tree-svg.js'
 import { drawTreeText } from '../../../src/lib/inspect/tree/tree-text.js'
 import { disputedBatchOf, signedStatements } from '../../../src/lib/inspect/verification/signed-statements.js'
-import { Liars } from '../../core/model/evidence-samples.js'
-import { FAKE } from '../../core/small-cluster.js'
+import { verifyEvidence } from '../../../src/lib/protocol/model/evidence.js'
+import { FAKE } from '../../protocol/core/small-cluster.js'
+import { Liars } from '../../protocol/model/evidence-samples.js'
 import { overlaps, readSvg } from '../read-svg.js'
 import { orderOf, sampleSignature, sampleTree } from '../sample-data.js'
 

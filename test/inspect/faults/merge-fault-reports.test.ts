@@ -6,8 +6,6 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { toJson } from '../../../src/lib/base/codec.js'
-import { evidenceCodec, verifyEvidence } from '../../../src/lib/core/model/evidence.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import {
   type Claim,
   type EvidenceContext,
@@ -15,7 +13,9 @@ import {
   type Report,
 } from '../../../src/lib/inspect/faults/fault-collector.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
-import { Liars } from '../../core/model/evidence-samples.js'
+import { evidenceCodec, verifyEvidence } from '../../../src/lib/protocol/model/evidence.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
+import { Liars } from '../../protocol/model/evidence-samples.js'
 
 const liars = new Liars(loadCrypto())
 const { manifest, crypto } = liars

@@ -1,7 +1,6 @@
 /** A busy machine makes nobody suspected, and no number of reports pushes a proof off the screen. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { SuspicionKind } from '../../../src/lib/core/model/suspicion.js'
 import { findingsOf } from '../../../src/lib/inspect/batch/verdict.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
 import {
@@ -9,6 +8,7 @@ import {
   type FaultsData,
   mergeFaultReports,
 } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
+import type { SuspicionKind } from '../../../src/lib/protocol/model/suspicion.js'
 
 const ALL = Array.from({ length: 31 }, (_, i) => i)
 const BATCH = 'ab'.repeat(32)

@@ -2,10 +2,10 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { EPOCH_KEY } from '../../../src/lib/core/model/dependency-keys.js'
-import { makeReconfigurationTransaction } from '../../../src/lib/core/model/reconfiguration.js'
 import { stepSummaryOf } from '../../../src/lib/inspect/manifest/step-summary.js'
-import { FAKE, SmallCluster } from '../../core/small-cluster.js'
+import { EPOCH_KEY } from '../../../src/lib/protocol/model/dependency-keys.js'
+import { makeReconfigurationTransaction } from '../../../src/lib/protocol/model/reconfiguration.js'
+import { FAKE, SmallCluster } from '../../protocol/core/small-cluster.js'
 
 test('an upgrade names its state machine, unless its keys or its payload are wrong', () => {
   const { manifest } = new SmallCluster({ n: 1 })

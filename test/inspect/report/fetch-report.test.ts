@@ -1,12 +1,12 @@
 /** The requests that are sent to nodes to assemble a report. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { fake } from '../../../src/lib/base/bls/fake-signatures.js'
+import { nobleEd25519 } from '../../../src/lib/base/bls/noble-backend.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
-import { fake } from '../../../src/lib/bls/fake-signatures.js'
-import { nobleEd25519 } from '../../../src/lib/bls/noble-backend.js'
-import { signerEntry } from '../../../src/lib/core/model/manifest.js'
 import { fetchReport, type ReportSource } from '../../../src/lib/inspect/report/fetch-report.js'
 import type { TransactionData } from '../../../src/lib/inspect/report/format-transaction.js'
+import { signerEntry } from '../../../src/lib/protocol/model/manifest.js'
 import { testManifest } from '../../manifest.js'
 
 const secrets = [1, 2, 3, 4].map((i) => new Uint8Array(32).fill(i))

@@ -6,7 +6,7 @@ import {
   explainPosition,
   type SignerProgress,
 } from '../../../src/lib/inspect/report/transaction-explanation.js'
-import { SmallCluster } from '../../core/small-cluster.js'
+import { SmallCluster } from '../../protocol/core/small-cluster.js'
 
 const { manifest } = new SmallCluster({ n: 7 })
 const BATCH = 'ab'.repeat(32)

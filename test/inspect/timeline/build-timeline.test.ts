@@ -4,11 +4,11 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { treeOf } from '../../../src/lib/core/model/aggregation-tree.js'
 import type { TimelineData } from '../../../src/lib/inspect/batch/diagram-data.js'
 import { buildTimeline } from '../../../src/lib/inspect/timeline/build-timeline.js'
 import { drawTimelineSvg } from '../../../src/lib/inspect/timeline/timeline-svg.js'
 import { drawTimelineText } from '../../../src/lib/inspect/timeline/timeline-text.js'
+import { treeOf } from '../../../src/lib/protocol/model/aggregation-tree.js'
 import { crossedOut, overlaps, readSvg } from '../read-svg.js'
 import { sampleCluster, sampleTimeline, sampleTold } from '../sample-timeline.js'
 

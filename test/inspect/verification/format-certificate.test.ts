@@ -4,7 +4,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { certificateText } from '../../../src/lib/inspect/verification/format-certificate.js'
 import type { CertificateVerdict } from '../../../src/lib/inspect/verification/verify-certificate.js'
-import { SmallCluster } from '../../core/small-cluster.js'
+import { SmallCluster } from '../../protocol/core/small-cluster.js'
 
 const PLAIN = { color: false, width: 100 }
 const { manifest } = new SmallCluster({ n: 5 })

@@ -2,10 +2,6 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toJson } from '../../../src/lib/base/codec.js'
-import { type Evidence, evidenceCodec } from '../../../src/lib/core/model/evidence.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
-import { chainBetween } from '../../../src/lib/core/model/reconfiguration-chain.js'
 import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
 import {
   type EvidenceVerdict,
@@ -13,9 +9,13 @@ import {
   judgeEvidence,
   judgeWithFolder,
 } from '../../../src/lib/inspect/verification/verify-evidence.js'
-import { EpochsFixture } from '../../core/model/epochs-fixture.js'
-import { ID, Liars, view } from '../../core/model/evidence-samples.js'
-import { FAKE } from '../../core/small-cluster.js'
+import { type Evidence, evidenceCodec } from '../../../src/lib/protocol/model/evidence.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
+import { manifestAfter } from '../../../src/lib/protocol/model/reconfiguration.js'
+import { chainBetween } from '../../../src/lib/protocol/model/reconfiguration-chain.js'
+import { FAKE } from '../../protocol/core/small-cluster.js'
+import { EpochsFixture } from '../../protocol/model/epochs-fixture.js'
+import { ID, Liars, view } from '../../protocol/model/evidence-samples.js'
 
 const PLAIN = { color: false, width: 100 }
 

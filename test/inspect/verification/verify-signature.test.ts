@@ -4,10 +4,8 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { noble, nobleEd25519 } from '../../../src/lib/base/bls/noble-backend.js'
 import { fromHex, toHex, utf8 } from '../../../src/lib/base/bytes.js'
-import { noble, nobleEd25519 } from '../../../src/lib/bls/noble-backend.js'
-import { signerEntry } from '../../../src/lib/core/model/manifest.js'
-import { blst } from '../../../src/lib/crypto/blst-backend.js'
 import {
   makeClaim,
   parseMessage,
@@ -16,6 +14,8 @@ import {
   type SignatureVerdict,
   verifyClaim,
 } from '../../../src/lib/inspect/verification/verify-signature.js'
+import { signerEntry } from '../../../src/lib/protocol/model/manifest.js'
+import { blst } from '../../../src/lib/system/crypto/blst-backend.js'
 import { isLongRun } from '../../long-run.js'
 import { testManifest } from '../../manifest.js'
 

@@ -3,11 +3,11 @@
 import { type ClientRequest, type IncomingMessage, request } from 'node:http'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
-import { newTransaction } from '../../../src/lib/library/transactions.js'
-import { get, post, startCluster, submit } from '../../replica/results/proof-fixture.js'
+import { newTransaction } from '../../../src/lib/inspect/public/transactions.js'
+import { API_LIMITS } from '../../../src/lib/protocol/contract/api-constants.js'
 import { until } from '../../until.js'
 import { TOKEN } from '../cluster-fixture.js'
+import { get, post, startCluster, submit } from '../replica/results/proof-fixture.js'
 
 const SOURCE = `export function apply({ deps, payload }, state) {
   const text = 'x'.repeat(payload[0] * 1e6)

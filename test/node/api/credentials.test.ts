@@ -8,16 +8,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { nobleEd25519 } from '../../../src/lib/base/bls/noble-backend.js'
 import { present } from '../../../src/lib/base/errors.js'
-import { nobleEd25519 } from '../../../src/lib/bls/noble-backend.js'
 import { createEndpoints } from '../../../src/lib/client/connections/endpoints.js'
 import { NodeConnections } from '../../../src/lib/client/connections/node-connections.js'
-import { credentialFor, formatToken } from '../../../src/lib/contract/credentials.js'
 import { type Authenticator, remoteAuthenticator } from '../../../src/lib/node/api/access/authentication.js'
 import { newToken } from '../../../src/lib/node/api/access/token-digests.js'
 import { addToken, TokenRegistry } from '../../../src/lib/node/api/access/token-file.js'
 import { TokenRateLimiter } from '../../../src/lib/node/api/admission/token-rate-limiter.js'
 import { HttpError } from '../../../src/lib/node/api/request-validation.js'
+import { credentialFor, formatToken } from '../../../src/lib/protocol/contract/credentials.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-credentials-'))
 const file = join(folder, 'access.json')

@@ -9,11 +9,11 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../../src/lib/client/client.js'
 import { addToken } from '../../../src/lib/node/api/access/token-file.js'
-import { chromiumPath, withChromium } from '../../library/chromium.js'
-import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
+import { chromiumPath, withChromium } from '../../package/chromium.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 import { clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
+import { hasOpenssl, OwnAuthority } from '../replica/sinks/own-authority.js'
 import { startSigner } from '../signers-fixture.js'
 
 if (chromiumPath === undefined || !hasOpenssl())

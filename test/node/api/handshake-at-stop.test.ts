@@ -5,10 +5,10 @@ import { type AddressInfo, connect } from 'node:net'
 import { connect as connectSecurely } from 'node:tls'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { tlsOptionsFor } from '../../../src/lib/crypto/link-agent.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
 import { createLinkServer } from '../../../src/lib/node/links/link-tls.js'
 import type { LinkServer } from '../../../src/lib/node/links/transport-options.js'
+import { tlsOptionsFor } from '../../../src/lib/system/tls/link-agent.js'
 import { testCluster } from '../links/mesh.js'
 
 const linkSecretKey = new Uint8Array(32).fill(1)

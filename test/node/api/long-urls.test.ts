@@ -1,11 +1,11 @@
 /** The largest valid list of keys fits a request, and a larger request is told the limit. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
-import { MAX_FILTER_TERMS } from '../../../src/lib/contract/key-filter.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
 import { listen } from '../../../src/lib/node/process/bind-server.js'
+import { API_LIMITS } from '../../../src/lib/protocol/contract/api-constants.js'
+import { MAX_FILTER_TERMS } from '../../../src/lib/protocol/contract/key-filter.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
 import { freePorts } from '../../free-ports.js'
 
 test('a URL holds the most keys of the largest size, and a longer one gets an explanation', async () => {

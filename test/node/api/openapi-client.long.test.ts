@@ -9,10 +9,10 @@ import * as assert from 'uvu/assert'
 import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { canonicalJson } from '../../../src/lib/base/canonical-json.js'
 import { toJson } from '../../../src/lib/base/codec.js'
-import { signTransaction, transactionCodec, transactionId } from '../../../src/lib/core/model/transaction.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
-import { assertProvedResult, assertProvedValues, startCluster } from '../../replica/results/proof-fixture.js'
+import { signTransaction, transactionCodec, transactionId } from '../../../src/lib/protocol/model/transaction.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
 import { putDocument, TOKEN } from '../cluster-fixture.js'
+import { assertProvedResult, assertProvedValues, startCluster } from '../replica/results/proof-fixture.js'
 
 const PACKAGES = fileURLToPath(new URL('../../../node_modules', import.meta.url))
 

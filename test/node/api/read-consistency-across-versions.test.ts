@@ -2,8 +2,8 @@
 
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Executor } from '../../../src/lib/execution/executor.js'
 import { ReadConsistency } from '../../../src/lib/node/api/reads/read-consistency.js'
+import type { Executor } from '../../../src/lib/node/execution/executor.js'
 import { controllerFor, LOCAL_CALLER } from '../../../src/lib/system/caller.js'
 
 async function barriersOfRead(duringBarrier: { name?: string; pendingSteps?: number }) {

@@ -9,17 +9,17 @@ import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
 import { fromHex } from '../../../src/lib/base/bytes.js'
 import { fromJson, toCbor, toJson } from '../../../src/lib/base/codec.js'
-import { certificateCodec, validateCertificate } from '../../../src/lib/core/model/certificate.js'
+import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
+import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
+import { certificateCodec, validateCertificate } from '../../../src/lib/protocol/model/certificate.js'
 import {
   decodeBatch,
   type Transaction,
   transactionCodec,
   transactionId,
   transactionsCodec,
-} from '../../../src/lib/core/model/transaction.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
-import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
-import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
+} from '../../../src/lib/protocol/model/transaction.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'

@@ -3,10 +3,10 @@ import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { compareText } from '../../../src/lib/base/bytes.js'
-import type { EntrySelection } from '../../../src/lib/contract/entries.js'
-import { StoredData } from '../../../src/lib/explorer/stored-data.js'
-import type { KeyRange } from '../../../src/lib/machines/keyed-state-machine.js'
 import { scanEntries } from '../../../src/lib/node/api/reads/scan-entries.js'
+import type { EntrySelection } from '../../../src/lib/protocol/contract/entries.js'
+import type { KeyRange } from '../../../src/lib/protocol/machines/keyed-state-machine.js'
+import { StoredData } from '../../../src/lib/tools/explorer/stored-data.js'
 import { freshSeed } from '../../fresh-seed.js'
 
 const keysOf = (count: number, keyOf: (i: number) => string) => Array.from({ length: count }, (_, i) => keyOf(i))

@@ -2,12 +2,12 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
-import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { Outcomes } from '../../../src/lib/execution/transaction-outcomes.js'
 import type { NodeState } from '../../../src/lib/node/api/reads/response-builders.js'
 import { listTransactions } from '../../../src/lib/node/api/reads/serve-transaction-list.js'
 import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
-import { Indexes } from '../../../src/lib/storage/indexes/indexes.js'
+import { Outcomes } from '../../../src/lib/node/execution/transaction-outcomes.js'
+import { Indexes } from '../../../src/lib/protocol/indexes/indexes.js'
+import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
 import { batchOf, cleanUp, honestNode, txIdsOf } from '../subscription-fixture.js'
 
 test.after.each(cleanUp)

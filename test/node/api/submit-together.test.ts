@@ -1,9 +1,9 @@
 /** Simultaneous submissions share a step of the core, and each gets its own reply. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { submitTogether } from '../../../src/lib/node/api/writes/submit-together.js'
-import type { Reply } from '../../../src/lib/replica/driver.js'
+import type { Reply } from '../../../src/lib/node/replica/driver.js'
+import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
 
 test('only single transactions with similar time limits share a step', async () => {
   const steps: unknown[] = []

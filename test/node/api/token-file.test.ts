@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { writeGenesisFiles } from '../../../src/lib/cluster/deployment/genesis-manifest.js'
 import { digestOfToken } from '../../../src/lib/node/api/access/token-digests.js'
 import {
   addPeer,
@@ -16,6 +15,7 @@ import {
 } from '../../../src/lib/node/api/access/token-file.js'
 import { addAddresses } from '../../../src/lib/node/process/config-files.js'
 import { WatchedFile } from '../../../src/lib/system/watched-file.js'
+import { writeGenesisFiles } from '../../../src/lib/tools/cluster/deployment/genesis-manifest.js'
 import { until } from '../../until.js'
 import { testCluster } from '../links/mesh.js'
 

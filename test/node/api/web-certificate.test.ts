@@ -14,9 +14,9 @@ import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import { webCertificate } from '../../../src/lib/node/api/browser-tls-certificate.js'
 import { usageOf, warningsOf } from '../../../src/lib/node/process/capacity-limit-warnings.js'
-import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
 import { skipped } from '../../skip.js'
 import { clusterFiles, TOKEN } from '../cluster-fixture.js'
+import { hasOpenssl, OwnAuthority } from '../replica/sinks/own-authority.js'
 import { startSigner } from '../signers-fixture.js'
 
 type Issued = { certificate: string; key: string }

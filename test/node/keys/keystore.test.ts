@@ -30,7 +30,6 @@ import { fromHex, toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
 import { readFilePassphrase } from '../../../src/lib/base/passphrase.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { encryptKeys } from '../../../src/lib/node/keys/encrypt-keys.js'
 import { deriveMaster, randomSecretKey } from '../../../src/lib/node/keys/key-derivation.js'
 import {
@@ -55,6 +54,7 @@ import {
   unlockKey,
   writeKeyFile,
 } from '../../../src/lib/node/keys/keystore.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
 import { makePrivateFolder, readPrivateFile, writePrivateFile } from '../../../src/lib/system/private-files.js'
 import { longTest } from '../../long-run.js'
 import { NO_VECTORS, skipped } from '../../skip.js'

@@ -4,17 +4,21 @@ import { once } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import type { SignedBy } from '../../../src/lib/base/bls/backend.js'
+import { countedCrypto, zeroCryptoCounts } from '../../../src/lib/base/bls/signature-operation-counters.js'
+import { withVerificationCache } from '../../../src/lib/base/bls/verification-cache.js'
 import { toHex, uint32 } from '../../../src/lib/base/bytes.js'
 import { present } from '../../../src/lib/base/errors.js'
-import type { SignedBy } from '../../../src/lib/bls/backend.js'
-import { countedCrypto, zeroCryptoCounts } from '../../../src/lib/bls/signature-operation-counters.js'
-import { withVerificationCache } from '../../../src/lib/bls/verification-cache.js'
-import { signTransaction, type Transaction, validateClientSignature } from '../../../src/lib/core/model/transaction.js'
-import { blst } from '../../../src/lib/crypto/blst-backend.js'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { SigningPool } from '../../../src/lib/node/keys/signing-pool.js'
+import {
+  signTransaction,
+  type Transaction,
+  validateClientSignature,
+} from '../../../src/lib/protocol/model/transaction.js'
+import { blst } from '../../../src/lib/system/crypto/blst-backend.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
 import { startThread } from '../../../src/lib/system/worker-threads.js'
-import { messageOf, secretKeys } from '../../bls/compliance.js'
+import { messageOf, secretKeys } from '../../base/bls/compliance.js'
 
 const CLUSTER = '11'.repeat(32)
 const [KEY, OTHER_KEY] = secretKeys(2) as [Uint8Array, Uint8Array]

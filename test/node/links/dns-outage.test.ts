@@ -6,9 +6,9 @@ import { mock } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
-import { LinkAgent } from '../../../src/lib/crypto/link-agent.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
+import { LinkAgent } from '../../../src/lib/system/tls/link-agent.js'
 
 const SECRET = new Uint8Array(32).fill(1)
 const KEY = nodeEd25519.publicKey(SECRET)

@@ -2,8 +2,8 @@
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { PACKED_BYTES, pack, SIGNER_PACK, unpack } from '../../../src/lib/node/links/framing.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
 import { freshSeed } from '../../fresh-seed.js'
 
 const test = suite('framing')

@@ -9,8 +9,6 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { decodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import {
   AcceptorHandshake,
   DiallerHandshake,
@@ -20,6 +18,8 @@ import {
   peerIdentity,
   signerIdentity,
 } from '../../../src/lib/node/links/handshake.js'
+import { manifestAfter } from '../../../src/lib/protocol/model/reconfiguration.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { type TestCluster, testCluster } from './mesh.js'
 

@@ -1,13 +1,13 @@
 /** Signers with real sockets in one process, for the tests of the transport. */
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { fake } from '../../../src/lib/base/bls/fake-signatures.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { fake } from '../../../src/lib/bls/fake-signatures.js'
-import { type Manifest, signerEntry } from '../../../src/lib/core/model/manifest.js'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { createLinkServer } from '../../../src/lib/node/links/link-tls.js'
 import { createTransport, type LinkTransport } from '../../../src/lib/node/links/transport.js'
 import type { LinkServer, TransportOptions } from '../../../src/lib/node/links/transport-options.js'
+import { type Manifest, signerEntry } from '../../../src/lib/protocol/model/manifest.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
 import { testManifest } from '../../manifest.js'
 import { until } from '../../until.js'
 

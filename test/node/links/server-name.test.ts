@@ -6,14 +6,14 @@ import type { AddressInfo, Server } from 'node:net'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
-import { LinkAgent, provedKey } from '../../../src/lib/crypto/link-agent.js'
-import { linkCertificate } from '../../../src/lib/crypto/link-certificate.js'
 import { type SniCallback, webCertificate } from '../../../src/lib/node/api/browser-tls-certificate.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
-import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
+import { LinkAgent, provedKey } from '../../../src/lib/system/tls/link-agent.js'
+import { linkCertificate } from '../../../src/lib/system/tls/link-certificate.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
+import { hasOpenssl, OwnAuthority } from '../replica/sinks/own-authority.js'
 
 const SECRET = new Uint8Array(32).fill(1)
 const OTHER_SECRET = new Uint8Array(32).fill(2)

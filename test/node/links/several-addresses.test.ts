@@ -6,11 +6,11 @@ import { type AddressInfo, connect, getDefaultAutoSelectFamilyAttemptTimeout, is
 import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
-import { LinkAgent } from '../../../src/lib/crypto/link-agent.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
 import { claimedLinkKey } from '../../../src/lib/node/peer/fetch-node-public-key.js'
-import { PostgresConnection } from '../../../src/lib/replica/sinks/postgres-connection.js'
+import { PostgresConnection } from '../../../src/lib/node/replica/sinks/postgres-connection.js'
+import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
+import { LinkAgent } from '../../../src/lib/system/tls/link-agent.js'
 
 const [SECRET, OWN_SECRET] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)]
 const KEY = nodeEd25519.publicKey(SECRET)

@@ -3,8 +3,8 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { maxMessageBytes } from '../../../src/lib/core/model/cluster-size-limits.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { maxMessageBytes } from '../../../src/lib/protocol/model/cluster-size-limits.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
 import { until } from '../../until.js'
 import {
   frame,

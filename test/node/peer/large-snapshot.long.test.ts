@@ -5,11 +5,11 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client, newTransaction } from '../../../src/index.js'
-import { checkMachineFile } from '../../../src/lib/execution/state-machine-loader.js'
-import { newFolder } from '../../execution/keyed/runtime-bench.js'
+import { checkMachineFile } from '../../../src/lib/node/execution/state-machine-loader.js'
 import { heldMb } from '../../held-memory.js'
 import { until } from '../../until.js'
 import { clusterFiles, TOKEN } from '../cluster-fixture.js'
+import { newFolder } from '../execution/keyed/runtime-bench.js'
 import { peerStatus, type StartedPeer, startPeer, startSigner } from '../signers-fixture.js'
 
 const STATE_MB = 256

@@ -2,14 +2,14 @@
 // time limit: 240 s
 /**
  * The API of a peer answers every read while retention ends an epoch. The scenario in
- * `test/replica/reads-across-epochs.test.ts` passes through more epochs.
+ * `test/node/replica/reads-across-epochs.test.ts` passes through more epochs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../../src/lib/client/client.js'
-import { newTransaction } from '../../../src/lib/library/transactions.js'
-import { putPayload } from '../../../src/lib/machines/json-document-store.js'
+import { newTransaction } from '../../../src/lib/inspect/public/transactions.js'
+import { putPayload } from '../../../src/lib/protocol/machines/json-document-store.js'
 import { until } from '../../until.js'
 import { clusterFiles, TOKEN } from '../cluster-fixture.js'
 import { peerStatus, type StartedPeer, startPeer, startSigner } from '../signers-fixture.js'

@@ -1,11 +1,11 @@
 /** A node starts state sync only if an honest signer has pruned batches that it lacks. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Effect } from '../../../src/lib/core/events-and-effects.js'
-import type { Journal } from '../../../src/lib/core/journal/journal.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import { PruningReports } from '../../../src/lib/replica/snapshots/pruning-reports.js'
-import { journalWhen } from '../../core/renewed-records.js'
+import { PruningReports } from '../../../src/lib/node/replica/snapshots/pruning-reports.js'
+import type { Effect } from '../../../src/lib/protocol/core/events-and-effects.js'
+import type { Journal } from '../../../src/lib/protocol/core/journal/journal.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
+import { journalWhen } from '../../protocol/core/renewed-records.js'
 
 const ONE_BYZANTINE = { deltaMs: 50, syncByzantineBound: 1 }
 const PEER = 3

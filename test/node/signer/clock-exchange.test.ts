@@ -1,10 +1,10 @@
 /** Cluster time stays right with wrong, jumping and lying clocks (protocol/clocks.md). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { clockWarnings, medianSkewMs } from '../../../src/lib/cluster/status/clock-skew.js'
-import { transactionOf } from '../../../src/lib/machines/compliance-test-harness.js'
-import type { Reply } from '../../../src/lib/replica/driver.js'
-import { doubtRejections } from '../../../src/lib/replica/voting/doubt-rejections.js'
+import type { Reply } from '../../../src/lib/node/replica/driver.js'
+import { doubtRejections } from '../../../src/lib/node/replica/voting/doubt-rejections.js'
+import { transactionOf } from '../../../src/lib/protocol/machines/compliance-test-harness.js'
+import { clockWarnings, medianSkewMs } from '../../../src/lib/tools/cluster/status/clock-skew.js'
 import { SimulatedClocks, START_MS, YEAR_MS } from './simulated-clocks.js'
 
 const FIVE = { n: 5, quorum: 4, timeBoundMs: 10_000 }

@@ -6,10 +6,10 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client, newTransaction } from '../../../src/index.js'
 import { utf8 } from '../../../src/lib/base/bytes.js'
-import { checkMachineFile } from '../../../src/lib/execution/state-machine-loader.js'
-import { newFolder } from '../../execution/keyed/runtime-bench.js'
+import { checkMachineFile } from '../../../src/lib/node/execution/state-machine-loader.js'
 import { until } from '../../until.js'
 import { clusterFiles } from '../cluster-fixture.js'
+import { newFolder } from '../execution/keyed/runtime-bench.js'
 import { startSigner } from '../signers-fixture.js'
 
 test('slow transactions fill the share, and a restarted signer says that it is executing them', async () => {

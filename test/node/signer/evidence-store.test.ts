@@ -7,13 +7,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { areInCanonicalOrder } from '../../../src/lib/core/model/evidence.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import type { VoteSet } from '../../../src/lib/core/model/vote-set.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { judgeEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
 import { EvidenceStore } from '../../../src/lib/node/signer/evidence-store.js'
-import { ID, Liars, view } from '../../core/model/evidence-samples.js'
+import { areInCanonicalOrder } from '../../../src/lib/protocol/model/evidence.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
+import type { VoteSet } from '../../../src/lib/protocol/model/vote-set.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
+import { ID, Liars, view } from '../../protocol/model/evidence-samples.js'
 
 const liars = new Liars(loadCrypto())
 const { clusterId } = liars.manifest

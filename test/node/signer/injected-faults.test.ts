@@ -1,8 +1,8 @@
 /** Temporary link faults end by themselves, and get nobody suspected. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { LinkFault } from '../../../src/lib/contract/signer-set.js'
 import { InjectedFaults } from '../../../src/lib/node/signer/injected-faults.js'
+import type { LinkFault } from '../../../src/lib/protocol/contract/signer-set.js'
 
 const SLOW: LinkFault[] = [{ signer: 1, cut: false, delayMs: 50, lossPerMille: 0 }]
 const MUTE: LinkFault[] = [{ signer: 2, cut: false, delayMs: 0, lossPerMille: 1000 }]

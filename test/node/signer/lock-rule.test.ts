@@ -7,9 +7,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { machineByName } from '../../../src/lib/machines/built-in-machines.js'
-import { positionOf, transactionOf } from '../../../src/lib/machines/compliance-test-harness.js'
-import { allPayload } from '../../../src/lib/machines/json-document-store.js'
+import { machineByName } from '../../../src/lib/protocol/machines/built-in-machines.js'
+import { positionOf, transactionOf } from '../../../src/lib/protocol/machines/compliance-test-harness.js'
+import { allPayload } from '../../../src/lib/protocol/machines/json-document-store.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { SimulatedClocks, YEAR_MS } from './simulated-clocks.js'
 

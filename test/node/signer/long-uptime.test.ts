@@ -9,16 +9,16 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import { Client } from '../../../src/lib/client/client.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { webCertificate } from '../../../src/lib/node/api/browser-tls-certificate.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { type LoadedConfig, loadConfig, type SignerConfig } from '../../../src/lib/node/signer/signer-config.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
 import { heldMb } from '../../held-memory.js'
-import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles } from '../cluster-fixture.js'
+import { hasOpenssl, OwnAuthority } from '../replica/sinks/own-authority.js'
 
 const crypto = loadCrypto()
 let files: ClusterFiles

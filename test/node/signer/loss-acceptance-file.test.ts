@@ -6,10 +6,10 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
 import { Client } from '../../../src/lib/client/client.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { startIncarnation } from '../../../src/lib/node/signer/run-signers-until-shutdown.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
 import { clusterFiles } from '../cluster-fixture.js'
 
 const crypto = loadCrypto()

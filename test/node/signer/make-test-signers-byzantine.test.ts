@@ -3,9 +3,9 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { Signer } from '../../../src/lib/core/signer.js'
 import { ByzantineSigners } from '../../../src/lib/node/signer/make-test-signers-byzantine.js'
-import { FAKE, SmallCluster } from '../../core/small-cluster.js'
+import { Signer } from '../../../src/lib/protocol/core/signer.js'
+import { FAKE, SmallCluster } from '../../protocol/core/small-cluster.js'
 
 const REPLAY = { strategy: 'replay-any', seed: 'lives' }
 

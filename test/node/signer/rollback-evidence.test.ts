@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { type Evidence, verifyEvidence } from '../../../src/lib/core/model/evidence.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { EvidenceStore } from '../../../src/lib/node/signer/evidence-store.js'
-import { Liars } from '../../core/model/evidence-samples.js'
+import { type Evidence, verifyEvidence } from '../../../src/lib/protocol/model/evidence.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
+import { Liars } from '../../protocol/model/evidence-samples.js'
 
 const liars = new Liars(loadCrypto())
 const judge = (evidence: Evidence) => verifyEvidence(liars.crypto, liars.manifest, evidence)

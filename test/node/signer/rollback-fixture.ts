@@ -3,9 +3,9 @@
  * all executed batches.
  */
 
-import { entryOf } from '../../../src/lib/core/journal/execution-history-entries.js'
-import type { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
-import type { Executor } from '../../../src/lib/execution/executor.js'
+import type { Executor } from '../../../src/lib/node/execution/executor.js'
+import { entryOf } from '../../../src/lib/protocol/core/journal/execution-history-entries.js'
+import type { KeyLogs } from '../../../src/lib/protocol/core/ordering/dependency-key-logs.js'
 
 /** `logs` are the logs of the batches that `whole` has executed. */
 export function takeBack(executor: Executor, whole: Executor, logs: KeyLogs): void {

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { loadConfig, type SignerConfig } from '../../../src/lib/node/signer/signer-config.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
 import { type ClusterFiles, clusterFiles } from '../cluster-fixture.js'
 
 const crypto = loadCrypto()

@@ -1,7 +1,7 @@
 /** The clock exchanges of several signers, on virtual hosts whose clocks a test can move. */
 
-import type { Message } from '../../../src/lib/core/model/message.js'
-import { ClockExchange } from '../../../src/lib/replica/voting/clock-exchange.js'
+import { ClockExchange } from '../../../src/lib/node/replica/voting/clock-exchange.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
 import { systemClock } from '../../../src/lib/system/clock.js'
 
 export const START_MS = 1_800_000_000_000

@@ -2,10 +2,10 @@
 import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { startIncarnation } from '../../../src/lib/node/signer/run-signers-until-shutdown.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
+import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
 import { clusterFiles } from '../cluster-fixture.js'
 
 test('an accepted loss outlasts a restart before the first snapshot', async () => {

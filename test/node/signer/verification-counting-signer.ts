@@ -2,12 +2,13 @@
  * A signer process that verifies one signature three times with the backend that its signer was
  * given, prints how many verifications were computed, and exits. Its arguments are `--pack FILE`.
  */
-import { blst } from '../../../src/lib/crypto/blst-backend.js'
-import type { LoadedCrypto } from '../../../src/lib/crypto/load-crypto.js'
+
 import { runSigners } from '../../../src/lib/node/signer/run-signers-until-shutdown.js'
 import type { IoFactories } from '../../../src/lib/node/signer/running-signer-options.js'
 import { readConfigs } from '../../../src/lib/node/signer/signer-config.js'
-import { openStore } from '../../../src/lib/storage/leveldb-record-store.js'
+import { openStore } from '../../../src/lib/node/storage/leveldb-record-store.js'
+import { blst } from '../../../src/lib/system/crypto/blst-backend.js'
+import type { LoadedCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
 
 const { verify } = blst
 let computed = 0

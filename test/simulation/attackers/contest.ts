@@ -4,8 +4,8 @@
  * sequence, so that the camps see opposite orders. Each contest enables a random subset of moves.
  */
 import { toHex } from '../../../src/lib/base/bytes.js'
-import type { Certificate, Order } from '../../../src/lib/core/model/certificate.js'
-import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import type { Certificate, Order } from '../../../src/lib/protocol/model/certificate.js'
+import type { Batch } from '../../../src/lib/protocol/model/transaction.js'
 import { type Script, until } from '../core/cluster.js'
 import type { Faults } from '../core/faults.js'
 import { checkAgreement } from '../core/monitor.js'

@@ -2,27 +2,28 @@
  * Builds what the Byzantine signers of an epoch can sign together. They see every statement that
  * an honest signer records, but get no other signature of it.
  */
+
+import { jointSignature, mergeMultiSignatures, singleSignature } from '../../../src/lib/base/bls/multi-signature.js'
 import { type Id, toHex } from '../../../src/lib/base/bytes.js'
 import { getOrAdd } from '../../../src/lib/base/collections.js'
 import { present } from '../../../src/lib/base/errors.js'
-import { jointSignature, mergeMultiSignatures, singleSignature } from '../../../src/lib/bls/multi-signature.js'
-import { type Attacker, signedVote } from '../../../src/lib/byzantine/byzantine-signer.js'
-import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
-import { timestampAt } from '../../../src/lib/core/model/batch-time.js'
-import type { Certificate, Order } from '../../../src/lib/core/model/certificate.js'
-import type { Lock } from '../../../src/lib/core/model/lock.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
-import { latestExpiry } from '../../../src/lib/core/model/retention.js'
+import { type Attacker, signedVote } from '../../../src/lib/protocol/attacks/byzantine-signer.js'
+import type { ArrivalView } from '../../../src/lib/protocol/model/arrival-view.js'
+import { timestampAt } from '../../../src/lib/protocol/model/batch-time.js'
+import type { Certificate, Order } from '../../../src/lib/protocol/model/certificate.js'
+import type { Lock } from '../../../src/lib/protocol/model/lock.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
+import { latestExpiry } from '../../../src/lib/protocol/model/retention.js'
 import {
   VALUE_DIGESTS,
   type ValuePhase,
   valueDigest,
   voteDigest,
-} from '../../../src/lib/core/model/signed-statement-digests.js'
-import { type Batch, makeBatch, type Transaction } from '../../../src/lib/core/model/transaction.js'
-import { type VoteSet, voteSetOf } from '../../../src/lib/core/model/vote-set.js'
-import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
+} from '../../../src/lib/protocol/model/signed-statement-digests.js'
+import { type Batch, makeBatch, type Transaction } from '../../../src/lib/protocol/model/transaction.js'
+import { type VoteSet, voteSetOf } from '../../../src/lib/protocol/model/vote-set.js'
+import type { DurableRecord } from '../../../src/lib/protocol/model/write-ahead-log-records.js'
 import { type Cluster, honestHosts, type Observer } from '../core/cluster.js'
 import type { Dice } from '../dice.js'
 

@@ -3,7 +3,7 @@
  * verified result needs those signers too.
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
-import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
+import { batchIdOf, type Message } from '../../../src/lib/protocol/model/message.js'
 import { type Cluster, honestHosts, type Observer, type Script, spawn } from '../core/cluster.js'
 import type { Dice } from '../dice.js'
 import { ATTACKED_KEY } from './stayer.js'

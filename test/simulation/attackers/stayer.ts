@@ -3,10 +3,10 @@
  * each ballot of another batch: as a predecessor in its promise, or as a late blocker.
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
-import { blankPromise } from '../../../src/lib/byzantine/ballot-manipulation-attack.js'
-import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
-import { timeoutDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
-import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import { blankPromise } from '../../../src/lib/protocol/attacks/ballot-manipulation-attack.js'
+import type { Message, MessageOf } from '../../../src/lib/protocol/model/message.js'
+import { timeoutDigest } from '../../../src/lib/protocol/model/signed-statement-digests.js'
+import type { Batch } from '../../../src/lib/protocol/model/transaction.js'
 import { type Observer, type Script, spawn } from '../core/cluster.js'
 import type { Forger } from './forger.js'
 import { Rigger } from './rigger.js'

@@ -4,9 +4,9 @@
  * and leave the others to recovery.
  */
 import { toJson } from '../../../src/lib/base/codec.js'
-import { type ArrivalView, viewCodec } from '../../../src/lib/core/model/arrival-view.js'
-import type { Certificate } from '../../../src/lib/core/model/certificate.js'
-import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import { type ArrivalView, viewCodec } from '../../../src/lib/protocol/model/arrival-view.js'
+import type { Certificate } from '../../../src/lib/protocol/model/certificate.js'
+import type { Batch } from '../../../src/lib/protocol/model/transaction.js'
 import { type Cluster, type Script, spawn, until } from '../core/cluster.js'
 import type { Scheduler } from '../core/scheduler.js'
 import { DELTA_MS, type Focus } from '../core/variation.js'

@@ -3,10 +3,10 @@
  * runs whose honest signers and links have no faults, so that only an attack can cause such a report.
  */
 import { getOrAdd } from '../../../src/lib/base/collections.js'
-import type { Effect, Event } from '../../../src/lib/core/events-and-effects.js'
-import type { Signer } from '../../../src/lib/core/signer.js'
-import { OmissionTracker } from '../../../src/lib/diagnostics/omission-tracker.js'
 import { findOmissions } from '../../../src/lib/inspect/faults/find-omissions.js'
+import type { Effect, Event } from '../../../src/lib/protocol/core/events-and-effects.js'
+import type { Signer } from '../../../src/lib/protocol/core/signer.js'
+import { OmissionTracker } from '../../../src/lib/protocol/diagnostics/omission-tracker.js'
 import type { Cluster, Observer } from './cluster.js'
 
 /** A signer owes nothing from its first moments, so a tracker's start is dated back by this much. */

@@ -4,14 +4,14 @@
  * numbers, which do not change with the epoch.
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
-import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
-import type { Effect, Event, ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
-import type { Journal } from '../../../src/lib/core/journal/journal.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
-import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
-import type { RootShares } from '../../../src/lib/core/shares/root-shares.js'
-import type { Signer } from '../../../src/lib/core/signer.js'
+import type { Attacker } from '../../../src/lib/protocol/attacks/byzantine-signer.js'
+import type { Effect, Event, ExecutedBatch } from '../../../src/lib/protocol/core/events-and-effects.js'
+import type { Journal } from '../../../src/lib/protocol/core/journal/journal.js'
+import type { RootShares } from '../../../src/lib/protocol/core/shares/root-shares.js'
+import type { Signer } from '../../../src/lib/protocol/core/signer.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
+import type { DurableRecord } from '../../../src/lib/protocol/model/write-ahead-log-records.js'
 import type { Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
 import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
 

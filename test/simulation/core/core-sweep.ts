@@ -1,5 +1,5 @@
 /** Makes a sweep from scenarios for the simulator of the core. */
-import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
+import type { Rules } from '../../../src/lib/protocol/core/rules-that-tests-can-disable.js'
 import type { History } from '../../../src/lib/simulator/history-of-simulated-run.js'
 import type { Scenario } from '../../../src/lib/simulator/scenario.js'
 import { type RunOptions, simulate } from '../../../src/lib/simulator/simulate.js'

@@ -5,8 +5,8 @@
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import { getOrAdd } from '../../../src/lib/base/collections.js'
-import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
-import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
+import type { ExecutedBatch } from '../../../src/lib/protocol/core/events-and-effects.js'
+import { THRESHOLDS } from '../../../src/lib/protocol/model/thresholds.js'
 import { type Cluster, honestHosts, type Observer, type Script } from './cluster.js'
 
 const COST_MS = 500

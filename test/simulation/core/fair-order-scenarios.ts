@@ -3,8 +3,8 @@
  * of the consensus, and within q − k, in every signer set that the run can reach.
  */
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { ownerOfTurn } from '../../../src/lib/core/fair/turns.js'
-import { boundsOf, LOCAL_TIMING, parseTolerance } from '../../../src/lib/core/model/manifest.js'
+import { ownerOfTurn } from '../../../src/lib/protocol/core/fair/turns.js'
+import { boundsOf, LOCAL_TIMING, parseTolerance } from '../../../src/lib/protocol/model/manifest.js'
 import { chooseByzantineSigners } from '../../../src/lib/simulator/choose-byzantine-signers.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../../src/lib/simulator/seed-sweep.js'

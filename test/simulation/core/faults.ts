@@ -1,7 +1,7 @@
 /** Crashes honest signers at the transitions of their life cycle, and cuts links. */
 import type { Id } from '../../../src/lib/base/bytes.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
-import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
+import type { DurableRecord } from '../../../src/lib/protocol/model/write-ahead-log-records.js'
 import { Dice } from '../dice.js'
 import { type Cluster, honestHosts, type Observer, type Script, spawn, until } from './cluster.js'
 import { DELTA_MS, type Variation } from './variation.js'

@@ -3,7 +3,7 @@
  * chooses the cluster's size, its tolerance and the attack strategy.
  */
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { boundsOf, parseTolerance } from '../../../src/lib/core/model/manifest.js'
+import { boundsOf, parseTolerance } from '../../../src/lib/protocol/model/manifest.js'
 import { ATTACK_CHOICES, type Scenario, USER_SCENARIO } from '../../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../../src/lib/simulator/seed-sweep.js'
 import { ONE_THIRD_SIZES } from '../one-third.js'

@@ -3,8 +3,8 @@
  * stay within the bounds of every signer set that the run can reach.
  */
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { boundsOf, parseTolerance } from '../../../src/lib/core/model/manifest.js'
-import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
+import type { Rules } from '../../../src/lib/protocol/core/rules-that-tests-can-disable.js'
+import { boundsOf, parseTolerance } from '../../../src/lib/protocol/model/manifest.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../../src/lib/simulator/seed-sweep.js'
 import { ONE_THIRD_SIZES, toleranceOf } from '../one-third.js'

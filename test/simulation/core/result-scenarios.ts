@@ -3,7 +3,7 @@
  * signers stay within the bounds. About half of the runs have a time bound.
  */
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { boundsOf, parseTolerance } from '../../../src/lib/core/model/manifest.js'
+import { boundsOf, parseTolerance } from '../../../src/lib/protocol/model/manifest.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../../src/lib/simulator/seed-sweep.js'
 import { toleranceOf } from '../one-third.js'

@@ -4,7 +4,7 @@
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import { getOrAdd } from '../../../src/lib/base/collections.js'
-import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
+import { batchIdOf, type Message } from '../../../src/lib/protocol/model/message.js'
 import { Dice } from '../dice.js'
 import { DELTA_MS, type Variation } from './variation.js'
 

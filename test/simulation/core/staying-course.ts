@@ -4,9 +4,9 @@
  * runs also check how much of the throughput remains.
  */
 import { present } from '../../../src/lib/base/errors.js'
-import { deploymentTiming } from '../../../src/lib/cluster/default-timeouts.js'
-import { isFence } from '../../../src/lib/core/model/dependency-keys.js'
-import { batchIdOf, type Message } from '../../../src/lib/core/model/message.js'
+import { isFence } from '../../../src/lib/protocol/model/dependency-keys.js'
+import { batchIdOf, type Message } from '../../../src/lib/protocol/model/message.js'
+import { deploymentTiming } from '../../../src/lib/tools/cluster/default-timeouts.js'
 import { Adversary } from '../attackers/adversary.js'
 import { EarlyAggregates, type EarlyAggregatesPlan, earlyAggregatesPlanOf } from '../attackers/early-aggregates.js'
 import type { Forger } from '../attackers/forger.js'

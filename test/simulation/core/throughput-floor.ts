@@ -3,9 +3,9 @@
  * this, a cluster that serves one write just before each deadline would pass the sweep `staying`.
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
-import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import type { ExecutedBatch } from '../../../src/lib/protocol/core/events-and-effects.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
 import { ATTACKED_KEY } from '../attackers/stayer.js'
 import { type Cluster, type Observer, type Script, spawn } from './cluster.js'
 

@@ -3,7 +3,7 @@
  * Byzantine signers, to which it adds wrong clocks and the attack on time.
  */
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { boundsOf, parseTolerance } from '../../../src/lib/core/model/manifest.js'
+import { boundsOf, parseTolerance } from '../../../src/lib/protocol/model/manifest.js'
 import type { Scenario } from '../../../src/lib/simulator/scenario.js'
 import { reconfigurationRun } from './reconfiguration-scenarios.js'
 

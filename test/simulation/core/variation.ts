@@ -1,8 +1,8 @@
 /** Derives from a seed the cluster of a run: its size, features, timers, thresholds and faults. */
-import type { Timing } from '../../../src/lib/core/model/manifest.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
+import type { Timing } from '../../../src/lib/protocol/model/manifest.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
+import { THRESHOLDS } from '../../../src/lib/protocol/model/thresholds.js'
 import type { Scenario } from '../../../src/lib/simulator/scenario.js'
 import { USER_SCENARIO } from '../../../src/lib/simulator/scenario.js'
 import { Dice } from '../dice.js'

@@ -4,22 +4,22 @@
  */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
-import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { InlineKeyedRuntime } from '../../../src/lib/execution/keyed/inline-keyed-runtime.js'
-import type { BatchTasks, DryRunResult, Task } from '../../../src/lib/execution/machine-runtime.js'
-import type { RuntimeOptions } from '../../../src/lib/execution/open-runtime.js'
-import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
-import type { RunningVersion, StepPosition } from '../../../src/lib/execution/versions/running-version.js'
-import { defaultKeysOf, startDefaultQuery } from '../../../src/lib/machines/default-keyed-queries.js'
+import { InlineKeyedRuntime } from '../../../src/lib/node/execution/keyed/inline-keyed-runtime.js'
+import type { BatchTasks, DryRunResult, Task } from '../../../src/lib/node/execution/machine-runtime.js'
+import type { RuntimeOptions } from '../../../src/lib/node/execution/open-runtime.js'
+import { MachineMonitor } from '../../../src/lib/node/execution/state-machine-monitor.js'
+import type { RunningVersion, StepPosition } from '../../../src/lib/node/execution/versions/running-version.js'
+import type { DurableValueStore } from '../../../src/lib/node/storage/value-store.js'
+import { defaultKeysOf, startDefaultQuery } from '../../../src/lib/protocol/machines/default-keyed-queries.js'
 import {
   type EntryReader,
   failedResult,
   type KeyedApplication,
   type QueryReads,
-} from '../../../src/lib/machines/keyed-application.js'
-import type { StoredEntry, StoredValue } from '../../../src/lib/machines/keyed-state-machine.js'
-import { PLAIN_PAGES_PATH } from '../../../src/lib/machines/plain-pages.js'
-import type { DurableValueStore } from '../../../src/lib/storage/value-store.js'
+} from '../../../src/lib/protocol/machines/keyed-application.js'
+import type { StoredEntry, StoredValue } from '../../../src/lib/protocol/machines/keyed-state-machine.js'
+import { PLAIN_PAGES_PATH } from '../../../src/lib/protocol/machines/plain-pages.js'
+import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
 import { addTimers, belongsToTimers } from './timer-application.js'
 
 /** Every second transaction on this key deletes it. */

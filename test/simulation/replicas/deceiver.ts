@@ -3,10 +3,10 @@
  * counts the responses of others.
  */
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { corruptSignature } from '../../../src/lib/byzantine/byzantine-signer.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
-import { digestOfEntries } from '../../../src/lib/machines/keyed-state-digest.js'
-import type { Replica } from '../../../src/lib/replica/replica.js'
+import type { Replica } from '../../../src/lib/node/replica/replica.js'
+import { corruptSignature } from '../../../src/lib/protocol/attacks/byzantine-signer.js'
+import { digestOfEntries } from '../../../src/lib/protocol/machines/keyed-state-digest.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
 
 /** Returns what is sent instead. A node that is cut off hears only that it lacks nothing. */
 export function deceive(message: Message, isCutOff: boolean): Message | undefined {

@@ -1,10 +1,10 @@
 /** Checks that one honest node forgets nothing that it has sent, stored or executed. */
 import assert from 'node:assert/strict'
 import type { Id } from '../../../src/lib/base/bytes.js'
-import type { Effect, Event } from '../../../src/lib/core/events-and-effects.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
-import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
-import type { Replica } from '../../../src/lib/replica/replica.js'
+import type { Replica } from '../../../src/lib/node/replica/replica.js'
+import type { Effect, Event } from '../../../src/lib/protocol/core/events-and-effects.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
+import type { DurableRecord } from '../../../src/lib/protocol/model/write-ahead-log-records.js'
 import { type Sender, WriteAheadChecker } from '../../../src/lib/simulator/persist-before-send-checker.js'
 
 export class Durability {

@@ -10,17 +10,17 @@ import {
   encodeEntry,
   type HistoryEntry,
   toRestorableSummaries,
-} from '../../../src/lib/core/journal/execution-history-entries.js'
-import { Journal } from '../../../src/lib/core/journal/journal.js'
-import { snapshotAfterStateSync } from '../../../src/lib/core/journal/snapshot.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
-import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
-import { digestOfEntries } from '../../../src/lib/machines/keyed-state-digest.js'
-import { framed } from '../../../src/lib/protocols/state-sync/frames.js'
-import { HistoryDigest } from '../../../src/lib/protocols/state-sync/history-digest.js'
+} from '../../../src/lib/protocol/core/journal/execution-history-entries.js'
+import { Journal } from '../../../src/lib/protocol/core/journal/journal.js'
+import { snapshotAfterStateSync } from '../../../src/lib/protocol/core/journal/snapshot.js'
+import { digestOfEntries } from '../../../src/lib/protocol/machines/keyed-state-digest.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
+import { stateDigest } from '../../../src/lib/protocol/model/signed-statement-digests.js'
+import { type Transaction, transactionId } from '../../../src/lib/protocol/model/transaction.js'
+import { framed } from '../../../src/lib/protocol/state-sync/frames.js'
+import { HistoryDigest } from '../../../src/lib/protocol/state-sync/history-digest.js'
 import type { Cluster } from './cluster.js'
 import { FAKE } from './host.js'
 

@@ -1,10 +1,10 @@
 /** Checks that the votes of honest signers are no evidence, even for somebody who has all of them. */
 import type { Id } from '../../../src/lib/base/bytes.js'
 import { getOrAdd } from '../../../src/lib/base/collections.js'
-import type { KnownBatch } from '../../../src/lib/core/journal/batch-state.js'
-import { verifyEvidence } from '../../../src/lib/core/model/evidence.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
+import type { KnownBatch } from '../../../src/lib/protocol/core/journal/batch-state.js'
+import { verifyEvidence } from '../../../src/lib/protocol/model/evidence.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
+import { signerIndexOf } from '../../../src/lib/protocol/model/reconfiguration.js'
 import { findCombinedEvidence, type OwnedRecord } from '../../../src/lib/simulator/find-provable-misbehaviour.js'
 import { FAKE } from './host.js'
 

@@ -2,11 +2,11 @@
  * After the faults, only a quorum of honest signers is healed. It must serve, execute what it has
  * accepted, and replace a missing signer, while the others stay dead or keep attacking.
  */
-import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
-import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
-import { byzantineBoundOf } from '../../../src/lib/core/model/witnesses.js'
+import { relayWindowOf } from '../../../src/lib/protocol/core/fair/arrival-pool.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
+import { signerIndexOf } from '../../../src/lib/protocol/model/reconfiguration.js'
+import { THRESHOLDS } from '../../../src/lib/protocol/model/thresholds.js'
+import { byzantineBoundOf } from '../../../src/lib/protocol/model/witnesses.js'
 import { type Client, KEYS } from './client.js'
 import type { Cluster } from './cluster.js'
 import type { Faults } from './faults.js'

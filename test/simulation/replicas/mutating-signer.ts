@@ -3,11 +3,15 @@
 import { concat } from '../../../src/lib/base/bytes.js'
 import { list, object, toJson } from '../../../src/lib/base/codec.js'
 import { present } from '../../../src/lib/base/errors.js'
-import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
-import { decodeEntry, encodeEntry, entryCodec } from '../../../src/lib/core/journal/execution-history-entries.js'
-import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
-import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
-import { FrameReader, framed } from '../../../src/lib/protocols/state-sync/frames.js'
+import type { Attacker } from '../../../src/lib/protocol/attacks/byzantine-signer.js'
+import {
+  decodeEntry,
+  encodeEntry,
+  entryCodec,
+} from '../../../src/lib/protocol/core/journal/execution-history-entries.js'
+import type { Message, MessageOf } from '../../../src/lib/protocol/model/message.js'
+import { signerIndexOf } from '../../../src/lib/protocol/model/reconfiguration.js'
+import { FrameReader, framed } from '../../../src/lib/protocol/state-sync/frames.js'
 import { rootOf, unlessRejected } from '../attackers/mutator/mutation.js'
 import { Mutator, type Stage } from '../attackers/mutator/mutator.js'
 import { Dice } from '../dice.js'

@@ -1,16 +1,17 @@
 /** Does what operators and the process around a replica do: reconfigure, start and restart nodes. */
-import { signerEntry } from '../../../src/lib/core/model/manifest.js'
+
+import { Voting } from '../../../src/lib/node/replica/voting/voting.js'
+import { EpochWitnesses } from '../../../src/lib/protocol/following/epoch-confirmation.js'
+import { signerEntry } from '../../../src/lib/protocol/model/manifest.js'
 import {
   approve,
   makeReconfigurationTransaction,
   operatorBaseOf,
   type ReconfigurationStep,
   signerIndexOf,
-} from '../../../src/lib/core/model/reconfiguration.js'
-import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { byzantineBoundOf } from '../../../src/lib/core/model/witnesses.js'
-import { EpochWitnesses } from '../../../src/lib/protocols/following/epoch-confirmation.js'
-import { Voting } from '../../../src/lib/replica/voting/voting.js'
+} from '../../../src/lib/protocol/model/reconfiguration.js'
+import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
+import { byzantineBoundOf } from '../../../src/lib/protocol/model/witnesses.js'
 import type { SecretKeys } from '../../../src/lib/simulator/signer-keys.js'
 import { machineName, versionOf } from './application.js'
 import { ignoreRefusal } from './client.js'

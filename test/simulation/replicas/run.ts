@@ -13,7 +13,7 @@
 import { inspect } from 'node:util'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { loadWebSockets } from '../../../src/lib/client/platform/node-websocket.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
 import { Dice } from '../dice.js'
 import { drawsOneThird } from '../one-third.js'
 import {

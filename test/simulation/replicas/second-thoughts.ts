@@ -3,7 +3,7 @@
  * Byzantine signer remembers every list of reconfigurations that this makes valid.
  */
 
-import type { Transaction } from '../../../src/lib/core/model/transaction.js'
+import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
 import { Dice } from '../dice.js'
 import type { Cluster } from './cluster.js'
 import { tellStories } from './false-source.js'

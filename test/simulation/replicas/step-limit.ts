@@ -1,6 +1,6 @@
 /** The time limit of a step, without the time that a Byzantine source of a snapshot may cost. */
-import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
-import { byzantineBoundOf } from '../../../src/lib/core/model/witnesses.js'
+import { signerIndexOf } from '../../../src/lib/protocol/model/reconfiguration.js'
+import { byzantineBoundOf } from '../../../src/lib/protocol/model/witnesses.js'
 import type { Cluster } from './cluster.js'
 import type { Host } from './host.js'
 

@@ -1,12 +1,12 @@
 /** The part of the simulated application that uses timers, and the model that checks its receipts. */
 import assert from 'node:assert/strict'
-import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { guardKeyedMachine } from '../../../src/lib/machines/guard-keyed-machine.js'
-import type { KeyedApplication } from '../../../src/lib/machines/keyed-application.js'
-import type { StateWithTimers } from '../../../src/lib/machines/keyed-state-machine.js'
-import type { Receipt } from '../../../src/lib/machines/state-machine.js'
-import { isTimerKey } from '../../../src/lib/machines/timers.js'
-import { NO_TIMER_DUE, withTimers } from '../../../src/lib/machines/with-timers.js'
+import { guardKeyedMachine } from '../../../src/lib/protocol/machines/guard-keyed-machine.js'
+import type { KeyedApplication } from '../../../src/lib/protocol/machines/keyed-application.js'
+import type { StateWithTimers } from '../../../src/lib/protocol/machines/keyed-state-machine.js'
+import type { Receipt } from '../../../src/lib/protocol/machines/state-machine.js'
+import { isTimerKey } from '../../../src/lib/protocol/machines/timers.js'
+import { NO_TIMER_DUE, withTimers } from '../../../src/lib/protocol/machines/with-timers.js'
+import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
 
 /** Sets the named timers, or cancels them if it has no delay. */
 export type TimerOrder = {

@@ -3,7 +3,7 @@
  * again. It may be the first honest node to execute one, so the history needs them too.
  */
 import { getOrAdd } from '../../../src/lib/base/collections.js'
-import { SnapshotTrial } from '../../../src/lib/replica/snapshots/snapshot-trial.js'
+import { SnapshotTrial } from '../../../src/lib/node/replica/snapshots/snapshot-trial.js'
 import type { Cluster } from './cluster.js'
 import type { History } from './history.js'
 

@@ -1,14 +1,18 @@
 /** Derives from a seed the cluster of a run: its size, features, timers and thresholds. */
 
-import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
-import { FAIR_ORDER_ATTACKS, RANDOM_ATTACKS, type SoloAttackName } from '../../../src/lib/byzantine/attack-catalog.js'
+import { fakeEd25519 } from '../../../src/lib/base/bls/fake-signatures.js'
 import { platform } from '../../../src/lib/client/platform/node.js'
-import type { Timing } from '../../../src/lib/core/model/manifest.js'
-import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
-import { RECENT_CHANGES } from '../../../src/lib/replica/results/values-by-height.js'
-import { BUFFER_SIZES } from '../../../src/lib/storage/buffer-sizes.js'
-import { CACHE_PAGES } from '../../../src/lib/storage/index-file.js'
+import { RECENT_CHANGES } from '../../../src/lib/node/replica/results/values-by-height.js'
+import { BUFFER_SIZES } from '../../../src/lib/node/storage/buffer-sizes.js'
+import { CACHE_PAGES } from '../../../src/lib/node/storage/index-file.js'
+import {
+  FAIR_ORDER_ATTACKS,
+  RANDOM_ATTACKS,
+  type SoloAttackName,
+} from '../../../src/lib/protocol/attacks/attack-catalog.js'
+import type { Timing } from '../../../src/lib/protocol/model/manifest.js'
+import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
+import { THRESHOLDS } from '../../../src/lib/protocol/model/thresholds.js'
 import { Dice } from '../dice.js'
 import { ONE_THIRD_SIZES } from '../one-third.js'
 import { treeVariationOf } from '../tree-variation.js'

@@ -6,20 +6,20 @@
 
 import type { Id } from '../../../src/lib/base/bytes.js'
 import { getOrAdd } from '../../../src/lib/base/collections.js'
-import { OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
+import type { Links, Network } from '../../../src/lib/node/replica/options.js'
+import type { TransportHandlers } from '../../../src/lib/node/storage/interfaces.js'
+import { OWN_CAPABILITIES } from '../../../src/lib/protocol/contract/capabilities.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
 import {
   batchIdOf,
   decodeMessage,
   encodeMessage,
   type Message,
   messageCodec,
-} from '../../../src/lib/core/model/message.js'
-import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
-import type { Links, Network } from '../../../src/lib/replica/options.js'
+} from '../../../src/lib/protocol/model/message.js'
+import { signerIndexOf } from '../../../src/lib/protocol/model/reconfiguration.js'
 import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js'
 import type { Sender } from '../../../src/lib/simulator/persist-before-send-checker.js'
-import type { TransportHandlers } from '../../../src/lib/storage/interfaces.js'
 import { Dice } from '../dice.js'
 import { deceive } from './deceiver.js'
 import { DELTA_MS, type Variation } from './variation.js'

@@ -3,11 +3,11 @@
  * batch*): too few honest signers can report a contested batch as final, and no ballot can succeed.
  */
 
-import { rankOf } from '../../../src/lib/core/model/certificate.js'
-import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import type { Replica } from '../../../src/lib/replica/replica.js'
-import type { Voting } from '../../../src/lib/replica/voting/voting.js'
-import { guardOf } from '../../core/guard/parts.js'
+import type { Replica } from '../../../src/lib/node/replica/replica.js'
+import type { Voting } from '../../../src/lib/node/replica/voting/voting.js'
+import { rankOf } from '../../../src/lib/protocol/model/certificate.js'
+import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
+import { guardOf } from '../../protocol/core/guard/parts.js'
 
 /** How an honest signer stands towards a batch that another one holds as contested. */
 export interface Standing {

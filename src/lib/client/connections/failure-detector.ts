@@ -4,7 +4,7 @@
  * one probe at a time. The requests fail over only if another node does respond; otherwise a
  * cluster that is slow as a whole would receive every request again.
  */
-import { isLargeCluster } from '../../core/model/large-cluster.js'
+import { isLargeCluster } from '../../protocol/model/large-cluster.js'
 
 /** The most alternatives that one check probes, so that it adds little to an overload. */
 const MAX_ALTERNATIVES = 3

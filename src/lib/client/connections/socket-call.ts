@@ -1,10 +1,8 @@
 /** One call on a WebSocket: encodes its request, reads its response, and enforces its timeout. */
 import { concatAll, utf8 } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
-import { API_LIMITS, REACHED_HEADER } from '../../contract/api-constants.js'
-import { type BodyType, CALL_LIMITS, type CallReply, formatCallHead } from '../../contract/calls.js'
-import { platform } from '../platform/node.js'
-import type { CallOptions, ResponseHeaders, Timer } from '../platform/platform.js'
+import { API_LIMITS, REACHED_HEADER } from '../../protocol/contract/api-constants.js'
+import { type BodyType, CALL_LIMITS, type CallReply, formatCallHead } from '../../protocol/contract/calls.js'
 import {
   ConnectionFailed,
   maxResponseBytes,
@@ -14,7 +12,9 @@ import {
   timedOut,
   tooLargeError,
   unconnectedError,
-} from './http-response.js'
+} from '../platform/http-response.js'
+import { platform } from '../platform/node.js'
+import type { CallOptions, ResponseHeaders, Timer } from '../platform/platform.js'
 
 /** Room in a message for everything besides the target, the credential and the body. */
 const HEAD_BYTES = 64

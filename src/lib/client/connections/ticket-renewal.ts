@@ -9,7 +9,7 @@
  */
 import { backoffMs } from '../../base/backoff.js'
 import { MusigError, reasonOf, unreachable } from '../../base/errors.js'
-import { readTicket } from '../../contract/credentials.js'
+import { readTicket } from '../../protocol/contract/credentials.js'
 import { awaitCallback, CALLBACK_TIMEOUT_MS } from '../await-callback.js'
 import type { Timer } from '../platform/platform.js'
 

@@ -9,8 +9,8 @@ import {
   type UnsignedCredential,
   unsignedTicketCredential,
   unsignedUserCredential,
-} from '../../contract/credentials.js'
-import type { Manifest } from '../../core/model/manifest.js'
+} from '../../protocol/contract/credentials.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import { awaitCallback, CALLBACK_TIMEOUT_MS } from '../await-callback.js'
 import { platform } from '../platform/node.js'
 import { type SigningKey, signWith } from '../signing-key.js'

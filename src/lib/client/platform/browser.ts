@@ -1,6 +1,7 @@
 /** The platform of a client in a web page or a web worker. */
+
+import { noble, nobleEd25519 } from '../../base/bls/noble-backend.js'
 import { MusigError } from '../../base/errors.js'
-import { noble, nobleEd25519 } from '../../bls/noble-backend.js'
 import { chunksOf, createAgents, fetchFromNode, headersOf, send, UNEXPLAINED } from './browser-http.js'
 import { openCallConnection, openSocket } from './browser-websocket.js'
 import type { Platform } from './platform.js'

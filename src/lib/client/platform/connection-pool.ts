@@ -4,7 +4,7 @@
  */
 import type { ClientRequest, Agent as HttpAgent } from 'node:http'
 import { MusigError } from '../../base/errors.js'
-import { ConnectionFailed } from '../connections/http-response.js'
+import { ConnectionFailed } from './http-response.js'
 import type { Agent } from './platform.js'
 
 /** More handshakes at once would only delay each other, until all of them time out. */

@@ -1,8 +1,8 @@
 /** Connections to a node of a local cluster, which carry nothing until it has proved the cluster's token. */
 import { Agent, type AgentOptions, type ClientRequestArgs } from 'node:http'
 import { Socket, type TcpNetConnectOpts } from 'node:net'
-import { type Challenge, challengeFor } from '../../crypto/connection-proof.js'
-import { ConnectionFailed } from '../connections/http-response.js'
+import { type Challenge, challengeFor } from '../../system/tls/connection-proof.js'
+import { ConnectionFailed } from './http-response.js'
 
 const MAX_HEAD_BYTES = 4_096
 const NO_PROOF =

@@ -10,9 +10,10 @@ import {
 import { request as secureRequest } from 'node:https'
 import type { Socket } from 'node:net'
 import { MusigError } from '../../base/errors.js'
-import { API_LIMITS, CBOR_TYPE } from '../../contract/api-constants.js'
-import { type HandshakeOptions, LinkAgent } from '../../crypto/link-agent.js'
+import { API_LIMITS, CBOR_TYPE } from '../../protocol/contract/api-constants.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
+import { type HandshakeOptions, LinkAgent } from '../../system/tls/link-agent.js'
+import { ConnectionPool } from './connection-pool.js'
 import {
   ConnectionFailed,
   HANDSHAKE_MS,
@@ -20,8 +21,7 @@ import {
   readResponse,
   timedOut,
   unconnectedError,
-} from '../connections/http-response.js'
-import { ConnectionPool } from './connection-pool.js'
+} from './http-response.js'
 import { LocalNodeAgent } from './local-node-agent.js'
 import type { Agent, Agents, AgentsOptions, CallOptions, OpenResponse, SocketTarget } from './platform.js'
 

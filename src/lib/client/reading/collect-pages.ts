@@ -1,6 +1,6 @@
 /** Joins the pages of a search, each of which examines only a part of the history. */
 import { MusigError } from '../../base/errors.js'
-import type { TransactionPage } from '../../contract/transactions.js'
+import type { TransactionPage } from '../../protocol/contract/transactions.js'
 
 interface PageRequest {
   limit: number

@@ -3,10 +3,10 @@
  * gives paths their meaning: the name of a keyed built-in state machine, or `default` for a user's
  * keyed state machine without `keysOf` and `query`. With any other name, no path can be answered.
  */
-import { keyedBuiltIn } from '../../machines/built-in-machines.js'
-import { defaultKeysOf, startDefaultQuery } from '../../machines/default-keyed-queries.js'
-import { isKeyRange, type KeyedApplication, readEntries } from '../../machines/keyed-application.js'
-import { isDependencyKey } from '../../machines/stored-values.js'
+import { keyedBuiltIn } from '../../protocol/machines/built-in-machines.js'
+import { defaultKeysOf, startDefaultQuery } from '../../protocol/machines/default-keyed-queries.js'
+import { isKeyRange, type KeyedApplication, readEntries } from '../../protocol/machines/keyed-application.js'
+import { isDependencyKey } from '../../protocol/machines/stored-values.js'
 
 type Queries = Pick<KeyedApplication, 'keysOf' | 'startQuery'>
 

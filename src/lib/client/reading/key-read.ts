@@ -5,8 +5,8 @@
  */
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
-import type { KeyValue } from '../../contract/proofs.js'
-import { keyedBuiltIn } from '../../machines/built-in-machines.js'
+import type { KeyValue } from '../../protocol/contract/proofs.js'
+import { keyedBuiltIn } from '../../protocol/machines/built-in-machines.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
 import type { ResultVerifier } from '../verifying/result-verifier.js'

@@ -1,6 +1,6 @@
 /** Lets concurrent reads of single keys share their requests and proofs (READ-32). */
 import { getOrAdd } from '../../base/collections.js'
-import { MAX_KEYS_PER_READ } from '../../contract/proofs.js'
+import { MAX_KEYS_PER_READ } from '../../protocol/contract/proofs.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
 import { RequestGrouper } from '../connections/request-grouper.js'

@@ -4,7 +4,7 @@
  * key `lots` has no value.
  */
 import { dropOldest } from '../../base/collections.js'
-import type { Manifest } from '../../core/model/manifest.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import { keyOfPath } from './key-of-path.js'
 import type { AgreedKey } from './key-read.js'
 

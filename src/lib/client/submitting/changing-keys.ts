@@ -1,5 +1,5 @@
 /** Explains a transaction that has lacked a key in every attempt (protocol/clients.md, *Finding keys*). */
-import { namesUndeclaredKey } from '../../contract/parsed-messages.js'
+import { namesUndeclaredKey } from '../../protocol/contract/parsed-messages.js'
 
 /** Returns undefined for any other failure. The reason itself is verified, so it cannot say more. */
 export function explainChangingKeys(reason: string, attempts: number): string | undefined {

@@ -8,8 +8,8 @@
  * connections is ready, and then leave together.
  */
 
-import type { OrderRules } from '../../contract/fair-order-header.js'
-import { isReconfiguration } from '../../core/model/dependency-keys.js'
+import type { OrderRules } from '../../protocol/contract/fair-order-header.js'
+import { isReconfiguration } from '../../protocol/model/dependency-keys.js'
 import type { CopyRequest } from '../connections/node-connections.js'
 import {
   encodeRequest,

@@ -4,7 +4,7 @@
  */
 import { fromCbor, toCbor } from '../../base/codec.js'
 import { invariant, MusigError } from '../../base/errors.js'
-import { sizeOf, type Transaction, transactionsCodec } from '../../core/model/transaction.js'
+import { sizeOf, type Transaction, transactionsCodec } from '../../protocol/model/transaction.js'
 import { isResponse, mayHaveTakenEffect } from '../connections/retry-policy.js'
 import type { ClientResult } from '../verifying/verify-results.js'
 import { isSequenced, withPredecessors } from './transaction-sequence.js'

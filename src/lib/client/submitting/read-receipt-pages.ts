@@ -4,9 +4,9 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { parseJson } from '../../base/json-depth.js'
-import type { PagedResults } from '../../contract/packed-results.js'
-import type { Fact } from '../../protocols/results/facts.js'
-import { PAGE_LIMITS, SAME_RECEIPT } from '../../protocols/results/receipt-pages.js'
+import type { PagedResults } from '../../protocol/contract/packed-results.js'
+import type { Fact } from '../../protocol/results/facts.js'
+import { PAGE_LIMITS, SAME_RECEIPT } from '../../protocol/results/receipt-pages.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import {
   batchFactOf,

@@ -5,7 +5,7 @@
  * also carries all earlier ones. Signers skip those that they have executed.
  */
 import { getOrAdd } from '../../base/collections.js'
-import type { Transaction } from '../../core/model/transaction.js'
+import type { Transaction } from '../../protocol/model/transaction.js'
 
 interface SequencedTransaction extends Transaction {
   sequence: readonly Transaction[]

@@ -5,13 +5,13 @@
  * that it can never be valid (CLIENT-9). The agreement of signers decides only the error's code.
  */
 
+import type { Crypto } from '../../base/bls/backend.js'
 import { MusigError } from '../../base/errors.js'
-import type { Crypto } from '../../bls/backend.js'
-import { Rejection, rejectionIn } from '../../contract/rejection.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { type Transaction, validateClientSignature } from '../../core/model/transaction.js'
+import { Rejection, rejectionIn } from '../../protocol/contract/rejection.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { type Transaction, validateClientSignature } from '../../protocol/model/transaction.js'
+import { Unproved } from '../connections/culprits.js'
 import type { Endpoint } from '../connections/endpoints.js'
-import { UnknownOutcome } from '../connections/http-response.js'
 import {
   clientClosedError,
   errorForCaller,
@@ -21,7 +21,7 @@ import {
   mayHaveTakenEffect,
   withProblem,
 } from '../connections/retry-policy.js'
-import { Unproved } from '../verifying/culprits.js'
+import { UnknownOutcome } from '../platform/http-response.js'
 import { hasCode, type SignerPoll } from '../verifying/signer-poll.js'
 import type { Verification } from '../verifying/verify-results.js'
 import { encodingError, type Outcome, type PendingTransaction } from './pending-transaction.js'

@@ -1,8 +1,8 @@
 /** Names the client's clock in the rejection of an expiry that is acceptable by that clock. */
-import { Rejection } from '../../contract/rejection.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { maxLifetimeSeconds } from '../../core/model/retention.js'
-import type { Transaction } from '../../core/model/transaction.js'
+import { Rejection } from '../../protocol/contract/rejection.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { maxLifetimeSeconds } from '../../protocol/model/retention.js'
+import type { Transaction } from '../../protocol/model/transaction.js'
 
 /** Clocks that differ by less than this are not worth a mention. */
 const TOLERATED_SECONDS = 2

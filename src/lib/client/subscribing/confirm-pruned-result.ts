@@ -4,7 +4,7 @@
  */
 import { canonicalJson, type Json } from '../../base/canonical-json.js'
 import { MusigError } from '../../base/errors.js'
-import type { TransactionResult } from '../../contract/transactions.js'
+import type { TransactionResult } from '../../protocol/contract/transactions.js'
 import { DEFAULT_TIMEOUT_MS } from '../client-options.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import { readMajorityValue } from '../reading/majority-read.js'

@@ -1,8 +1,8 @@
 /** Connects a subscription with its filter, and with the queue of the subscriber's callbacks. */
 import { MusigError, reasonOf } from '../../base/errors.js'
 import type { Endpoint } from '../connections/endpoints.js'
-import { emitWarning, type ReceivedTransaction, type SubscribeOptions, Subscription } from '../subscription.js'
 import { CallbackQueue, QUEUE_LIMIT } from './callback-queue.js'
+import { emitWarning, type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
 import { type SubscribeFilter, SubscriptionFilter } from './subscription-filter.js'
 import type { StreamVerification } from './verified-stream.js'
 

@@ -4,9 +4,15 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { parseJson } from '../../base/json-depth.js'
-import { CURSOR_ID_DIGITS, type Cursor, cursorText, MAX_PARTIAL_BATCHES, readCursor } from '../../contract/cursor.js'
-import type { TransactionResult } from '../../contract/transactions.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
+import {
+  CURSOR_ID_DIGITS,
+  type Cursor,
+  cursorText,
+  MAX_PARTIAL_BATCHES,
+  readCursor,
+} from '../../protocol/contract/cursor.js'
+import type { TransactionResult } from '../../protocol/contract/transactions.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 import { hasKeys } from '../verifying/verify-results.js'
 
 /** How many of the latest transaction ids are remembered. */

@@ -8,9 +8,9 @@
  * node itself, and warn.
  */
 import { MusigError } from '../../base/errors.js'
-import { API_LIMITS, REACHED_HEADER } from '../../contract/api-constants.js'
-import { isAhead, parseWatermark } from '../../contract/session-token.js'
-import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
+import { API_LIMITS, REACHED_HEADER } from '../../protocol/contract/api-constants.js'
+import { isAhead, parseWatermark } from '../../protocol/contract/session-token.js'
+import type { ExecutedWatermark } from '../../protocol/model/executed-batches-watermark.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import { call } from '../connections/http-call.js'
 

@@ -4,8 +4,8 @@
  */
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
-import type { Manifest, SignerEntry } from '../../core/model/manifest.js'
-import { resultThreshold } from '../../protocols/results/proof.js'
+import type { Manifest, SignerEntry } from '../../protocol/model/manifest.js'
+import { resultThreshold } from '../../protocol/results/proof.js'
 import type { Endpoint } from '../connections/endpoints.js'
 
 export class MatchingReplies {

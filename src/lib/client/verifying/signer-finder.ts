@@ -2,12 +2,13 @@
  * Lists the signers whose matching replies verify a read. If a client was given too few addresses
  * of a cluster on this machine, finds the others (protocol/reads.md, *Finding the signers*).
  */
+
+import type { Crypto } from '../../base/bls/backend.js'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { type Decoded, fromJson } from '../../base/codec.js'
-import type { Crypto } from '../../bls/backend.js'
-import { identityCodec, identityDigest } from '../../contract/signer-identity.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { resultThreshold } from '../../protocols/results/proof.js'
+import { identityCodec, identityDigest } from '../../protocol/contract/signer-identity.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { resultThreshold } from '../../protocol/results/proof.js'
 import { createEndpoints, type Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
 import { ignoreFailure } from '../connections/retry-policy.js'

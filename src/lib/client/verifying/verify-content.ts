@@ -5,9 +5,9 @@
 import type { Id } from '../../base/bytes.js'
 import { fromJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
-import { contentOf, type TransactionContent } from '../../contract/transaction-content.js'
-import type { TransactionResult } from '../../contract/transactions.js'
-import { transactionId, unsignedTransactionCodec } from '../../core/model/transaction.js'
+import { contentOf, type TransactionContent } from '../../protocol/contract/transaction-content.js'
+import type { TransactionResult } from '../../protocol/contract/transactions.js'
+import { transactionId, unsignedTransactionCodec } from '../../protocol/model/transaction.js'
 
 /**
  * Returns the content in a result, or undefined if it does not belong to the result's id. The

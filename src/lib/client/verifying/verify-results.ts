@@ -3,12 +3,12 @@
  * proof that comes with them (api.md, *Proofs of receipts*).
  */
 import type { Id } from '../../base/bytes.js'
-import type { ProvedBatch, ReceiptProofFields } from '../../contract/proofs.js'
-import type { TransactionResult } from '../../contract/transactions.js'
-import { type Fact, isHashedExactly, type ReceiptFact } from '../../protocols/results/facts.js'
+import type { ProvedBatch, ReceiptProofFields } from '../../protocol/contract/proofs.js'
+import type { TransactionResult } from '../../protocol/contract/transactions.js'
+import { type Fact, isHashedExactly, type ReceiptFact } from '../../protocol/results/facts.js'
+import { FalseResponse, Unproved } from '../connections/culprits.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
-import { FalseResponse, Unproved } from './culprits.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { verifyContent } from './verify-content.js'
 

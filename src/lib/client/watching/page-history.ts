@@ -5,7 +5,7 @@ import {
   type PageChange,
   type PageEntry,
   withChanges,
-} from '../../contract/watched-page.js'
+} from '../../protocol/contract/watched-page.js'
 
 export type Entries = readonly PageEntry[]
 

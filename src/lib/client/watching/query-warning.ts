@@ -4,7 +4,7 @@
  * This is no case for the option `warning`, which says that values may be out of date.
  */
 import { excerpt } from '../../base/normalize-user-input.js'
-import type { KeyValue } from '../../contract/proofs.js'
+import type { KeyValue } from '../../protocol/contract/proofs.js'
 import { DEFAULT_TIMEOUT_MS } from '../client-options.js'
 import type { NodeConnections, NodeRef } from '../connections/node-connections.js'
 import { platform } from '../platform/node.js'

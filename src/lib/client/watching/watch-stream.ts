@@ -1,8 +1,8 @@
 /** What one node sends to one watch: passes the values on in turn, and remembers them. */
 import { MusigError } from '../../base/errors.js'
 import { safeReason } from '../../base/sanitize-output.js'
-import type { KeyValue } from '../../contract/proofs.js'
-import type { WatchParameter } from '../../contract/watch.js'
+import type { KeyValue } from '../../protocol/contract/proofs.js'
+import type { WatchParameter } from '../../protocol/contract/watch.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import { isBefore } from '../verifying/seen-heights.js'
 import type { WatchUpdate } from './watch-connection.js'

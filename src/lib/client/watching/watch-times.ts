@@ -1,5 +1,5 @@
 /** The times that watches and live lists share. */
-import { API_LIMITS } from '../../contract/api-constants.js'
+import { API_LIMITS } from '../../protocol/contract/api-constants.js'
 
 /** After this long without a message, another node is tried. */
 export const SILENT_MS = 2 * API_LIMITS.watchHeartbeatMs

@@ -2,7 +2,7 @@
  * Carries the connections of watches to one node: over a WebSocket, and as Server-Sent Events where a
  * proxy drops, refuses or swallows the upgrade (reference/connections.md, *WebSockets*).
  */
-import { VERSION_HEADER } from '../../contract/capabilities.js'
+import { VERSION_HEADER } from '../../protocol/contract/capabilities.js'
 import { platform } from '../platform/node.js'
 import type { Socket, SocketEvents, SocketTarget, Timer } from '../platform/platform.js'
 import { openEventStream } from './event-stream.js'

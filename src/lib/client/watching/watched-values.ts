@@ -1,7 +1,7 @@
 /** The latest value of each key of a watch, whichever node has sent it (WATCH-4). */
 import { parseExactly } from '../../base/json-depth.js'
-import type { ProvedValue } from '../../contract/watch.js'
-import type { Proof } from '../../protocols/results/proof.js'
+import type { ProvedValue } from '../../protocol/contract/watch.js'
+import type { Proof } from '../../protocol/results/proof.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import type { Session } from '../connections/session.js'
 import { valueFact } from '../reading/request-key.js'

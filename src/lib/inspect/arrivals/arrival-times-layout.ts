@@ -4,7 +4,7 @@
  */
 
 import { timeText } from '../../base/time.js'
-import { millisecondsOf } from '../../core/model/fair-order.js'
+import { millisecondsOf } from '../../protocol/model/fair-order.js'
 import { findingOn } from '../batch/verdict.js'
 import type { DiagramLine, DiagramPoint, DiagramTick, LineDiagram } from '../drawing/line-diagram.js'
 import { signersText, toNumber } from '../drawing/signer-numbers.js'

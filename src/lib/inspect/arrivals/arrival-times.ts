@@ -3,10 +3,10 @@
  * when each signer received it and its neighbours, according to the reports in their batches.
  */
 
+import type { Ed25519 } from '../../base/bls/backend.js'
 import type { Id } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
-import type { Ed25519 } from '../../bls/backend.js'
-import type { ArrivalReport } from '../../core/model/arrival-report.js'
+import type { ArrivalReport } from '../../protocol/model/arrival-report.js'
 import {
   fairOrderOf,
   fairThresholdsOf,
@@ -14,9 +14,9 @@ import {
   reportsOf,
   validateFairOrder,
   watermarkOf,
-} from '../../core/model/fair-order.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import type { Batch } from '../../core/model/transaction.js'
+} from '../../protocol/model/fair-order.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import type { Batch } from '../../protocol/model/transaction.js'
 import type { SignerFindings } from '../batch/diagram-data.js'
 import { toNumber } from '../drawing/signer-numbers.js'
 import { shortIds } from '../drawing/terminal-formatting.js'

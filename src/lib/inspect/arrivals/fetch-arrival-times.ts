@@ -2,15 +2,16 @@
  * Fetches the batches of a cluster with fair order that explain a transaction's position, and finds
  * the transaction's neighbours in them. `arrival-times.ts` reads their reports.
  */
+
+import type { Ed25519 } from '../../base/bls/backend.js'
 import type { Id } from '../../base/bytes.js'
 import { bytes, fromJson } from '../../base/codec.js'
 import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
-import type { Ed25519 } from '../../bls/backend.js'
-import { isReconfiguration } from '../../core/model/dependency-keys.js'
-import { MAX_BATCH_BYTES } from '../../core/model/protocol-limits.js'
-import { decodeBatch } from '../../core/model/transaction.js'
-import type { BatchDescription } from '../../diagnostics/batch-description.js'
+import type { BatchDescription } from '../../protocol/diagnostics/batch-description.js'
+import { isReconfiguration } from '../../protocol/model/dependency-keys.js'
+import { MAX_BATCH_BYTES } from '../../protocol/model/protocol-limits.js'
+import { decodeBatch } from '../../protocol/model/transaction.js'
 import { type Numbering, numbersIn } from '../drawing/signer-numbers.js'
 import type { TransactionData } from '../report/format-transaction.js'
 import { type ArrivalTimes, explainArrivals, ReportedBatch, type TransactionArrivals } from './arrival-times.js'

@@ -5,12 +5,12 @@
  */
 
 import type { Id } from '../../base/bytes.js'
-import { conflictsWith, isFence } from '../../core/model/dependency-keys.js'
-import type { Bounds, Manifest, Thresholds } from '../../core/model/manifest.js'
-import { isDecisivePair, scoreOf, type Tally } from '../../core/model/ordering-score.js'
-import { orderOf } from '../../core/ordering/dependency-graph.js'
-import { type DecidedBatch, type RankedPair, supportOf } from '../../core/ordering/ranked-pairs.js'
-import type { BatchDescription } from '../../diagnostics/batch-description.js'
+import { orderOf } from '../../protocol/core/ordering/dependency-graph.js'
+import { type DecidedBatch, type RankedPair, supportOf } from '../../protocol/core/ordering/ranked-pairs.js'
+import type { BatchDescription } from '../../protocol/diagnostics/batch-description.js'
+import { conflictsWith, isFence } from '../../protocol/model/dependency-keys.js'
+import type { Bounds, Manifest, Thresholds } from '../../protocol/model/manifest.js'
+import { isDecisivePair, scoreOf, type Tally } from '../../protocol/model/ordering-score.js'
 import { shortId } from '../drawing/terminal-formatting.js'
 import { orderedGroups, sortTopologically } from '../verification/partial-order.js'
 import type {

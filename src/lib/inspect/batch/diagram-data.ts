@@ -3,9 +3,9 @@
  * one diagram shows. The data comes from a signer, a file or a simulation.
  */
 
-import type { EvidenceKind } from '../../core/model/evidence.js'
-import type { BatchStatus, DirectPredecessor } from '../../diagnostics/batch-description.js'
-import type { TimelineEventKind } from '../../diagnostics/batch-timeline.js'
+import type { BatchStatus, DirectPredecessor } from '../../protocol/diagnostics/batch-description.js'
+import type { TimelineEventKind } from '../../protocol/diagnostics/batch-timeline.js'
+import type { EvidenceKind } from '../../protocol/model/evidence.js'
 import type { SignerKey } from '../drawing/signer-keys.js'
 
 /** Data that identifies signers by their indexes in the manifest of one epoch. */

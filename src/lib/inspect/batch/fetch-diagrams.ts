@@ -4,11 +4,11 @@
  */
 
 import { fromJson } from '../../base/codec.js'
-import { certificateCodec } from '../../core/model/certificate.js'
-import { isFence, isReconfiguration } from '../../core/model/dependency-keys.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import type { BatchDescription, DirectPredecessor } from '../../diagnostics/batch-description.js'
-import { phase3MsOf } from '../../diagnostics/batch-timeline.js'
+import type { BatchDescription, DirectPredecessor } from '../../protocol/diagnostics/batch-description.js'
+import { phase3MsOf } from '../../protocol/diagnostics/batch-timeline.js'
+import { certificateCodec } from '../../protocol/model/certificate.js'
+import { isFence, isReconfiguration } from '../../protocol/model/dependency-keys.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import { type ArrivalTimes, NO_REPORTS } from '../arrivals/arrival-times.js'
 import { waitSentence } from '../concurrency/wait-sentence.js'
 import { type SignerKey, signerKeysOf } from '../drawing/signer-keys.js'

@@ -7,7 +7,7 @@
 import { getOrAdd } from '../../base/collections.js'
 import { cut, wrap } from '../../base/terminal-width.js'
 import { timeText } from '../../base/time.js'
-import type { EvidenceKind } from '../../core/model/evidence.js'
+import type { EvidenceKind } from '../../protocol/model/evidence.js'
 import { keySentences } from '../drawing/signer-keys.js'
 import { fewSigners, signerNamed, signersText } from '../drawing/signer-numbers.js'
 import { count, type Line, paragraph, shortId } from '../drawing/terminal-formatting.js'

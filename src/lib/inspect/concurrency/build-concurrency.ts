@@ -2,8 +2,9 @@
  * Finds which transactions ran concurrently, and which waited for which. Two times are compared only
  * if one signer recorded both. Otherwise a skewed clock could make batches overlap that never did.
  */
-import { conflictsWith } from '../../core/model/dependency-keys.js'
-import type { TimelineEvent } from '../../diagnostics/batch-timeline.js'
+
+import type { TimelineEvent } from '../../protocol/diagnostics/batch-timeline.js'
+import { conflictsWith } from '../../protocol/model/dependency-keys.js'
 import type { BatchTimes, ConcurrencyData, ConcurrencyRow, Dependency } from './concurrency-data.js'
 
 /** A requested transaction or batch, with its place in the order. */

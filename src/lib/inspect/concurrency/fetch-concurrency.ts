@@ -1,6 +1,6 @@
 /** Fetches the batches of several transactions from one node, and their times from all signers. */
 import { MusigError } from '../../base/errors.js'
-import type { BatchStatus } from '../../diagnostics/batch-description.js'
+import type { BatchStatus } from '../../protocol/diagnostics/batch-description.js'
 import type { BatchSource } from '../batch/fetch-diagrams.js'
 import { numbersIn } from '../drawing/signer-numbers.js'
 import { count } from '../drawing/terminal-formatting.js'

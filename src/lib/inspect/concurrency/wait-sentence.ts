@@ -1,5 +1,5 @@
 /** Says whether one batch had to wait between its decision and its execution. */
-import type { TimelineEvent } from '../../diagnostics/batch-timeline.js'
+import type { TimelineEvent } from '../../protocol/diagnostics/batch-timeline.js'
 import { milliseconds } from '../drawing/terminal-formatting.js'
 import { timesOf } from './build-concurrency.js'
 

@@ -3,7 +3,7 @@
  * the number alone does not tell operators whose signer is meant: the key team-2 may be signer 6.
  */
 import { toHex } from '../../base/bytes.js'
-import type { Manifest } from '../../core/model/manifest.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 
 /** The key of the signer with the number `signer`: its name in the manifest, and its public key in hex. */
 export interface SignerKey {

@@ -4,8 +4,8 @@
  */
 import { toHex } from '../../base/bytes.js'
 import { fromJson } from '../../base/codec.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { addedSignerOf, removedKeyOf, stepCodec } from '../../core/model/reconfiguration.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { addedSignerOf, removedKeyOf, stepCodec } from '../../protocol/model/reconfiguration.js'
 import type { Numbered } from '../batch/diagram-data.js'
 
 /** Looks up the manifest of an epoch, and the numbers by which commands identify signers. */

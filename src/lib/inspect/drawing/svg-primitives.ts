@@ -5,11 +5,11 @@
  */
 
 import { columns, wrap } from '../../base/terminal-width.js'
-import { PALETTE } from '../../design/colours.js'
-import { inReadingOrder } from '../../design/reading-order.js'
 import type { BatchScore, Finding } from '../batch/diagram-data.js'
 import { describeScore, scoreSentence } from '../batch/score.js'
 import { FINDING_STYLES, type Sentence, wrapSentences } from '../batch/verdict.js'
+import { PALETTE } from '../style/colours.js'
+import { inReadingOrder } from '../style/reading-order.js'
 import type { Tone } from './terminal-formatting.js'
 import { type Attributes, element, escapeXml, round } from './xml-elements.js'
 

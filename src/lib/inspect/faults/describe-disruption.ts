@@ -1,7 +1,7 @@
 /** Describes a stall, the ignored signers and costly root signers, for terminals and the explorer. */
 import { timeText } from '../../base/time.js'
-import type { HoldBackReason } from '../../core/shares/hold-back-reasons.js'
-import { type Margin, spareSigners } from '../../diagnostics/quorum-margin.js'
+import type { HoldBackReason } from '../../protocol/core/shares/hold-back-reasons.js'
+import { type Margin, spareSigners } from '../../protocol/diagnostics/quorum-margin.js'
 import { signersText } from '../drawing/signer-numbers.js'
 import { shortId } from '../drawing/terminal-formatting.js'
 import { type Disruption, provedIn, type RootCost } from './disruption.js'

@@ -1,5 +1,5 @@
 /** Describes the margin to the quorum, for terminals and the explorer. */
-import { hasQuorumWithout, type Margin, spareSigners } from '../../diagnostics/quorum-margin.js'
+import { hasQuorumWithout, type Margin, spareSigners } from '../../protocol/diagnostics/quorum-margin.js'
 import { fewSigners } from '../drawing/signer-numbers.js'
 import { count } from '../drawing/terminal-formatting.js'
 

@@ -5,9 +5,9 @@
  * holds its own batches back.
  */
 import { getOrAdd } from '../../base/collections.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
-import { HOLD_BACK_REASONS, type HoldBackReason } from '../../core/shares/hold-back-reasons.js'
-import { type Margin, marginOf, type Voters } from '../../diagnostics/quorum-margin.js'
+import { HOLD_BACK_REASONS, type HoldBackReason } from '../../protocol/core/shares/hold-back-reasons.js'
+import { type Margin, marginOf, type Voters } from '../../protocol/diagnostics/quorum-margin.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 
 /** The fields of a current signer's status, which may have any form. */
 export interface DisruptionReport {

@@ -2,9 +2,9 @@
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { SKEW_WARNING_MS } from '../../base/time.js'
-import { KIND_OF_SUSPICION, type SuspicionCode, type SuspicionKind } from '../../core/model/suspicion.js'
-import { episodesAfter, hasExpired } from '../../diagnostics/ageing.js'
-import type { Duties } from '../../diagnostics/omission-report.js'
+import { episodesAfter, hasExpired } from '../../protocol/diagnostics/ageing.js'
+import type { Duties } from '../../protocol/diagnostics/omission-report.js'
+import { KIND_OF_SUSPICION, type SuspicionCode, type SuspicionKind } from '../../protocol/model/suspicion.js'
 import { signerNamed } from '../drawing/signer-numbers.js'
 import { OMISSION_REASONS, type Omission } from './find-omissions.js'
 
@@ -55,7 +55,7 @@ export interface Observation {
   readonly since: string | null
   readonly last: string | null
   readonly batchIds: readonly Id[]
-  /** These three decide when it expires (`diagnostics/ageing.ts`). */
+  /** These three decide when it expires (`protocol/diagnostics/ageing.ts`). */
   readonly ageMs: number
   readonly episodes: number
   readonly isBrief: boolean

@@ -4,9 +4,9 @@ import { toHex } from '../../base/bytes.js'
 import { typedText } from '../../base/normalize-user-input.js'
 import { retentionText } from '../../base/retention-period.js'
 import { timeBoundText } from '../../base/time.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { describeBudgets } from '../../machines/sandbox-budgets.js'
-import { displayName, engineIn, isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
+import { describeBudgets } from '../../protocol/machines/sandbox-budgets.js'
+import { displayName, engineIn, isMachineFile, sandboxOf } from '../../protocol/machines/state-machine-versions.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import { boundsText } from './format-fault-bounds.js'
 
 /** States what fair order means for a cluster's transactions. */

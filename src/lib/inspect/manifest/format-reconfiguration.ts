@@ -4,15 +4,15 @@ import { equalBytes, toHex } from '../../base/bytes.js'
 import { unreachable } from '../../base/errors.js'
 import { listOf } from '../../base/normalize-user-input.js'
 import { durationText, timeText } from '../../base/time.js'
-import type { Manifest, SignerEntry } from '../../core/model/manifest.js'
+import { displayName } from '../../protocol/machines/state-machine-versions.js'
+import type { Manifest, SignerEntry } from '../../protocol/model/manifest.js'
 import {
   addedSignerOf,
   type ReconfigurationStep,
   removedKeyOf,
   signerIndexOf,
-} from '../../core/model/reconfiguration.js'
-import type { MachineStep } from '../../core/model/state-machine-steps.js'
-import { displayName } from '../../machines/state-machine-versions.js'
+} from '../../protocol/model/reconfiguration.js'
+import type { MachineStep } from '../../protocol/model/state-machine-steps.js'
 import { boundsText } from './format-fault-bounds.js'
 import { sandboxLines } from './format-manifest.js'
 

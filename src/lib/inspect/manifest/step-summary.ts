@@ -3,9 +3,9 @@ import { fromHex, toHex } from '../../base/bytes.js'
 import { fromCbor } from '../../base/codec.js'
 import { MusigError, unreachable } from '../../base/errors.js'
 import { durationText } from '../../base/time.js'
-import { isReconfiguration } from '../../core/model/dependency-keys.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
-import { type ReconfigurationStep, reconfigurationCodec } from '../../core/model/reconfiguration.js'
+import { isReconfiguration } from '../../protocol/model/dependency-keys.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
+import { type ReconfigurationStep, reconfigurationCodec } from '../../protocol/model/reconfiguration.js'
 
 type Summary = { op: string } & Record<string, string | number>
 

@@ -5,7 +5,7 @@
 
 import { getOrAdd } from '../../base/collections.js'
 import { columns as widthOf } from '../../base/terminal-width.js'
-import { isFence } from '../../core/model/dependency-keys.js'
+import { isFence } from '../../protocol/model/dependency-keys.js'
 import {
   type BatchScore,
   DIAGRAM_LIMITS,

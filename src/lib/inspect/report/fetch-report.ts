@@ -3,8 +3,9 @@
  * of its position, and the diagrams of its batch. Nodes are queried as in
  * `fetch-diagrams.ts`.
  */
+
+import type { Ed25519 } from '../../base/bls/backend.js'
 import { MusigError } from '../../base/errors.js'
-import type { Ed25519 } from '../../bls/backend.js'
 import { ArrivalTimesFetcher } from '../arrivals/fetch-arrival-times.js'
 import { type AskedBatch, DIAGRAM_LIMITS, type OrderData } from '../batch/diagram-data.js'
 import {

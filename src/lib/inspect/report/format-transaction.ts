@@ -5,9 +5,9 @@
 
 import { type Painted, plain, reasonLines, reasonOnOneLine, type TextOptions } from '../../base/sanitize-output.js'
 import { wrapWhole } from '../../base/terminal-width.js'
-import { EPOCH_KEY, FENCE_KEYS } from '../../core/model/dependency-keys.js'
-import { boundsOf, type Manifest } from '../../core/model/manifest.js'
-import { PHASES } from '../../diagnostics/phase-durations.js'
+import { PHASES } from '../../protocol/diagnostics/phase-durations.js'
+import { EPOCH_KEY, FENCE_KEYS } from '../../protocol/model/dependency-keys.js'
+import { boundsOf, type Manifest } from '../../protocol/model/manifest.js'
 import type { BatchScore } from '../batch/diagram-data.js'
 import { decisionText, pathText, percentText, reportedScore } from '../batch/score.js'
 import { scoreLines } from '../drawing/score-text.js'

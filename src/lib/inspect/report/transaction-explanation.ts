@@ -3,9 +3,9 @@
  * reports about its batch. The caller queries the signers.
  */
 
-import { fairThresholdsOf } from '../../core/model/fair-order.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { coordinatorOf } from '../../core/model/signer-priority.js'
+import { fairThresholdsOf } from '../../protocol/model/fair-order.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { coordinatorOf } from '../../protocol/model/signer-priority.js'
 import { reportedScore, scoreSentence, slowRoundsText, thresholdsText } from '../batch/score.js'
 import { isFenceAt } from './format-transaction.js'
 

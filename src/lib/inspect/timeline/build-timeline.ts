@@ -5,9 +5,9 @@
  * `timeline-svg.ts` draw the result.
  */
 import type { Id } from '../../base/bytes.js'
-import { type TreeParameters, treeOf } from '../../core/model/aggregation-tree.js'
-import { coordinatorsOf } from '../../core/model/signer-priority.js'
-import type { TimelineEvent } from '../../diagnostics/batch-timeline.js'
+import type { TimelineEvent } from '../../protocol/diagnostics/batch-timeline.js'
+import { type TreeParameters, treeOf } from '../../protocol/model/aggregation-tree.js'
+import { coordinatorsOf } from '../../protocol/model/signer-priority.js'
 import type {
   ReportingState,
   Span,

@@ -4,8 +4,8 @@
  * signer and the vote from the signer take equally long.
  */
 
-import type { Tree } from '../../core/model/aggregation-tree.js'
-import type { TimelineEvent, TimelineEventKind } from '../../diagnostics/batch-timeline.js'
+import type { TimelineEvent, TimelineEventKind } from '../../protocol/diagnostics/batch-timeline.js'
+import type { Tree } from '../../protocol/model/aggregation-tree.js'
 
 /**
  * The clock difference that is tolerated without correction, in milliseconds. Processes on one

@@ -1,9 +1,10 @@
 /** Finds the manifest of a certificate's epoch, and verifies the certificate under it. */
+
+import type { Crypto } from '../../base/bls/backend.js'
 import { MusigError } from '../../base/errors.js'
-import type { Crypto } from '../../bls/backend.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
-import { followChain } from '../../core/model/reconfiguration-chain.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { manifestOfEpoch } from '../../protocol/model/reconfiguration.js'
+import { followChain } from '../../protocol/model/reconfiguration-chain.js'
 import { type CertificateFile, type CertificateVerdict, verifyCertificate } from './verify-certificate.js'
 
 /** A verdict, and the manifest by which it numbers the signers. */

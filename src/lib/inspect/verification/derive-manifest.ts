@@ -1,6 +1,6 @@
 /** Finds the manifest of an epoch that the signers may have started by themselves. */
-import type { Manifest } from '../../core/model/manifest.js'
-import { manifestAfter, manifestOfEpoch } from '../../core/model/reconfiguration.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { manifestAfter, manifestOfEpoch } from '../../protocol/model/reconfiguration.js'
 
 /** The most manifests that are derived from one another, because the epoch is another party's word. */
 const MAX_RENEWALS = 256

@@ -2,7 +2,7 @@
 
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
-import type { Manifest } from '../../core/model/manifest.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import type { BatchScore, Numbered } from '../batch/diagram-data.js'
 import { reportedScore, slowRoundsText } from '../batch/score.js'
 import { scoreLines } from '../drawing/score-text.js'

@@ -2,13 +2,13 @@
 import { fromHex, fromUtf8, shorten, utf8Length } from '../../base/bytes.js'
 import { type Painted, plain, type TextOptions } from '../../base/sanitize-output.js'
 import { wrapWhole } from '../../base/terminal-width.js'
-import type { ProvedSealedValue } from '../../protocols/results/disclosed-values.js'
+import type { ProvedSealedValue } from '../../protocol/results/disclosed-values.js'
 import type {
   ProofSigners,
   ProofVerdict,
   ProvedReceipt,
   ProvedValues,
-} from '../../protocols/results/verify-proof-file.js'
+} from '../../protocol/results/verify-proof-file.js'
 import { signerRanges, toNumber } from '../drawing/signer-numbers.js'
 import { count, type Line, printLines, shortId } from '../drawing/terminal-formatting.js'
 

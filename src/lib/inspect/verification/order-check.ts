@@ -4,10 +4,10 @@
  * the heights of keys, so without the earlier history some questions remain open.
  */
 import type { Id } from '../../base/bytes.js'
-import type { CertifiedBatch } from '../../core/model/order-file.js'
-import type { Batch } from '../../core/model/transaction.js'
-import { countedViews } from '../../core/model/vote-set.js'
-import type { CountedView } from '../../core/model/vote-tally.js'
+import type { CertifiedBatch } from '../../protocol/model/order-file.js'
+import type { Batch } from '../../protocol/model/transaction.js'
+import { countedViews } from '../../protocol/model/vote-set.js'
+import type { CountedView } from '../../protocol/model/vote-tally.js'
 
 /** Two batches of an order file, and what their certificates leave open about them. */
 export interface OrderDoubt {

@@ -4,13 +4,18 @@
  * this file checks that the listed signers really signed it.
  */
 import { bitmapOf } from '../../base/bitmap.js'
+import type { Bls } from '../../base/bls/backend.js'
+import {
+  findBadShares,
+  type MultiSignature,
+  type Share,
+  validateMultiSignature,
+} from '../../base/bls/multi-signature.js'
 import { compareBytes, fromHex, toHex } from '../../base/bytes.js'
-import type { Bls } from '../../bls/backend.js'
-import { findBadShares, type MultiSignature, type Share, validateMultiSignature } from '../../bls/multi-signature.js'
-import type { Certificate } from '../../core/model/certificate.js'
-import { type Manifest, publicKeysOf } from '../../core/model/manifest.js'
-import { VALUE_DIGESTS, valueDigest } from '../../core/model/signed-statement-digests.js'
-import type { BatchDescription } from '../../diagnostics/batch-description.js'
+import type { BatchDescription } from '../../protocol/diagnostics/batch-description.js'
+import type { Certificate } from '../../protocol/model/certificate.js'
+import { type Manifest, publicKeysOf } from '../../protocol/model/manifest.js'
+import { VALUE_DIGESTS, valueDigest } from '../../protocol/model/signed-statement-digests.js'
 import { signatureDataOf } from '../batch/build-diagram-data.js'
 import type { SignatureData } from '../batch/diagram-data.js'
 

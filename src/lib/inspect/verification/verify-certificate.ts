@@ -7,20 +7,25 @@
  * check needs the history between those heights.
  */
 import { setBitsOf } from '../../base/bitmap.js'
+import type { Crypto } from '../../base/bls/backend.js'
 import { fromHex, type Id } from '../../base/bytes.js'
 import { fromJson, quoted } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
-import type { Crypto } from '../../bls/backend.js'
-import { canBeUntimely } from '../../core/model/batch-time.js'
-import { type Certificate, certificateCodec, certificateId, validateCertificate } from '../../core/model/certificate.js'
-import type { History } from '../../core/model/dependency-key-log-interface.js'
-import { isFence } from '../../core/model/dependency-keys.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { isDecisivePair, isFast, scoreOf } from '../../core/model/ordering-score.js'
-import { isSameValue } from '../../core/model/signed-statement-digests.js'
-import { type Batch, decodeBatch, isSignedBatch, transactionId } from '../../core/model/transaction.js'
-import { countedViews } from '../../core/model/vote-set.js'
-import { countUntimely, fastValue, tallyOf, type Value, valueCodec } from '../../core/model/vote-tally.js'
+import { canBeUntimely } from '../../protocol/model/batch-time.js'
+import {
+  type Certificate,
+  certificateCodec,
+  certificateId,
+  validateCertificate,
+} from '../../protocol/model/certificate.js'
+import type { History } from '../../protocol/model/dependency-key-log-interface.js'
+import { isFence } from '../../protocol/model/dependency-keys.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { isDecisivePair, isFast, scoreOf } from '../../protocol/model/ordering-score.js'
+import { isSameValue } from '../../protocol/model/signed-statement-digests.js'
+import { type Batch, decodeBatch, isSignedBatch, transactionId } from '../../protocol/model/transaction.js'
+import { countedViews } from '../../protocol/model/vote-set.js'
+import { countUntimely, fastValue, tallyOf, type Value, valueCodec } from '../../protocol/model/vote-tally.js'
 
 /** The schema version of certificate documents. */
 const SCHEMA = 1

@@ -3,16 +3,16 @@
  * genesis manifest or the manifest of their epoch.
  */
 
+import type { Crypto } from '../../base/bls/backend.js'
 import { type Id, toHex } from '../../base/bytes.js'
 import { fromJson, quoted } from '../../base/codec.js'
 import { invariant, MusigError, present } from '../../base/errors.js'
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
-import type { Crypto } from '../../bls/backend.js'
-import { type Evidence, type EvidenceKind, evidenceCodec, verifyEvidence } from '../../core/model/evidence.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { isInvalidInAnySignerSet } from '../../core/model/prove-order-is-invalid.js'
-import { followChain } from '../../core/model/reconfiguration-chain.js'
+import { type Evidence, type EvidenceKind, evidenceCodec, verifyEvidence } from '../../protocol/model/evidence.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { isInvalidInAnySignerSet } from '../../protocol/model/prove-order-is-invalid.js'
+import { followChain } from '../../protocol/model/reconfiguration-chain.js'
 import { keyText, type SignerKey } from '../drawing/signer-keys.js'
 import { listSigners, numbersAfter } from '../drawing/signer-numbers.js'
 import { type Line, printLines, shortId } from '../drawing/terminal-formatting.js'

@@ -2,28 +2,29 @@
  * Verifies an order file against the genesis manifest, and derives the order of its transactions
  * from the signed arrival reports (reference/files.md, *Order files*).
  */
+
+import type { Crypto } from '../../base/bls/backend.js'
 import { type Id, toHex } from '../../base/bytes.js'
 import { toJson } from '../../base/codec.js'
 import { MusigError, present } from '../../base/errors.js'
-import type { Crypto } from '../../bls/backend.js'
-import { SeenReports } from '../../core/evidence/seen-reports.js'
-import type { ReportObserver } from '../../core/model/arrival-report.js'
-import { evidenceCodec } from '../../core/model/evidence.js'
+import { SeenReports } from '../../protocol/core/evidence/seen-reports.js'
+import type { ReportObserver } from '../../protocol/model/arrival-report.js'
+import { evidenceCodec } from '../../protocol/model/evidence.js'
 import {
   fairOrderOf,
   fairThresholdsOf,
   reportsOf,
   validateFairOrder,
   watermarkOf,
-} from '../../core/model/fair-order.js'
-import type { Manifest } from '../../core/model/manifest.js'
+} from '../../protocol/model/fair-order.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import {
   assertFairOrder,
   type CertifiedBatch,
   type DecodedOrderFile,
   ORDER_FILE_LIMITS,
-} from '../../core/model/order-file.js'
-import { followChain } from '../../core/model/reconfiguration-chain.js'
+} from '../../protocol/model/order-file.js'
+import { followChain } from '../../protocol/model/reconfiguration-chain.js'
 import { checkOrderOfBatches, type OrderDoubt } from './order-check.js'
 import { verifyCertificate } from './verify-certificate.js'
 

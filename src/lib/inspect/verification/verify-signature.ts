@@ -2,14 +2,15 @@
  * Verifies user-supplied signatures: public keys, messages and one signature, from flags or JSON.
  * If each signer's own share is also given, it identifies the faulty signers.
  */
+
+import type { Bls, SignedBy } from '../../base/bls/backend.js'
+import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '../../base/bls/input-validation.js'
+import { findBadShares } from '../../base/bls/multi-signature.js'
 import { fromHex, fromUtf8, toHex, utf8 } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { readJsonDocuments } from '../../base/text-decoding.js'
-import type { Bls, SignedBy } from '../../bls/backend.js'
-import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '../../bls/input-validation.js'
-import { findBadShares } from '../../bls/multi-signature.js'
-import { type Manifest, proofDigest } from '../../core/model/manifest.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
+import { type Manifest, proofDigest } from '../../protocol/model/manifest.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 
 /** The maximum number of signatures to verify in one input. */
 const MAX_CLAIMS = 100_000

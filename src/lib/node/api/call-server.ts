@@ -1,12 +1,12 @@
 /**
- * Accepts the WebSockets on which clients make calls (`contract/calls.ts`). The dispatcher admits and
+ * Accepts the WebSockets on which clients make calls (`protocol/contract/calls.ts`). The dispatcher admits and
  * routes each call like an HTTP request, so a socket grants nothing by itself.
  */
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocketServer } from 'ws'
-import { API_LIMITS } from '../../contract/api-constants.js'
-import { CALL_LIMITS } from '../../contract/calls.js'
+import { API_LIMITS } from '../../protocol/contract/api-constants.js'
+import { CALL_LIMITS } from '../../protocol/contract/calls.js'
 import { FairPool } from '../../system/fair-shares.js'
 import { sharesOf } from '../../system/process-limits.js'
 import { MAX_FRAGMENTS } from '../links/framing.js'

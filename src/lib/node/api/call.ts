@@ -1,6 +1,6 @@
-/** One request that has arrived over a WebSocket, with its response (`contract/calls.ts`). */
+/** One request that has arrived over a WebSocket, with its response (`protocol/contract/calls.ts`). */
 import { EventEmitter } from 'node:events'
-import { CALL_LIMITS, endsCall, type ReplyKind } from '../../contract/calls.js'
+import { CALL_LIMITS, endsCall, type ReplyKind } from '../../protocol/contract/calls.js'
 import type { ReceivedRequest } from './request-validation.js'
 
 const NO_BYTES = Buffer.alloc(0)

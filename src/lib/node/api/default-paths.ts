@@ -1,8 +1,8 @@
 /** Remembers which paths the state machine leaves to the default query, which saves most reads a call of its code. */
 import { dropOldest, getOrAdd } from '../../base/collections.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
-import type { MachineRuntime } from '../../execution/machine-runtime.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 import type { CallerSignal } from '../../system/caller.js'
+import type { MachineRuntime } from '../execution/machine-runtime.js'
 
 const MAX_KNOWN = 65_536
 /** `keysOf` sees no state, so its answer lasts for a version. */

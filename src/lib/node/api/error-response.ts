@@ -3,8 +3,8 @@
  * that sends the operators' part of an error, and it sends that part only to a service.
  */
 import { activeCode, type ErrorDetail, MusigError, messageForOperators } from '../../base/errors.js'
-import { HTTP_STATUS } from '../../contract/api-constants.js'
-import { Rejection } from '../../contract/rejection.js'
+import { HTTP_STATUS } from '../../protocol/contract/api-constants.js'
+import { Rejection } from '../../protocol/contract/rejection.js'
 import type { Caller } from '../../system/caller.js'
 import { HttpError } from './request-validation.js'
 

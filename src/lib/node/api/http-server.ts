@@ -5,7 +5,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import type { Duplex } from 'node:stream'
-import { tlsOptionsFor } from '../../crypto/link-agent.js'
+import { tlsOptionsFor } from '../../system/tls/link-agent.js'
 import { closeLateHandshakes } from '../links/link-tls.js'
 import { limitConnections } from './admission/connection-limit.js'
 import { LimitedRequest, limitFloods } from './admission/flood-limits.js'

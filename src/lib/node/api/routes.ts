@@ -4,8 +4,8 @@
  * and responses. Requests are authenticated before they are routed.
  */
 
-import { CALLS_PATH } from '../../contract/calls.js'
-import { manifestToJson } from '../../core/model/manifest.js'
+import { CALLS_PATH } from '../../protocol/contract/calls.js'
+import { manifestToJson } from '../../protocol/model/manifest.js'
 import { batchResponse, certificateResponse, machineHistoryResponse } from './reads/response-builders.js'
 import { reconfigurationsResponse } from './reads/serve-chain-of-reconfigurations.js'
 import { descriptionResponse, groupResponse, timelineResponse } from './reads/serve-data-for-batch-diagrams.js'

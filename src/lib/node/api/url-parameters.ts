@@ -2,7 +2,7 @@
 
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
-import { fullTarget, MISSING_QUERY_STATUS, QUERY_HEADER } from '../../contract/query-header.js'
+import { fullTarget, MISSING_QUERY_STATUS, QUERY_HEADER } from '../../protocol/contract/query-header.js'
 import { HttpError, type RequestHead } from './request-validation.js'
 
 /** Parses the target of a request. Throws `BAD_INPUT` if it is not a valid URL path. */

@@ -6,6 +6,7 @@
  */
 import { readdir, unlink } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import type { Crypto } from '../../base/bls/backend.js'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { bytes, type Codec, fromJson, object, oneOf, text, toJson } from '../../base/codec.js'
 import { MusigError, reasonOf, shellWord } from '../../base/errors.js'
@@ -13,8 +14,7 @@ import { homeFlagSuffix } from '../../base/home-flag-for-suggested-commands.js'
 import { bareHex, hexDigits, listOf, trimPasted } from '../../base/normalize-user-input.js'
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
 import { readJsonText } from '../../base/text-decoding.js'
-import type { Crypto } from '../../bls/backend.js'
-import { linkDigest, proofDigest, signerEntry } from '../../core/model/manifest.js'
+import { linkDigest, proofDigest, signerEntry } from '../../protocol/model/manifest.js'
 import {
   checkPrivateFolder,
   makePrivateFolder,

@@ -9,12 +9,12 @@
  * nothing about the BLS key.
  */
 import type { IKdfModule, IKeystore } from '@chainsafe/bls-keystore'
+import type { Crypto } from '../../base/bls/backend.js'
 import { equalBytes, fromHex, toHex, utf8 } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { digestOf } from '../../base/hash.js'
 import { checkNewPassphrase, type Passphrase } from '../../base/passphrase.js'
 import { readJsonText } from '../../base/text-decoding.js'
-import type { Crypto } from '../../bls/backend.js'
 import { checkPrivateFile, readPrivateFile, writePrivateFile } from '../../system/private-files.js'
 import { type Fields, fieldsOf, hexField, NotAKeyFileError, readKeystore } from './eip-2335-parser.js'
 

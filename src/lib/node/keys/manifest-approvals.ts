@@ -5,13 +5,13 @@
  */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Bls } from '../../base/bls/backend.js'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { bytes, type Decoded, fromJson, list, object, toJson } from '../../base/codec.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { listOf } from '../../base/normalize-user-input.js'
 import { readJsonText } from '../../base/text-decoding.js'
-import type { Bls } from '../../bls/backend.js'
-import { genesisDigest, type Manifest, type SignerEntry } from '../../core/model/manifest.js'
+import { genesisDigest, type Manifest, type SignerEntry } from '../../protocol/model/manifest.js'
 import { readPrivateFile, systemCode } from '../../system/private-files.js'
 
 /** The genesis manifest or reconfiguration that signers are asked to approve. */

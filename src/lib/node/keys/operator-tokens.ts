@@ -7,7 +7,7 @@ import { ed25519, x25519 } from '@noble/curves/ed25519.js'
 import { concat, fromHex, type Id, toHex, utf8 } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { digestOf } from '../../base/hash.js'
-import { formatToken } from '../../contract/credentials.js'
+import { formatToken } from '../../protocol/contract/credentials.js'
 
 /** Neither token reveals the other, so the one for pages may be published. */
 export interface OperatorTokens {

@@ -6,11 +6,11 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Ed25519 } from '../../base/bls/backend.js'
 import { equalBytes } from '../../base/bytes.js'
 import { bytes, fromJson, object, oneOf, toJson, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { readText } from '../../base/text-decoding.js'
-import type { Ed25519 } from '../../bls/backend.js'
 import { makePrivateFolder, readPrivateBytes, writePrivateFile } from '../../system/private-files.js'
 
 /** The last part of every error about a lost or damaged key file. `cluster up` recognizes it. */

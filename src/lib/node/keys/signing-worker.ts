@@ -4,13 +4,13 @@
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { parentPort } from 'node:worker_threads'
+import { PUBLIC_KEY_BYTES } from '../../base/bls/input-validation.js'
 import { toHex } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { unreachable } from '../../base/errors.js'
-import { PUBLIC_KEY_BYTES } from '../../bls/input-validation.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
-import { blst, uncompressed } from '../../crypto/blst-backend.js'
-import { nodeEd25519 } from '../../crypto/ed25519.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
+import { blst, uncompressed } from '../../system/crypto/blst-backend.js'
+import { nodeEd25519 } from '../../system/crypto/ed25519.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 
 /** Each array must own its buffer, because posting a subarray copies the whole buffer. */

@@ -4,12 +4,12 @@
  */
 
 import type { WebSocket } from 'ws'
+import type { Ed25519 } from '../../base/bls/backend.js'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
-import type { Ed25519 } from '../../bls/backend.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import type { Transport, TransportHandlers } from '../../storage/interfaces.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import { linkUrl } from '../../system/address-validation.js'
+import type { Transport, TransportHandlers } from '../storage/interfaces.js'
 import { endorse } from './endorsement.js'
 import { PEER_PACK } from './framing.js'
 import { type HandshakeContext, peerIdentity } from './handshake.js'

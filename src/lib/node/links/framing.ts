@@ -4,8 +4,8 @@
  */
 import { retainSlice } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
-import { maxMessageBytes } from '../../core/model/cluster-size-limits.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
+import { maxMessageBytes } from '../../protocol/model/cluster-size-limits.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 
 const PREFIX_BYTES = 4
 

@@ -4,8 +4,8 @@
  */
 
 import { safeReason } from '../../base/sanitize-output.js'
-import { isLastingLinkFailure } from '../../contract/parsed-messages.js'
-import type { LinkProblem } from '../../contract/status.js'
+import { isLastingLinkFailure } from '../../protocol/contract/parsed-messages.js'
+import type { LinkProblem } from '../../protocol/contract/status.js'
 import type { TransportLog } from './transport-options.js'
 
 /** Link failures are normal while signers start, so they cause a warning only after this time. */

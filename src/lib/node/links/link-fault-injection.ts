@@ -6,9 +6,9 @@
 
 import { bool, list, object, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
-import { type LinkFault, LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../contract/signer-set.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
+import { type LinkFault, LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../protocol/contract/signer-set.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 
 const faultCodec = object({
   /** The index of the signer at the other end of the link. */

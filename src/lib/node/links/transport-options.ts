@@ -1,9 +1,9 @@
 /** The options of transports, with their default timeouts and limits. */
 import type { Server } from 'node:http'
 import type { Server as TlsServer } from 'node:https'
+import type { Ed25519 } from '../../base/bls/backend.js'
 import type { Id } from '../../base/bytes.js'
-import type { Ed25519 } from '../../bls/backend.js'
-import type { Manifest } from '../../core/model/manifest.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import type { LocalLinks } from './in-process-links.js'
 
 /** The server for links over TLS. */

@@ -1,6 +1,6 @@
 /** The number of signers that must confirm a batch or a snapshot to a peer that has no `--confirm`. */
-import { boundsOf, type Manifest } from '../../core/model/manifest.js'
-import { byzantineBoundOf } from '../../core/model/witnesses.js'
+import { boundsOf, type Manifest } from '../../protocol/model/manifest.js'
+import { byzantineBoundOf } from '../../protocol/model/witnesses.js'
 
 /**
  * Returns f + 1 for a cluster that now has `signerCount` signers. The peer cannot take that number from

@@ -6,15 +6,14 @@
 import { toHex } from '../../base/bytes.js'
 import { bool, type Decoded, fromJson, list, nullable, objectWith, text, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
-import type { LoadedCrypto } from '../../crypto/load-crypto.js'
-import { genesisFileOf } from '../../execution/genesis-state.js'
-import { installStartupFiles } from '../../execution/machine-files.js'
-import { machineWorkersCodec } from '../../machines/worker-counts.js'
-import { readSinks, type SinkSpec, sinksCodec } from '../../replica/sinks/sink-flag-parser.js'
+import { machineWorkersCodec } from '../../protocol/machines/worker-counts.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 import { apiUrl } from '../../system/address-validation.js'
+import type { LoadedCrypto } from '../../system/crypto/load-crypto.js'
 import { makePrivateFolder } from '../../system/private-files.js'
+import { genesisFileOf } from '../execution/genesis-state.js'
+import { installStartupFiles } from '../execution/machine-files.js'
 import { loadOrCreatePeerKey, type PeerKey, readPeerKey } from '../keys/peer-key.js'
 import {
   type AddressBook,
@@ -24,6 +23,7 @@ import {
   readJsonFile,
 } from '../process/config-files.js'
 import { ManifestCache } from '../process/manifest-cache.js'
+import { readSinks, type SinkSpec, sinksCodec } from '../replica/sinks/sink-flag-parser.js'
 import { defaultConfirm } from './default-confirm.js'
 import { loadPeerToken, loadRemoteApi, type RemoteApi, type RemoteApiConfig } from './remote-api.js'
 

@@ -1,14 +1,14 @@
 /** Creates the links of a peer process, for each epoch. */
 import type { Logger } from 'pino'
+import type { Crypto } from '../../base/bls/backend.js'
 import { toHex } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
-import type { Crypto } from '../../bls/backend.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { signerIndexOf } from '../../core/model/reconfiguration.js'
-import type { Links, Network } from '../../replica/options.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { signerIndexOf } from '../../protocol/model/reconfiguration.js'
 import { PeerTransport, type PeerTransportOptions } from '../links/connections-from-peer-to-signers.js'
 import type { AddressBook } from '../process/config-files.js'
 import { temporaryLinks } from '../process/temporary-links.js'
+import type { Links, Network } from '../replica/options.js'
 import type { LoadedPeer } from './peer-config.js'
 
 /** Links, with the manifest that numbers their signers and the indexes of those they dial. */

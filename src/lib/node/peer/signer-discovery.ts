@@ -9,20 +9,26 @@ import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
 import { backoffMs } from '../../base/backoff.js'
+import type { Crypto } from '../../base/bls/backend.js'
 import { type Id, toHex } from '../../base/bytes.js'
 import type { Codec } from '../../base/codec.js'
 import { reasonOf } from '../../base/errors.js'
-import type { Crypto } from '../../bls/backend.js'
-import { evictionIn } from '../../contract/parsed-messages.js'
-import type { Journal } from '../../core/journal/journal.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { decodeMessage, encodeMessage, type Message, type MessageOf, messageCodec } from '../../core/model/message.js'
-import { signerIndexOf } from '../../core/model/reconfiguration.js'
-import { EpochWitnesses } from '../../protocols/following/epoch-confirmation.js'
-import type { Findings } from '../../replica/voting/options.js'
+import { evictionIn } from '../../protocol/contract/parsed-messages.js'
+import type { Journal } from '../../protocol/core/journal/journal.js'
+import { EpochWitnesses } from '../../protocol/following/epoch-confirmation.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import {
+  decodeMessage,
+  encodeMessage,
+  type Message,
+  type MessageOf,
+  messageCodec,
+} from '../../protocol/model/message.js'
+import { signerIndexOf } from '../../protocol/model/reconfiguration.js'
 import { linkUrl } from '../../system/address-validation.js'
 import { PeerTransport, type PeerTransportOptions } from '../links/connections-from-peer-to-signers.js'
 import type { AddressBook } from '../process/config-files.js'
+import type { Findings } from '../replica/voting/options.js'
 import { claimedLinkKey } from './fetch-node-public-key.js'
 
 /** What a node has discovered. It outlives the node's restarts within one process. */

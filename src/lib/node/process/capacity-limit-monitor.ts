@@ -1,6 +1,6 @@
 /** Measures how much of each limit a node has used, and logs the resulting warnings. */
 import type { Logger } from 'pino'
-import type { LimitUsage } from '../../contract/status.js'
+import type { LimitUsage } from '../../protocol/contract/status.js'
 import { warningsOf } from './capacity-limit-warnings.js'
 
 /** Measures some limits. Its cost must not grow with the number of keys. */

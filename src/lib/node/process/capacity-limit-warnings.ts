@@ -5,9 +5,9 @@
  */
 
 import { timeText } from '../../base/time.js'
-import { API_LIMITS } from '../../contract/api-constants.js'
-import type { LimitUsage } from '../../contract/status.js'
-import { diskWarningBytes } from '../../core/shares/disk-shares.js'
+import { API_LIMITS } from '../../protocol/contract/api-constants.js'
+import type { LimitUsage } from '../../protocol/contract/status.js'
+import { diskWarningBytes } from '../../protocol/core/shares/disk-shares.js'
 
 /** A limit that a node is about to reach, and what the operator can do. */
 export interface LimitWarning extends LimitUsage {

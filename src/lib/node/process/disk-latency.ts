@@ -1,7 +1,7 @@
 /** Measures how long a node waits for its disk, for the limit `slow-disk` and for the status of a disk that hangs. */
 import { performance } from 'node:perf_hooks'
 import { present } from '../../base/errors.js'
-import type { DriverObserver } from '../../replica/driver.js'
+import type { DriverObserver } from '../replica/driver.js'
 
 /** The latency is the median of the latest writes, so that a single slow write does not count. */
 const WRITES = { min: 5, max: 15, maxAgeMs: 5 * 60_000 } as const

@@ -3,7 +3,7 @@
  * large.
  */
 import type { Logger } from 'pino'
-import type { DriverObserver } from '../../replica/driver.js'
+import type { DriverObserver } from '../replica/driver.js'
 
 export function droppedMessageLog(log: Logger): DriverObserver {
   return {

@@ -1,6 +1,6 @@
 /** Loads the manifests that the nodes of a process use. */
-import { loadManifest, type Manifest } from '../../core/model/manifest.js'
-import type { LoadedCrypto } from '../../crypto/load-crypto.js'
+import { loadManifest, type Manifest } from '../../protocol/model/manifest.js'
+import type { LoadedCrypto } from '../../system/crypto/load-crypto.js'
 import { readJsonFile } from './config-files.js'
 
 /** Loads each manifest file once, so that the signers of a process share the result. */

@@ -6,14 +6,14 @@
 import { type Logger, pino } from 'pino'
 import { MusigError } from '../../base/errors.js'
 import { plainJson } from '../../base/sanitize-output.js'
-import { type LoadedCrypto, loadCrypto } from '../../crypto/load-crypto.js'
-import { isHanging } from '../../storage/leveldb-record-store.js'
-import { RepairableDamage } from '../../storage/store-errors.js'
 import { delayOptimization } from '../../system/compiler-budget.js'
+import { type LoadedCrypto, loadCrypto } from '../../system/crypto/load-crypto.js'
 import { forceExit } from '../../system/force-exit.js'
 import { packageVersion } from '../../system/package-folder.js'
 import { MIN_DESCRIPTORS, processLimits } from '../../system/process-limits.js'
 import { within } from '../../system/within.js'
+import { isHanging } from '../storage/leveldb-record-store.js'
+import { RepairableDamage } from '../storage/store-errors.js'
 import type { NodeSupervisor } from './node-supervisor.js'
 
 export const LOG_LEVELS = ['fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const

@@ -1,8 +1,8 @@
 /** Reports the progress of execution to the log and the metrics. */
 import type { Logger } from 'pino'
-import type { ExecutionQueue } from '../../execution/execution-queue.js'
-import type { Executor } from '../../execution/executor.js'
-import { describeHalt } from '../../execution/halt.js'
+import type { ExecutionQueue } from '../execution/execution-queue.js'
+import type { Executor } from '../execution/executor.js'
+import { describeHalt } from '../execution/halt.js'
 import type { Metrics } from './metrics.js'
 
 /** The maximum number of transaction ids in one log line. */

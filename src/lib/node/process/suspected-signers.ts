@@ -5,10 +5,10 @@
 
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
-import type { Suspicion } from '../../contract/status.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { signerIndexOf } from '../../core/model/reconfiguration.js'
-import { episodesAfter } from '../../diagnostics/ageing.js'
+import type { Suspicion } from '../../protocol/contract/status.js'
+import { episodesAfter } from '../../protocol/diagnostics/ageing.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { signerIndexOf } from '../../protocol/model/reconfiguration.js'
 
 /** One observation of suspicious behaviour. */
 export type SuspectObservation = Required<Pick<Suspicion, 'signer' | 'kind' | 'code' | 'reason'>> & {

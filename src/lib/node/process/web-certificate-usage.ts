@@ -1,5 +1,5 @@
 /** Reports the end of a node's web certificate, and a problem with its file, as limits. */
-import type { LimitUsage } from '../../contract/status.js'
+import type { LimitUsage } from '../../protocol/contract/status.js'
 import { usageOf } from './capacity-limit-warnings.js'
 
 export interface CertificateReport {

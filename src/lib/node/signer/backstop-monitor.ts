@@ -1,7 +1,7 @@
 /** Logs and counts what the backstop does. A stall is often over before an operator looks. */
 import type { Logger } from 'pino'
-import type { BackstopState } from '../../core/recovery/backstop.js'
-import type { ReplicaObserver } from '../../replica/replica.js'
+import type { BackstopState } from '../../protocol/core/recovery/backstop.js'
+import type { ReplicaObserver } from '../replica/replica.js'
 
 export class BackstopMonitor implements ReplicaObserver {
   /** The number of stalls since the signer started. */

@@ -17,15 +17,15 @@ import { MusigError } from '../../base/errors.js'
 import { digestOf } from '../../base/hash.js'
 import { parseJson } from '../../base/json-depth.js'
 import { excerpt } from '../../base/normalize-user-input.js'
-import type { EvidenceSummary } from '../../contract/status.js'
+import type { EvidenceSummary } from '../../protocol/contract/status.js'
 import {
   type Evidence,
   type EvidenceSlot,
   type EvidenceVerdict,
   evidenceCodec,
   slotOf,
-} from '../../core/model/evidence.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
+} from '../../protocol/model/evidence.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 import { makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { readLimited } from '../../system/size-limited-read.js'
 

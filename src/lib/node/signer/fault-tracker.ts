@@ -3,12 +3,12 @@
  * which prove nothing. The protocol core detects both.
  */
 import type { Logger } from 'pino'
+import type { Crypto } from '../../base/bls/backend.js'
 import { toHex } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
-import type { Crypto } from '../../bls/backend.js'
-import { type Evidence, type EvidenceVerdict, verifyEvidence } from '../../core/model/evidence.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
+import { type Evidence, type EvidenceVerdict, verifyEvidence } from '../../protocol/model/evidence.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
+import { manifestOfEpoch } from '../../protocol/model/reconfiguration.js'
 import { type SuspectObservation, Suspicions } from '../process/suspected-signers.js'
 import { EvidenceStore } from './evidence-store.js'
 

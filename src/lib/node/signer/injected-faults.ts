@@ -2,8 +2,8 @@
  * Keeps the link faults of a signer in a test cluster. Temporary faults take the place of the lasting
  * ones and end by themselves, so a command that is killed cannot leave a signer mute.
  */
-import type { LinkFault } from '../../contract/signer-set.js'
-import type { Effect } from '../../core/events-and-effects.js'
+import type { LinkFault } from '../../protocol/contract/signer-set.js'
+import type { Effect } from '../../protocol/core/events-and-effects.js'
 import type { CancelTimer, Clock } from '../../system/clock.js'
 import type { LinkTransport } from '../links/transport.js'
 

@@ -5,13 +5,19 @@
 import { type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { SeededRandom } from '../../base/prng.js'
-import { COLLUDE, makeByzantine, parseAttackName, RANDOM_ATTACKS, SPLIT } from '../../byzantine/attack-catalog.js'
-import type { ByzantineSigner } from '../../byzantine/byzantine-signer.js'
-import { Collusion } from '../../byzantine/collusion.js'
-import { FULL_FLOOD } from '../../byzantine/flood-attack.js'
-import { Split } from '../../byzantine/split-order-attack.js'
-import type { Message } from '../../core/model/message.js'
-import type { Signer, SignerOptions } from '../../core/signer.js'
+import {
+  COLLUDE,
+  makeByzantine,
+  parseAttackName,
+  RANDOM_ATTACKS,
+  SPLIT,
+} from '../../protocol/attacks/attack-catalog.js'
+import type { ByzantineSigner } from '../../protocol/attacks/byzantine-signer.js'
+import { Collusion } from '../../protocol/attacks/collusion.js'
+import { FULL_FLOOD } from '../../protocol/attacks/flood-attack.js'
+import { Split } from '../../protocol/attacks/split-order-attack.js'
+import type { Signer, SignerOptions } from '../../protocol/core/signer.js'
+import type { Message } from '../../protocol/model/message.js'
 import type { AttackConfig } from '../process/common-signer-and-cluster-settings.js'
 
 /** The state that the Byzantine signers of one process share. */

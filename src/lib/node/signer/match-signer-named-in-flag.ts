@@ -3,7 +3,7 @@
  * this one. Several signers may share one command line.
  */
 import { equalBytes, toHex } from '../../base/bytes.js'
-import type { Manifest } from '../../core/model/manifest.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 
 /**
  * Whether `typed` names the signer with this key: by its name in the genesis manifest, otherwise by

@@ -1,14 +1,14 @@
 /** Measures the limits of a signer. */
 
-import type { LimitUsage } from '../../contract/status.js'
-import type { Journal } from '../../core/journal/journal.js'
-import { nextRenewalAt } from '../../core/journal/next-garbage-collection-time.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
-import type { Checkpointer } from '../../replica/checkpoints/checkpointer.js'
+import type { LimitUsage } from '../../protocol/contract/status.js'
+import type { Journal } from '../../protocol/core/journal/journal.js'
+import { nextRenewalAt } from '../../protocol/core/journal/next-garbage-collection-time.js'
+import { LIMITS } from '../../protocol/model/protocol-limits.js'
 import { diskSpaceOf } from '../../system/disk-space.js'
 import type { LimitMeasure } from '../process/capacity-limit-monitor.js'
 import { usageOf } from '../process/capacity-limit-warnings.js'
 import { type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
+import type { Checkpointer } from '../replica/checkpoints/checkpointer.js'
 
 /** The parts of a running signer whose limits are measured. */
 export interface MeasuredSigner extends MeasuredNode {

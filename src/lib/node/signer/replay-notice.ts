@@ -4,8 +4,8 @@
  */
 import type { Server } from 'node:http'
 import { MusigError } from '../../base/errors.js'
-import { describeReplay, type ReplayProgress } from '../../replica/checkpoints/restore-progress.js'
 import { errorResponse } from '../api/error-response.js'
+import { describeReplay, type ReplayProgress } from '../replica/checkpoints/restore-progress.js'
 import { listenAsSigner } from './bind-signer-servers.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
 import { createSignerApiServer } from './signer-network.js'

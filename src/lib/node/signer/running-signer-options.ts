@@ -1,13 +1,13 @@
 /** The options of a running signer. */
 import type { Logger } from 'pino'
 import type { MusigError } from '../../base/errors.js'
-import type { LoadedCrypto } from '../../crypto/load-crypto.js'
-import type { openRuntime } from '../../execution/open-runtime.js'
-import type { openStore } from '../../storage/leveldb-record-store.js'
+import type { LoadedCrypto } from '../../system/crypto/load-crypto.js'
+import type { openRuntime } from '../execution/open-runtime.js'
 import type { SigningPool } from '../keys/signing-pool.js'
 import type { LocalLinks } from '../links/in-process-links.js'
 import type { createTransport } from '../links/transport.js'
 import type { Discovered } from '../peer/signer-discovery.js'
+import type { openStore } from '../storage/leveldb-record-store.js'
 import type { ByzantineSigners } from './make-test-signers-byzantine.js'
 import type { LoadedConfig } from './signer-config.js'
 

@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { MusigError } from '../../base/errors.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { FIRST_STORE_FILE } from '../../storage/first-store.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import { linkUrl } from '../../system/address-validation.js'
 import { checkAddressFile } from '../process/config-files.js'
 import { checkListeners, type Listener } from '../process/validate-advertised-addresses.js'
+import { FIRST_STORE_FILE } from '../storage/first-store.js'
 
 /** The paths of a signer's files, and the sockets on which it will listen. */
 export interface SignerAddresses {

@@ -1,13 +1,13 @@
 /** Registers the signer's metrics whose values are read at each scrape. */
 
-import type { RootUsage } from '../../core/shares/root-shares.js'
-import { AGEING } from '../../diagnostics/ageing.js'
-import { marginOf, spareSigners } from '../../diagnostics/quorum-margin.js'
-import type { Replica } from '../../replica/replica.js'
-import type { Voting } from '../../replica/voting/voting.js'
+import type { RootUsage } from '../../protocol/core/shares/root-shares.js'
+import { AGEING } from '../../protocol/diagnostics/ageing.js'
+import { marginOf, spareSigners } from '../../protocol/diagnostics/quorum-margin.js'
 import { isOverdue, stallThresholdOf } from '../api/status/oldest-wait.js'
 import { healthOf, type SignerStatusSource } from '../api/status/signer-status.js'
 import type { Metrics } from '../process/metrics.js'
+import type { Replica } from '../replica/replica.js'
+import type { Voting } from '../replica/voting/voting.js'
 import type { BackstopMonitor } from './backstop-monitor.js'
 import type { FaultTracker } from './fault-tracker.js'
 import type { SignerNetwork } from './signer-network.js'

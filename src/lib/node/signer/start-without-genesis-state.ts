@@ -4,15 +4,15 @@
  * The next incarnation starts from that snapshot.
  */
 
-import { decodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
-import { missingGenesisState } from '../../replica/genesis-loader.js'
-import { type ConfirmedSnapshot, SnapshotFetcher } from '../../replica/snapshots/snapshot-fetcher.js'
-import { lossRecordsOf } from '../../replica/voting/state-loss-handler.js'
-import { voting } from '../../replica/voting/voting.js'
-import { isFirstStore } from '../../storage/first-store.js'
-import { openStore } from '../../storage/leveldb-record-store.js'
+import { decodeRecord, recordCodec } from '../../protocol/model/write-ahead-log-records.js'
 import { systemClock } from '../../system/clock.js'
 import type { Incarnation } from '../process/node-supervisor.js'
+import { missingGenesisState } from '../replica/genesis-loader.js'
+import { type ConfirmedSnapshot, SnapshotFetcher } from '../replica/snapshots/snapshot-fetcher.js'
+import { lossRecordsOf } from '../replica/voting/state-loss-handler.js'
+import { voting } from '../replica/voting/voting.js'
+import { isFirstStore } from '../storage/first-store.js'
+import { openStore } from '../storage/leveldb-record-store.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
 import { SignerNetwork } from './signer-network.js'
 

@@ -9,15 +9,15 @@ import { newTransaction, transactionToJson } from '../../../../src/index.js'
 import { utf8 } from '../../../../src/lib/base/bytes.js'
 import { getOrAdd } from '../../../../src/lib/base/collections.js'
 import { present } from '../../../../src/lib/base/errors.js'
-import { API_LIMITS } from '../../../../src/lib/contract/api-constants.js'
+import { API_LIMITS } from '../../../../src/lib/protocol/contract/api-constants.js'
 import {
   credentialFor,
   isTicket,
   ticketCredentialFor,
   userCredentialFor,
-} from '../../../../src/lib/contract/credentials.js'
-import { signTransaction } from '../../../../src/lib/core/model/transaction.js'
-import { nodeEd25519 } from '../../../../src/lib/crypto/ed25519.js'
+} from '../../../../src/lib/protocol/contract/credentials.js'
+import { signTransaction } from '../../../../src/lib/protocol/model/transaction.js'
+import { nodeEd25519 } from '../../../../src/lib/system/crypto/ed25519.js'
 import { RawCalls } from '../../raw-calls.js'
 import type { PublicShop } from './public-shop.js'
 

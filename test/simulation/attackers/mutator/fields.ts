@@ -15,8 +15,8 @@ import {
   toJson,
   uint,
 } from '../../../../src/lib/base/codec.js'
-import { MAX_BATCH_BYTES } from '../../../../src/lib/core/model/protocol-limits.js'
-import { batchCodec } from '../../../../src/lib/core/model/transaction.js'
+import { MAX_BATCH_BYTES } from '../../../../src/lib/protocol/model/protocol-limits.js'
+import { batchCodec } from '../../../../src/lib/protocol/model/transaction.js'
 
 /** The step of a path that leads to an item of a list or map. */
 export const ITEM = '[]'

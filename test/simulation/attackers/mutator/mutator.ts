@@ -8,18 +8,18 @@
 import type { Id } from '../../../../src/lib/base/bytes.js'
 import { type Codec, toJson } from '../../../../src/lib/base/codec.js'
 import { getOrAdd } from '../../../../src/lib/base/collections.js'
-import type { Attacker } from '../../../../src/lib/byzantine/byzantine-signer.js'
-import { timestampAt } from '../../../../src/lib/core/model/batch-time.js'
-import type { Certificate } from '../../../../src/lib/core/model/certificate.js'
-import { isReconfiguration } from '../../../../src/lib/core/model/dependency-keys.js'
+import type { Attacker } from '../../../../src/lib/protocol/attacks/byzantine-signer.js'
+import { timestampAt } from '../../../../src/lib/protocol/model/batch-time.js'
+import type { Certificate } from '../../../../src/lib/protocol/model/certificate.js'
+import { isReconfiguration } from '../../../../src/lib/protocol/model/dependency-keys.js'
 import {
   batchIdOf,
   decodeMessage,
   encodeMessage,
   type Message,
   messageCodec,
-} from '../../../../src/lib/core/model/message.js'
-import type { Batch } from '../../../../src/lib/core/model/transaction.js'
+} from '../../../../src/lib/protocol/model/message.js'
+import type { Batch } from '../../../../src/lib/protocol/model/transaction.js'
 import type { Dice } from '../../dice.js'
 import { codecOfJson } from './fields.js'
 import { type Mutation, Mutations, rootOf, unlessRejected } from './mutation.js'

@@ -3,27 +3,27 @@
  * the mutated field, and signs with that signer's keys. It keeps the mutated field as it is.
  */
 import { bitmapOf, setBitsOf } from '../../../../src/lib/base/bitmap.js'
+import { mergeMultiSignatures, singleSignature } from '../../../../src/lib/base/bls/multi-signature.js'
 import { type Id, toHex } from '../../../../src/lib/base/bytes.js'
-import { mergeMultiSignatures, singleSignature } from '../../../../src/lib/bls/multi-signature.js'
-import { type Attacker, signedVote } from '../../../../src/lib/byzantine/byzantine-signer.js'
-import { signReport } from '../../../../src/lib/core/model/arrival-report.js'
-import { type ArrivalView, areViewsEqual } from '../../../../src/lib/core/model/arrival-view.js'
+import { type Attacker, signedVote } from '../../../../src/lib/protocol/attacks/byzantine-signer.js'
+import { signReport } from '../../../../src/lib/protocol/model/arrival-report.js'
+import { type ArrivalView, areViewsEqual } from '../../../../src/lib/protocol/model/arrival-view.js'
 import {
   type Certificate,
   type Justification,
   justifiedBatchId,
   signOrder,
   validateVoteSet,
-} from '../../../../src/lib/core/model/certificate.js'
-import { closingDigest } from '../../../../src/lib/core/model/epoch-closing-certificate.js'
+} from '../../../../src/lib/protocol/model/certificate.js'
+import { closingDigest } from '../../../../src/lib/protocol/model/epoch-closing-certificate.js'
 import {
   type AcceptSet,
   type CoordinatorMessage,
   forwardedDigest,
   type Message,
   type MessageOf,
-} from '../../../../src/lib/core/model/message.js'
-import { approve } from '../../../../src/lib/core/model/reconfiguration.js'
+} from '../../../../src/lib/protocol/model/message.js'
+import { approve } from '../../../../src/lib/protocol/model/reconfiguration.js'
 import {
   orderMessageDigest,
   prepareDigest,
@@ -34,9 +34,9 @@ import {
   type ValuePhase,
   valueDigest,
   voteDigest,
-} from '../../../../src/lib/core/model/signed-statement-digests.js'
-import { type Batch, encodedReportsOf, makeBatch } from '../../../../src/lib/core/model/transaction.js'
-import { type VoteSet, voteSetOf } from '../../../../src/lib/core/model/vote-set.js'
+} from '../../../../src/lib/protocol/model/signed-statement-digests.js'
+import { type Batch, encodedReportsOf, makeBatch } from '../../../../src/lib/protocol/model/transaction.js'
+import { type VoteSet, voteSetOf } from '../../../../src/lib/protocol/model/vote-set.js'
 import { isObject } from './fields.js'
 
 export interface Signing {

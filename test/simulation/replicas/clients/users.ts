@@ -5,7 +5,7 @@
 
 import { platform } from '../../../../src/lib/client/platform/node.js'
 import type { Platform } from '../../../../src/lib/client/platform/platform.js'
-import type { Voting } from '../../../../src/lib/replica/voting/voting.js'
+import type { Voting } from '../../../../src/lib/node/replica/voting/voting.js'
 import { Dice } from '../../dice.js'
 import type { Cluster } from '../cluster.js'
 import { FAKE, type Host } from '../host.js'

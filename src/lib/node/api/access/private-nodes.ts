@@ -1,5 +1,5 @@
 /** Decides whether a node keeps the other users of its machine from reading through its loopback ports. */
-import type { Manifest } from '../../../core/model/manifest.js'
+import type { Manifest } from '../../../protocol/model/manifest.js'
 
 /**
  * Whether the nodes of a cluster need a token on loopback without being told to. Clients and peers

@@ -1,7 +1,7 @@
 /** The digests by which a signer knows tokens, whether it is shown a token or a credential. */
 import { createHash, randomBytes } from 'node:crypto'
-import { formatToken, provedTokenKey } from '../../../contract/credentials.js'
-import { nodeEd25519 } from '../../../crypto/ed25519.js'
+import { formatToken, provedTokenKey } from '../../../protocol/contract/credentials.js'
+import { nodeEd25519 } from '../../../system/crypto/ed25519.js'
 
 /** Returns a new token, and the digest that an access file stores for it. */
 export function newToken(): { token: string; sha256: Uint8Array } {

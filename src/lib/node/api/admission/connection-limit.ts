@@ -7,7 +7,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { invariant } from '../../../base/errors.js'
-import { API_LIMITS } from '../../../contract/api-constants.js'
+import { API_LIMITS } from '../../../protocol/contract/api-constants.js'
 import { type Caller, strangerAt } from '../../../system/caller.js'
 import { FairPool } from '../../../system/fair-shares.js'
 import { type Shares, sharesOf } from '../../../system/process-limits.js'

@@ -2,7 +2,7 @@
  * The steps of a read with `partial`, which leaves out the keys that would delay the others
  * (READ-32). A client reads those keys again, each with a request of its own.
  */
-import type { KeyValue } from '../../../contract/proofs.js'
+import type { KeyValue } from '../../../protocol/contract/proofs.js'
 import { awaitConsistency, type RequestContext, type ServedNode } from '../route-handlers.js'
 import { unlessSlow } from '../unless-slow.js'
 

@@ -2,9 +2,9 @@
 
 import type { Id } from '../../../base/bytes.js'
 import { type ExpiryDetail, MusigError } from '../../../base/errors.js'
-import { Rejection } from '../../../contract/rejection.js'
-import type { Transaction } from '../../../core/model/transaction.js'
-import type { RecentRejection } from '../../../execution/pending-transactions.js'
+import { Rejection } from '../../../protocol/contract/rejection.js'
+import type { Transaction } from '../../../protocol/model/transaction.js'
+import type { RecentRejection } from '../../execution/pending-transactions.js'
 import { findId, type NodeState } from './response-builders.js'
 
 type History = Pick<NodeState, 'executor' | 'journal'>

@@ -1,7 +1,7 @@
 /** Reads one page of stored entries with a bounded amount of work (api.md, *Listing stored entries*). */
-import { ENTRIES_PER_PAGE, type EntriesResponse, type EntrySelection } from '../../../contract/entries.js'
-import { LIMITS } from '../../../core/model/protocol-limits.js'
-import type { ValueView } from '../../../storage/value-store.js'
+import { ENTRIES_PER_PAGE, type EntriesResponse, type EntrySelection } from '../../../protocol/contract/entries.js'
+import { LIMITS } from '../../../protocol/model/protocol-limits.js'
+import type { ValueView } from '../../storage/value-store.js'
 
 /** A page ends after this many reads of a range, or once it has read or listed this many characters. */
 const MAX = { reads: 100, readLength: 16 * 1024 * 1024, listedLength: 1024 * 1024 }

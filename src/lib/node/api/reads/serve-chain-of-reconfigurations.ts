@@ -1,10 +1,10 @@
 /** Serves `GET /api/reconfigurations` (protocol/epochs.md, *The chain for clients*). */
 
 import { MusigError } from '../../../base/errors.js'
-import type { ReconfigurationsResponse } from '../../../contract/signer-set.js'
-import type { Epochs } from '../../../core/journal/epochs.js'
-import type { Journal } from '../../../core/journal/journal.js'
-import { chainBetween } from '../../../core/model/reconfiguration-chain.js'
+import type { ReconfigurationsResponse } from '../../../protocol/contract/signer-set.js'
+import type { Epochs } from '../../../protocol/core/journal/epochs.js'
+import type { Journal } from '../../../protocol/core/journal/journal.js'
+import { chainBetween } from '../../../protocol/model/reconfiguration-chain.js'
 import { wholeNumber } from '../url-parameters.js'
 
 /** Returns the chain between the epochs that the parameters `after` and `until` name. */

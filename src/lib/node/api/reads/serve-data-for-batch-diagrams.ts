@@ -4,10 +4,15 @@
  */
 
 import type { Id } from '../../../base/bytes.js'
-import type { DescriptionResponse, GroupResponse, TimelineResponse } from '../../../contract/batches.js'
-import type { KnownBatch } from '../../../core/journal/batch-state.js'
-import { describeBatch, directPredecessorsOf, neighboursOf, statusOf } from '../../../diagnostics/batch-description.js'
-import { phase3MsOf } from '../../../diagnostics/batch-timeline.js'
+import type { DescriptionResponse, GroupResponse, TimelineResponse } from '../../../protocol/contract/batches.js'
+import type { KnownBatch } from '../../../protocol/core/journal/batch-state.js'
+import {
+  describeBatch,
+  directPredecessorsOf,
+  neighboursOf,
+  statusOf,
+} from '../../../protocol/diagnostics/batch-description.js'
+import { phase3MsOf } from '../../../protocol/diagnostics/batch-timeline.js'
 import { knownBatch, manifestOf, type NodeState } from './response-builders.js'
 
 /** Builds the description of one batch. Throws `NOT_FOUND` if the batch is unknown or pruned. */

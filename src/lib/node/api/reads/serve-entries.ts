@@ -1,7 +1,7 @@
 /** Serves GET /api/entries, which lists stored entries whatever queries the application has. */
 import { MusigError } from '../../../base/errors.js'
-import { ENTRIES_PER_PAGE, type EntriesResponse, type EntrySelection } from '../../../contract/entries.js'
-import { LIMITS } from '../../../core/model/protocol-limits.js'
+import { ENTRIES_PER_PAGE, type EntriesResponse, type EntrySelection } from '../../../protocol/contract/entries.js'
+import { LIMITS } from '../../../protocol/model/protocol-limits.js'
 import { FairSeats } from '../../../system/fair-seats.js'
 import { awaitTurn } from '../../../system/shared-turns.js'
 import type { RequestContext } from '../route-handlers.js'

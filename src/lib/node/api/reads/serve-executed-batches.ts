@@ -1,8 +1,8 @@
 /** Serves `GET /api/batches`, which lists a range of this node's execution order. */
 
 import { MusigError } from '../../../base/errors.js'
-import type { ExecutedBatchesResponse } from '../../../contract/batches.js'
-import { DEFAULT_RANGE_BATCHES, ORDER_FILE_LIMITS } from '../../../core/model/order-file.js'
+import type { ExecutedBatchesResponse } from '../../../protocol/contract/batches.js'
+import { DEFAULT_RANGE_BATCHES, ORDER_FILE_LIMITS } from '../../../protocol/model/order-file.js'
 import { findBatchId } from '../route-handlers.js'
 import { wholeNumber } from '../url-parameters.js'
 import { knownBatch, type NodeState } from './response-builders.js'

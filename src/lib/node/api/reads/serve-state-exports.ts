@@ -6,8 +6,8 @@
 import type { ServerResponse } from 'node:http'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { MusigError } from '../../../base/errors.js'
-import { CURSOR_HEADER } from '../../../contract/api-constants.js'
-import { encodeExport, type OpenState } from '../../../contract/state-export.js'
+import { CURSOR_HEADER } from '../../../protocol/contract/api-constants.js'
+import { encodeExport, type OpenState } from '../../../protocol/contract/state-export.js'
 import type { RequestHead } from '../request-validation.js'
 import { API_LIMITS, PARTS_TYPE } from '../request-validation.js'
 

@@ -3,13 +3,13 @@
  * node (protocol/execution.md, *Confirming an export*).
  */
 
-import { type Cursor, readCursor } from '../../../contract/cursor.js'
-import type { StateDigestResponse } from '../../../contract/state.js'
-import { RecentStates } from '../../../execution/recent-states.js'
-import { compatibleName } from '../../../machines/state-machine-versions.js'
+import { type Cursor, readCursor } from '../../../protocol/contract/cursor.js'
+import type { StateDigestResponse } from '../../../protocol/contract/state.js'
+import { compatibleName } from '../../../protocol/machines/state-machine-versions.js'
 import { OWN_WORK } from '../../../system/caller.js'
 import { runInSlices } from '../../../system/run-in-slices.js'
 import { createSerialQueue } from '../../../system/serial-queue.js'
+import { RecentStates } from '../../execution/recent-states.js'
 import { API_LIMITS, HttpError } from '../request-validation.js'
 import type { StatusDigests } from '../status/status-digests.js'
 import { findResumePoint } from '../streams/subscription-resume-point.js'

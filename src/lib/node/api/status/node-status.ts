@@ -4,9 +4,9 @@
  */
 
 import type { Id } from '../../../base/bytes.js'
-import { OWN_CAPABILITIES } from '../../../contract/capabilities.js'
-import type { Brief, LimitUsage, LinkProblem, NodeStatus, Suspicion } from '../../../contract/status.js'
-import type { NodeResults } from '../../../replica/results/node-results.js'
+import { OWN_CAPABILITIES } from '../../../protocol/contract/capabilities.js'
+import type { Brief, LimitUsage, LinkProblem, NodeStatus, Suspicion } from '../../../protocol/contract/status.js'
+import type { NodeResults } from '../../replica/results/node-results.js'
 import type { NodeState } from '../reads/response-builders.js'
 
 /** The state of a running signer or peer from which its status is built. */

@@ -4,11 +4,11 @@
  */
 
 import type { Id } from '../../../base/bytes.js'
-import type { Wait } from '../../../contract/status.js'
-import type { QueuedTransaction } from '../../../core/batching/transaction-selection.js'
-import { isReconfiguration } from '../../../core/model/dependency-keys.js'
-import type { Manifest } from '../../../core/model/manifest.js'
-import { transactionId } from '../../../core/model/transaction.js'
+import type { Wait } from '../../../protocol/contract/status.js'
+import type { QueuedTransaction } from '../../../protocol/core/batching/transaction-selection.js'
+import { isReconfiguration } from '../../../protocol/model/dependency-keys.js'
+import type { Manifest } from '../../../protocol/model/manifest.js'
+import { transactionId } from '../../../protocol/model/transaction.js'
 import type { NodeState } from '../reads/response-builders.js'
 
 /** What a transaction can wait for, with the words that complete “it waits for …”. */

@@ -5,10 +5,10 @@
  */
 
 import { toHex } from '../../../base/bytes.js'
-import type { Brief, PeerHealth, PeerStatusResponse } from '../../../contract/status.js'
-import type { Learner } from '../../../protocols/following/learner.js'
-import type { StateSyncProgress } from '../../../protocols/state-sync/state-sync.js'
-import type { ReplicaState } from '../../../replica/life-cycle.js'
+import type { Brief, PeerHealth, PeerStatusResponse } from '../../../protocol/contract/status.js'
+import type { Learner } from '../../../protocol/following/learner.js'
+import type { StateSyncProgress } from '../../../protocol/state-sync/state-sync.js'
+import type { ReplicaState } from '../../replica/life-cycle.js'
 import { type NodeStatusSource, nodeStatusOf } from './node-status.js'
 
 /** The state of a running peer from which its status is built. */

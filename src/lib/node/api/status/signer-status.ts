@@ -5,7 +5,7 @@
  */
 
 import { type Id, toHex } from '../../../base/bytes.js'
-import type { LinkFault } from '../../../contract/signer-set.js'
+import type { LinkFault } from '../../../protocol/contract/signer-set.js'
 import type {
   Brief,
   ClockStatus,
@@ -14,12 +14,12 @@ import type {
   Health,
   SignerStatusResponse,
   Wait,
-} from '../../../contract/status.js'
-import type { StateRecoveryProgress } from '../../../core/state-loss/state-recovery.js'
-import type { AwaitedBatch } from '../../../core/sync/awaited-batches.js'
-import type { StateSyncProgress } from '../../../protocols/state-sync/state-sync.js'
-import type { ReplicaState } from '../../../replica/life-cycle.js'
-import type { Lag } from '../../../replica/voting/lag.js'
+} from '../../../protocol/contract/status.js'
+import type { StateRecoveryProgress } from '../../../protocol/core/state-loss/state-recovery.js'
+import type { AwaitedBatch } from '../../../protocol/core/sync/awaited-batches.js'
+import type { StateSyncProgress } from '../../../protocol/state-sync/state-sync.js'
+import type { ReplicaState } from '../../replica/life-cycle.js'
+import type { Lag } from '../../replica/voting/lag.js'
 import { type NodeStatusSource, nodeStatusOf } from './node-status.js'
 import { isLongWait } from './oldest-wait.js'
 

@@ -4,10 +4,10 @@
  * exclusive or of their ids is the difference between the cursor's history and the expected one.
  */
 import type { Id } from '../../../base/bytes.js'
-import { historyBits } from '../../../contract/cursor.js'
-import type { Journal } from '../../../core/journal/journal.js'
-import type { ExecutedWatermark } from '../../../core/model/executed-batches-watermark.js'
-import { THRESHOLDS } from '../../../core/model/thresholds.js'
+import { historyBits } from '../../../protocol/contract/cursor.js'
+import type { Journal } from '../../../protocol/core/journal/journal.js'
+import type { ExecutedWatermark } from '../../../protocol/model/executed-batches-watermark.js'
+import { THRESHOLDS } from '../../../protocol/model/thresholds.js'
 
 /** What a node knows about a cursor. Positions count batches in its order of execution. */
 export interface CursorFacts {

@@ -4,8 +4,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../../base/errors.js'
-import { API_LIMITS } from '../../../contract/api-constants.js'
-import { lengthOfEntries, PAGE_LIMITS, type PageChange, type PageUpdate } from '../../../contract/watched-page.js'
+import { API_LIMITS } from '../../../protocol/contract/api-constants.js'
+import {
+  lengthOfEntries,
+  PAGE_LIMITS,
+  type PageChange,
+  type PageUpdate,
+} from '../../../protocol/contract/watched-page.js'
 import { type Caller, type CallerSignal, VISITOR_LEVELS } from '../../../system/caller.js'
 import { Tally } from '../../../system/tally.js'
 import type { NodeStatusSource } from '../status/node-status.js'

@@ -1,6 +1,6 @@
 /** Divides the memory and the time for pushed pages among the callers (reference/limits.md, *Shares of tokens*). */
 import { MusigError, present } from '../../../base/errors.js'
-import { API_LIMITS } from '../../../contract/api-constants.js'
+import { API_LIMITS } from '../../../protocol/contract/api-constants.js'
 import {
   type Caller,
   type CallerSignal,

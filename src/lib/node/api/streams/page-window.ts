@@ -7,9 +7,9 @@ import {
   type PageChange,
   type PageEntry,
   withChanges,
-} from '../../../contract/watched-page.js'
-import { isIn } from '../../../execution/keyed/read-consistent-entries.js'
-import type { KeyRange } from '../../../machines/keyed-state-machine.js'
+} from '../../../protocol/contract/watched-page.js'
+import type { KeyRange } from '../../../protocol/machines/keyed-state-machine.js'
+import { isIn } from '../../execution/keyed/read-consistent-entries.js'
 
 /** The entries that are kept behind a page, so that a deletion seldom needs the disk. */
 const SPARE_ENTRIES = 8

@@ -1,10 +1,10 @@
 /** Builds the message that ends each batch of a subscription with proofs (api.md, *Proofs*). */
 import type { Id } from '../../../base/bytes.js'
-import type { KeyFilter } from '../../../contract/key-filter.js'
-import type { EndOfBatch } from '../../../contract/proofs.js'
-import type { KnownBatch } from '../../../core/journal/batch-state.js'
-import type { Batch } from '../../../core/model/transaction.js'
-import type { FactAddress } from '../../../protocols/results/result-certificate.js'
+import type { KeyFilter } from '../../../protocol/contract/key-filter.js'
+import type { EndOfBatch } from '../../../protocol/contract/proofs.js'
+import type { KnownBatch } from '../../../protocol/core/journal/batch-state.js'
+import type { Batch } from '../../../protocol/model/transaction.js'
+import type { FactAddress } from '../../../protocol/results/result-certificate.js'
 import type { NodeState } from '../reads/response-builders.js'
 import type { Certifier } from '../writes/add-proofs.js'
 

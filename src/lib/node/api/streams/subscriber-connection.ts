@@ -13,11 +13,11 @@ import {
   historyBits,
   historyText,
   MAX_PARTIAL_BATCHES,
-} from '../../../contract/cursor.js'
-import type { KeyFilter } from '../../../contract/key-filter.js'
-import type { EndOfBatch } from '../../../contract/proofs.js'
-import { formatWatermark } from '../../../contract/session-token.js'
-import type { Batch } from '../../../core/model/transaction.js'
+} from '../../../protocol/contract/cursor.js'
+import type { KeyFilter } from '../../../protocol/contract/key-filter.js'
+import type { EndOfBatch } from '../../../protocol/contract/proofs.js'
+import { formatWatermark } from '../../../protocol/contract/session-token.js'
+import type { Batch } from '../../../protocol/model/transaction.js'
 import { OWN_WORK } from '../../../system/caller.js'
 import { awaitTurn } from '../../../system/shared-turns.js'
 import { type NodeState, type SharedBatchFields, transactionResponse, withContent } from '../reads/response-builders.js'

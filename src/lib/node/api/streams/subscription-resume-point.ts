@@ -4,10 +4,10 @@
  */
 
 import { present } from '../../../base/errors.js'
-import { type Cursor, cursorText, historyBits, historyText } from '../../../contract/cursor.js'
-import { formatWatermark, isAhead, parseWatermark } from '../../../contract/session-token.js'
-import { ExecutedWatermark } from '../../../core/model/executed-batches-watermark.js'
-import { decodeReconfiguration } from '../../../core/model/reconfiguration.js'
+import { type Cursor, cursorText, historyBits, historyText } from '../../../protocol/contract/cursor.js'
+import { formatWatermark, isAhead, parseWatermark } from '../../../protocol/contract/session-token.js'
+import { ExecutedWatermark } from '../../../protocol/model/executed-batches-watermark.js'
+import { decodeReconfiguration } from '../../../protocol/model/reconfiguration.js'
 import { OWN_WORK } from '../../../system/caller.js'
 import type { AwaitCaughtUp } from '../reads/read-consistency.js'
 import type { NodeState } from '../reads/response-builders.js'

@@ -6,16 +6,16 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getOrAdd } from '../../../base/collections.js'
-import { API_LIMITS } from '../../../contract/api-constants.js'
-import type { KeyValue } from '../../../contract/proofs.js'
-import type { ProvedValue } from '../../../contract/watch.js'
-import { decodeReconfiguration } from '../../../core/model/reconfiguration.js'
-import { MAX_SUBJECTS } from '../../../core/model/result-messages.js'
-import type { StartedBatch } from '../../../execution/started-batch.js'
-import { MAX_SALTED_SUBJECTS } from '../../../protocols/results/salts.js'
+import { API_LIMITS } from '../../../protocol/contract/api-constants.js'
+import type { KeyValue } from '../../../protocol/contract/proofs.js'
+import type { ProvedValue } from '../../../protocol/contract/watch.js'
+import { decodeReconfiguration } from '../../../protocol/model/reconfiguration.js'
+import { MAX_SUBJECTS } from '../../../protocol/model/result-messages.js'
+import { MAX_SALTED_SUBJECTS } from '../../../protocol/results/salts.js'
 import type { Caller } from '../../../system/caller.js'
 import { OWN_WORK } from '../../../system/caller.js'
 import { awaitTurn } from '../../../system/shared-turns.js'
+import type { StartedBatch } from '../../execution/started-batch.js'
 import type { NodeStatusSource } from '../status/node-status.js'
 
 /** A message counts as one more for each this many characters. */

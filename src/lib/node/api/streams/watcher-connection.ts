@@ -1,6 +1,6 @@
 /** Bounds what a node buffers for one watcher, and drops a watcher that has stopped reading. */
 import { MusigError } from '../../../base/errors.js'
-import { HEARTBEAT } from '../../../contract/watch.js'
+import { HEARTBEAT } from '../../../protocol/contract/watch.js'
 import type { Lease } from '../../../system/byte-budget.js'
 import type { UserGrants } from '../users/user-grants.js'
 import type { SubscriberChannel } from './subscriber-channel.js'

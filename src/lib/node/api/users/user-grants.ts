@@ -2,8 +2,8 @@
 import { dropOldest, getOrAdd } from '../../../base/collections.js'
 import { MusigError } from '../../../base/errors.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
-import { grantsIn, grantsKeysOf, mayRead } from '../../../machines/grants.js'
-import { hasGrants } from '../../../machines/state-machine-versions.js'
+import { grantsIn, grantsKeysOf, mayRead } from '../../../protocol/machines/grants.js'
+import { hasGrants } from '../../../protocol/machines/state-machine-versions.js'
 import { HttpError } from '../request-validation.js'
 import type { NodeStatusSource } from '../status/node-status.js'
 

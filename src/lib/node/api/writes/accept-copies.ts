@@ -3,9 +3,9 @@
  * order. Every signer gets every transaction, so this path builds no results and tracks no waiters.
  */
 import { MusigError } from '../../../base/errors.js'
-import { isReconfiguration } from '../../../core/model/dependency-keys.js'
-import type { Transaction } from '../../../core/model/transaction.js'
-import type { Reply } from '../../../replica/driver.js'
+import { isReconfiguration } from '../../../protocol/model/dependency-keys.js'
+import type { Transaction } from '../../../protocol/model/transaction.js'
+import type { Reply } from '../../replica/driver.js'
 import type { PacedClient, Pacing } from '../admission/pacing.js'
 import type { NodeState } from '../reads/response-builders.js'
 import type { JsonResponse } from '../route-handlers.js'

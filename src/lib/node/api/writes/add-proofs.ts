@@ -1,12 +1,12 @@
 /** Adds proofs to the responses about executed transactions (api.md, *Proofs*). */
 import type { Id } from '../../../base/bytes.js'
-import type { PagedResults } from '../../../contract/packed-results.js'
-import type { ProvedBatch, ReceiptProofFields } from '../../../contract/proofs.js'
-import type { TransactionResult } from '../../../contract/transactions.js'
-import type { BatchFact } from '../../../protocols/results/facts.js'
-import type { OwnPage } from '../../../protocols/results/receipt-pages.js'
-import type { FactAddress, ResultCertificate } from '../../../protocols/results/result-certificate.js'
-import type { NodeResults } from '../../../replica/results/node-results.js'
+import type { PagedResults } from '../../../protocol/contract/packed-results.js'
+import type { ProvedBatch, ReceiptProofFields } from '../../../protocol/contract/proofs.js'
+import type { TransactionResult } from '../../../protocol/contract/transactions.js'
+import type { BatchFact } from '../../../protocol/results/facts.js'
+import type { OwnPage } from '../../../protocol/results/receipt-pages.js'
+import type { FactAddress, ResultCertificate } from '../../../protocol/results/result-certificate.js'
+import type { NodeResults } from '../../replica/results/node-results.js'
 
 /** The part of a node that obtains result certificates. */
 export type Certifier = Pick<NodeResults, 'certify'>

@@ -5,8 +5,8 @@
  */
 import type { Id } from '../../../base/bytes.js'
 import type { MusigError } from '../../../base/errors.js'
-import type { Executor } from '../../../execution/executor.js'
-import { haltError } from '../../../execution/halt.js'
+import type { Executor } from '../../execution/executor.js'
+import { haltError } from '../../execution/halt.js'
 
 /** The interval between two checks, in milliseconds. */
 const CHECK_MS = 500

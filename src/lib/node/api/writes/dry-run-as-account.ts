@@ -2,7 +2,7 @@
  * Serves a dry run as an account of `musig-paxos/app` (api.md, *Dry runs*). Its transaction has no
  * signature, and its values exist only in this request, so nothing can be written as the account.
  */
-import type { StoredAccount } from '../../../app/accounts.js'
+import type { StoredAccount } from '../../../app/machine/accounts.js'
 import {
   type Account,
   accountKey,
@@ -11,13 +11,13 @@ import {
   issuerKey,
   issuerOf,
   PUBLIC_KEY_FORM,
-} from '../../../app/keys.js'
-import type { StoredDevice } from '../../../app/operations.js'
+} from '../../../app/machine/keys.js'
+import type { StoredDevice } from '../../../app/machine/operations.js'
 import { fromHex } from '../../../base/bytes.js'
 import { invariant, MusigError } from '../../../base/errors.js'
 import { parseJson } from '../../../base/json-depth.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
-import type { DryRunResponse } from '../../../contract/dry-run.js'
+import type { DryRunResponse } from '../../../protocol/contract/dry-run.js'
 import { HeldValues, readStartedState } from '../reads/serve-values.js'
 import { awaitConsistency, type RequestContext } from '../route-handlers.js'
 import { describeRun, readTrialTransaction, runUnordered } from './dry-run.js'

@@ -1,8 +1,8 @@
 /** Tells a client, before it signs a transaction, why this signer would reject it. */
 import { MusigError } from '../../../base/errors.js'
-import type { ExpectedRejection } from '../../../contract/dry-run.js'
-import { validateRetentionOnSubmission } from '../../../core/model/retention.js'
-import type { Transaction } from '../../../core/model/transaction.js'
+import type { ExpectedRejection } from '../../../protocol/contract/dry-run.js'
+import { validateRetentionOnSubmission } from '../../../protocol/model/retention.js'
+import type { Transaction } from '../../../protocol/model/transaction.js'
 import type { RequestContext } from '../route-handlers.js'
 
 /** `hasFailed` says whether a run has failed. One that has succeeded has also passed `check`. */

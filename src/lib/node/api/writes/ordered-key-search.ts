@@ -5,9 +5,9 @@
  */
 import { performance } from 'node:perf_hooks'
 import { MusigError } from '../../../base/errors.js'
-import type { ExpectedRejection } from '../../../contract/dry-run.js'
-import type { Transaction } from '../../../core/model/transaction.js'
-import type { StoredValue } from '../../../machines/keyed-state-machine.js'
+import type { ExpectedRejection } from '../../../protocol/contract/dry-run.js'
+import type { StoredValue } from '../../../protocol/machines/keyed-state-machine.js'
+import type { Transaction } from '../../../protocol/model/transaction.js'
 import { HeldValues } from '../reads/serve-values.js'
 import type { RequestContext } from '../route-handlers.js'
 import { runUnordered } from './dry-run.js'

@@ -2,8 +2,8 @@
 import { toHex, utf8 } from '../../../base/bytes.js'
 import { canonicalJson, type Json } from '../../../base/canonical-json.js'
 import { fromJson, rejectValue } from '../../../base/codec.js'
-import { LIMITS } from '../../../core/model/protocol-limits.js'
-import { type Transaction, transactionCodec, transactionsCodec } from '../../../core/model/transaction.js'
+import { LIMITS } from '../../../protocol/model/protocol-limits.js'
+import { type Transaction, transactionCodec, transactionsCodec } from '../../../protocol/model/transaction.js'
 
 /** Reads the field `transaction` of a request. Throws `BAD_ENCODING` if it is malformed. */
 export function readJsonTransaction(given: unknown): Transaction {

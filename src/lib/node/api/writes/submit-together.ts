@@ -2,8 +2,8 @@
  * Passes single transactions that become ready at the same moment to the core in one step. Customers
  * submit one transaction each, and a step costs about the same for one as for many.
  */
-import type { Transaction } from '../../../core/model/transaction.js'
-import type { Reply } from '../../../replica/driver.js'
+import type { Transaction } from '../../../protocol/model/transaction.js'
+import type { Reply } from '../../replica/driver.js'
 
 /** Submits transactions to the signer, and resolves with one reply for each. */
 export type Submit = (transactions: readonly Transaction[], limitMs?: number, isSentToAll?: boolean) => Promise<Reply[]>

@@ -1,7 +1,7 @@
 /** Writes the parts of a streamed response to a submission, with proofs if they were requested. */
 import type { Id } from '../../../base/bytes.js'
 import { getOrAdd } from '../../../base/collections.js'
-import { type PagedResults, packResults, type StreamedResults } from '../../../contract/packed-results.js'
+import { type PagedResults, packResults, type StreamedResults } from '../../../protocol/contract/packed-results.js'
 import type { Caller } from '../../../system/caller.js'
 import { errorResponse } from '../error-response.js'
 import { type Executed, executedResults, type NodeState, transactionResponse } from '../reads/response-builders.js'

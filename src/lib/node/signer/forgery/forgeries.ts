@@ -1,11 +1,11 @@
-/** Implements the forgeries that `byzantine/forgery-catalog.ts` lists. */
+/** Implements the forgeries that `protocol/attacks/forgery-catalog.ts` lists. */
 import { randomBytes } from 'node:crypto'
 import type { Server } from 'node:http'
 import { getOrAdd } from '../../../base/collections.js'
 import { MusigError } from '../../../base/errors.js'
-import { type ForgeryName, isForgery } from '../../../byzantine/forgery-catalog.js'
-import { type PackedResults, packResults, unpackResults } from '../../../contract/packed-results.js'
-import type { KeyValue, ProvedBatch } from '../../../contract/proofs.js'
+import { type ForgeryName, isForgery } from '../../../protocol/attacks/forgery-catalog.js'
+import { type PackedResults, packResults, unpackResults } from '../../../protocol/contract/packed-results.js'
+import type { KeyValue, ProvedBatch } from '../../../protocol/contract/proofs.js'
 import { errorResponse } from '../../api/error-response.js'
 import { type Document, type Forgery, ForgingProxy } from './forging-proxy.js'
 

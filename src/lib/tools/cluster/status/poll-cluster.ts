@@ -1,0 +1,96 @@
+/** Polls a cluster once for everything that decides its health. */
+
+import { toHex } from '../../../base/bytes.js'
+import { Client } from '../../../client/client.js'
+import { marginText } from '../../../inspect/faults/describe-margin.js'
+import { type EvidenceContext, FaultCollector } from '../../../inspect/faults/fault-collector.js'
+import { spareSigners } from '../../../protocol/diagnostics/quorum-margin.js'
+import { loadCrypto } from '../../../system/crypto/load-crypto.js'
+import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
+import { verifiedEpochs } from '../load-and-verify-manifests.js'
+import type { ClusterLocation } from '../open-cluster-client.js'
+import type { Poll } from './cluster-health.js'
+import { type ClusterStatus, clusterStatus, type StatusOptions } from './collect-status.js'
+import { disruptionOf } from './disruption-of-cluster.js'
+import { FaultReportCollector, faultReportOf, type NodeFaultReport } from './fault-reports.js'
+
+/** A signer whose proofs have taken this long in total is asked for no more of them. */
+const PROOF_BUDGET_MS = 3000
+
+/** Throws the errors of `clusterStatus`. */
+export async function pollCluster(location: ClusterLocation, options: Pick<StatusOptions, 'digests'>): Promise<Poll> {
+  const folder = new ClusterFolder(location.home, location.cluster)
+  const { signers, peers } = folder.read()
+  const client = new Client({ clusterFile: folder.file })
+  try {
+    const nodes = new FaultReportCollector(client, signers.length, peers.length)
+    const asking: Promise<NodeFaultReport>[] = []
+    const onReport: StatusOptions['onReport'] = (signer, own) => asking.push(nodes.withConduct(signer, own))
+    const [status, ofPeers] = await Promise.all([
+      clusterStatus(folder, { ...options, client, onReport }),
+      nodes.peerReports(),
+    ])
+    const reports = await Promise.all(asking)
+    // A signer that rejects the token has no report either, but it does respond.
+    const unresponsive = status.signers
+      .filter(({ index, knowsToken }) => knowsToken && !reports.some(({ node }) => node === index))
+      .map(({ index }) => faultReportOf(index, null, null))
+    const faults = await collectFaults(location, nodes, [...reports, ...unresponsive, ...ofPeers])
+    return { status, reports, faults: { ...faults, disruption: disruptionOf(status, reports, faults) } }
+  } finally {
+    client.close()
+  }
+}
+
+/** Returns a warning if the signers that still run are no quorum, or are one only with a doubtful signer. */
+export async function quorumWarning(location: ClusterLocation): Promise<string | undefined> {
+  const { status, reports, faults } = await pollCluster(location, { digests: 'none' })
+  const { margin } = disruptionOf(status, reports, faults)
+  return spareSigners(margin) < 0 ? `the cluster now ${marginText(margin)}` : undefined
+}
+
+/** Returns the provably faulty signers, but fetches proofs only if the advice on a lost store needs them. */
+export async function provedBesideLoss(location: ClusterLocation, { signers }: ClusterStatus): Promise<number[]> {
+  if (!signers.some(({ state }) => state === 'returns')) return []
+  const { faults } = await pollCluster(location, { digests: 'none' })
+  return faults.evidence.flatMap((proof) => proof.signers)
+}
+
+async function collectFaults(
+  location: ClusterLocation,
+  nodes: FaultReportCollector,
+  reports: NodeFaultReport[],
+): Promise<Poll['faults']> {
+  const spentMs = new Map<string, number>()
+  async function proof(name: string, file: string): Promise<unknown> {
+    if ((spentMs.get(name) ?? 0) >= PROOF_BUDGET_MS) return undefined
+    const startedAt = performance.now()
+    const document = await nodes.proof(name, file)
+    spentMs.set(name, (spentMs.get(name) ?? 0) + performance.now() - startedAt)
+    return document
+  }
+  // One proof against each signer comes before further ones, which the budget may leave out.
+  const sorted = reports.map((report) => {
+    const distinct = new Map(report.proofs.map((claim) => [String(claim.signers), claim])).values()
+    return { ...report, proofs: [...new Set([...distinct, ...report.proofs])] }
+  })
+  const crypto = loadCrypto()
+  const hasProofs = reports.some(({ proofs }) => proofs.length > 0)
+  return new FaultCollector(crypto, hasProofs ? verifiedEpochs(location, crypto.bls) : storedEpochs(location), {
+    reports: async () => sorted,
+    proof,
+  }).collect()
+}
+
+/** Like `verifiedEpochs`, but skips the proofs of possession, which are slow to check and matter only for evidence. */
+function storedEpochs({ home, cluster }: ClusterLocation): EvidenceContext {
+  const folder = new ClusterFolder(home, cluster)
+  const record = folder.read()
+  const earlier = [0, ...record.epochs.map(({ epoch }) => epoch)].slice(0, -1).reverse()
+  return {
+    manifest: folder.manifest(record),
+    earlier: earlier.map((epoch) => folder.manifest(record, epoch)),
+    numbers: new Map(record.signers.map(({ publicKey, index }) => [toHex(publicKey), index])),
+    at: clusterFlagSuffix(cluster),
+  }
+}

@@ -1,0 +1,57 @@
+/** No wait of the guard ends while a frame that arrived before its end is unhandled (GUARD-45). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../../src/lib/base/errors.js'
+import { HOP_MS, SmallCluster } from '../small-cluster.js'
+
+const DELTA_MS = 100
+const BUSY = 4
+
+for (const repeatsOrder of [false, true])
+  test(`a signer with an older frame in its queue does not accept ${repeatsOrder ? 'a repeated ORDER' : 'by a timer'}`, () => {
+    const cluster = new SmallCluster({ n: 5, fanout: 4, deltaMs: DELTA_MS })
+    const signer = present(cluster.signers[BUSY], 'a signer')
+    const step = signer.step.bind(signer)
+    const orderSent = () => cluster.sent.find(({ to, message }) => to === BUSY && message.type === 'order')
+    let isHeld = true
+    signer.step = (event) => {
+      const order = isHeld && orderSent()
+      return step(order ? { ...event, waitingSince: order.at + HOP_MS } : event)
+    }
+    // The test wakes this signer itself, because a held timer stays due.
+    Object.defineProperty(signer, 'wakeAt', { value: undefined })
+    cluster.delay = ({ from, to, message }) => {
+      if (to === BUSY && message.type === 'certificate') return undefined
+      return message.type === 'propose' && to % 2 !== from ? 2 * HOP_MS : HOP_MS
+    }
+    const runFor = (ms: number) => {
+      for (let passed = 0; passed < ms; passed += HOP_MS) {
+        cluster.run(HOP_MS)
+        const order = repeatsOrder && orderSent()
+        cluster.inject(order ? order.from : 0, BUSY, order ? order.message : { type: 'fetch', ids: [] })
+      }
+    }
+    for (const root of [0, 1]) cluster.submit(root, cluster.transaction(['k'], `${root}`))
+    runFor(8 * DELTA_MS)
+    assert.ok(orderSent())
+    assert.is(cluster.recordsOf(BUSY, 'accept').length, 0)
+    isHeld = false
+    runFor(2 * HOP_MS)
+    assert.ok(cluster.recordsOf(BUSY, 'accept').length > 0)
+  })
+
+test('a restarted signer does not make do with fewer confirmations while another may be in its queue', () => {
+  const cluster = new SmallCluster({ n: 5, fanout: 4, deltaMs: DELTA_MS })
+  assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
+  for (const signer of [0, 3, 4]) cluster.crash(signer)
+  cluster.restart(0)
+  cluster.run(20 * DELTA_MS)
+  const signer = present(cluster.signers[0], 'a signer')
+  const now = cluster.now + cluster.manifest.timing.recoveryTimeoutMs
+  signer.step({ type: 'tick', now, waitingSince: cluster.now + 4 * DELTA_MS })
+  assert.is(signer.isVerifyingLog, true)
+  signer.step({ type: 'tick', now: now + 4 * DELTA_MS })
+  assert.is(signer.isVerifyingLog, false)
+})
+
+test.run()

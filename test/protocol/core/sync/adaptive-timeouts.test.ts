@@ -1,0 +1,85 @@
+/**
+ * Tests how a signer estimates the slowness of other signers from their response times, when some
+ * requests are lost.
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { SignerContext } from '../../../../src/lib/protocol/core/shared-signer-state.js'
+import { Signer } from '../../../../src/lib/protocol/core/signer.js'
+import { AdaptiveTimeouts } from '../../../../src/lib/protocol/core/sync/adaptive-timeouts.js'
+import { FAKE, SmallCluster } from '../small-cluster.js'
+
+const { manifest, keys } = new SmallCluster({ n: 7 })
+
+/**
+ * Measures for `ms`. `answerAfter` returns the delay of the response to request number `asked`, or
+ * undefined if the request or the response is lost. Returns the highest and the final slowness.
+ */
+function measured(ms: number, answerAfter: (asked: number) => number | undefined): { most: number; last: number } {
+  const ctx = new SignerContext({
+    self: 0,
+    manifest,
+    crypto: FAKE,
+    blsSecretKey: keys[0]?.bls ?? new Uint8Array(),
+    linkSecretKey: keys[0]?.link ?? new Uint8Array(),
+    check: () => undefined,
+  })
+  const pace = new AdaptiveTimeouts(ctx)
+  for (let signer = 1; signer < manifest.n; signer++) ctx.connected.add(signer)
+  const questions = new Map<number, number>()
+  const answers: { at: number; from: number }[] = []
+  let most = 1
+  for (ctx.now = 0; ctx.now < ms; ctx.now += 10) {
+    pace.startProbing()
+    ctx.timers.run(ctx.now)
+    for (const effect of ctx.takeEffects()) {
+      if (effect.type !== 'send') continue
+      const asked = (questions.get(effect.to) ?? 0) + 1
+      questions.set(effect.to, asked)
+      const after = answerAfter(asked)
+      if (after !== undefined) answers.push({ at: ctx.now + after, from: effect.to })
+    }
+    for (const { from } of answers.filter(({ at }) => at === ctx.now)) pace.onProbeResponse(from)
+    most = Math.max(most, ctx.timeoutFactor)
+  }
+  return { most, last: ctx.timeoutFactor }
+}
+
+test('signers that respond immediately are not considered slow, although every second request is lost', () => {
+  const { most } = measured(60_000, (asked) => (asked % 2 === 0 ? 10 : undefined))
+  assert.ok(most <= 4, `${most} times as slow`)
+})
+
+test('signers that take three seconds to respond are considered slow, although the request is repeated meanwhile', () => {
+  const { last } = measured(60_000, () => 3000)
+  assert.ok(last >= 8, `${last} times as slow`)
+})
+
+test('in a large cluster, no signer has to answer the probes of many others', () => {
+  const cluster = new SmallCluster({ n: 17 })
+  const { id } = cluster.propose(3, ['k'])
+  assert.ok(cluster.settle(id))
+  cluster.run(1000)
+  const probed = cluster.sentOf('heads-request').map(({ to }) => to)
+  assert.equal([probed.length, new Set(probed).size], [17, 17])
+})
+
+test('a joining signer reads the responses to its probes, and so stops probing when it is idle', () => {
+  const secrets = { blsSecretKey: new Uint8Array(32).fill(1), linkSecretKey: new Uint8Array(32).fill(2) }
+  const joining = new Signer({ self: -1, manifest, crypto: FAKE, ...secrets, check: () => undefined })
+  joining.restore([])
+  joining.step({ type: 'start', now: 0 })
+  for (const signer of manifest.signers.keys()) joining.step({ type: 'connected', now: 0, signer })
+  let lastProbeAt = 0
+  for (let now = 0; now < 30_000; now += 50) {
+    if (now < 5000) joining.components.adaptiveTimeouts.startProbing()
+    for (const effect of joining.step({ type: 'tick', now })) {
+      if (effect.type !== 'send' || effect.message.type !== 'heads-request') continue
+      lastProbeAt = now
+      joining.step({ type: 'message', now, from: effect.to, message: { type: 'heads', heads: new Map() } })
+    }
+  }
+  assert.ok(lastProbeAt > 4000 && lastProbeAt < 6000, `the last probe left at ${lastProbeAt} virtual ms`)
+})
+
+test.run()
