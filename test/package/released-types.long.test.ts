@@ -82,7 +82,7 @@ function requireDataVersion(folder: string): void {
  * Compared by their members, the two versions would differ by every method that `Client` has gained.
  */
 function usePresentClient(folder: string): void {
-  const file = join(folder, 'dist/lib/app/client/app-client.d.ts')
+  const file = join(folder, 'dist/lib/app-client/app-client.d.ts')
   if (!existsSync(file)) return
   const client = join(present, 'dist/lib/client/client.js')
   writeFileSync(file, readFileSync(file, 'utf8').replace('../client/client.js', client))

@@ -2,7 +2,7 @@
  * Lists the branches and functions that no run of a sweep reaches, in the files of `src/lib` whose
  * path starts with one of the words. Exits with 1 if a run fails.
  *
- *   node --import tsx test/simulation/unreached-branches.ts [core/ replica/] [--sweep general] [--seeds 200] [--first SEED]
+ *   node --import tsx test/simulation/unreached-branches.ts [FOLDER…] [--sweep general] [--seeds 200] [--first SEED]
  */
 import { readdirSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
@@ -14,7 +14,9 @@ import { loadSweep, parseMeasurement } from './sweep-bundle.js'
 
 const { words, sweep, first, seeds } = parseMeasurement()
 const isChosen = (path: string) =>
-  (words.length > 0 ? words : ['core/', 'replica/']).some((word) => path.startsWith(word))
+  (words.length > 0 ? words : ['protocol/model/', 'protocol/core/', 'node/replica/']).some((word) =>
+    path.startsWith(word),
+  )
 const files = readdirSync(join(root, 'src/lib'), { recursive: true, encoding: 'utf8' })
 const unloaded = new Set(files.filter((path) => path.endsWith('.ts') && isChosen(path)))
 

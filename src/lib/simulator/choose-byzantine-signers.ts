@@ -1,6 +1,6 @@
 /**
  * Chooses the Byzantine signers of a run and their attack strategies from the seed. The strategies
- * are implemented in `byzantine/`.
+ * are implemented in `protocol/attacks/`.
  */
 import { SeededRandom } from '../base/prng.js'
 import {

@@ -1,4 +1,4 @@
-/** The library's entry point to the simulator, which is implemented in `simulator/`. */
+/** The package's entry point to the simulator. */
 import { shorten } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import type { Violation } from './history-of-simulated-run.js'

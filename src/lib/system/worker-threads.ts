@@ -8,8 +8,8 @@ import { isFromSources, packageFolder } from './package-folder.js'
 
 /** The worker modules, with the source folder of each. */
 const THREADS = {
-  'machine-worker': 'execution/threads',
-  'module-process': 'execution/threads',
+  'machine-worker': 'node/execution/threads',
+  'module-process': 'node/execution/threads',
   'signing-worker': 'node/keys',
 }
 

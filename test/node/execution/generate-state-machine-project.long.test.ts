@@ -157,7 +157,7 @@ else {
       [...guide.matchAll(new RegExp(`^${arrow} (.*)$`, 'gm'))].map(([, line]) => line ?? '')
     const [calls, answers] = [lines('→'), lines('←')]
     assert.is(calls.length, 7)
-    const { stdout } = spawnSync(join(templates, '../../../examples/whole-state-counters.py'), {
+    const { stdout } = spawnSync(join(templates, '../../examples/whole-state-counters.py'), {
       input: `${calls.join('\n')}\n`,
       encoding: 'utf8',
     })

@@ -1,7 +1,7 @@
 /**
  * Library functions that verify manifests, proof files, order files, certificates, evidence and
  * multi-signatures offline, using only the manifest. They take JSON and return verdicts. The rules
- * are implemented in `core/`, `results/` and `inspect/`.
+ * are implemented in `protocol/` and the other folders of `inspect/`.
  */
 import { setBitsOf } from '../../base/bitmap.js'
 import type { Crypto } from '../../base/bls/backend.js'

@@ -1,6 +1,6 @@
 /**
  * Turns signers of a test cluster into Byzantine signers. Signers in the same process with the same
- * seed collude. The attack strategies are in `byzantine/`.
+ * seed collude. The attack strategies are in `protocol/attacks/`.
  */
 import { type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'

@@ -1,6 +1,6 @@
 /**
  * The Byzantine signers of a local cluster: parses `--byzantine`, decides which signers share a
- * process, and describes them to the user. The attack strategies are in `byzantine/`.
+ * process, and describes them to the user. The attack strategies are in `protocol/attacks/`.
  */
 import { MusigError } from '../../../base/errors.js'
 import { COLLUDE, GROUP_ATTACKS } from '../../../protocol/attacks/attack-catalog.js'
