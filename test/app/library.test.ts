@@ -277,7 +277,7 @@ test('each difference between the stored rows and the layout of a file is named'
       yield machine.entries().map(([key, text]): StoredEntry => [key.replace(from, to), text.replace(from, to)])
     }
     return failureOf(async () => {
-      for await (const _ of checkingLayout(code, changed(), openInSharedSandbox));
+      for await (const _ of checkingLayout(code, changed(), async () => undefined, openInSharedSandbox));
     })
   }
   assert.is(await differenceAfter('nothing', ''), 'no error')

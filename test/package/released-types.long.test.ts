@@ -60,7 +60,7 @@ function removeUndocumented(folder: string): void {
   }
   for (const entry of ['index.d.ts', 'pure.d.ts']) edit(entry, /\b(Append|Documents|InspectionClient|Ledger)\b,?/g, '')
   edit(
-    'lib/protocol/model/manifest.d.ts',
+    'lib/core/model/manifest.d.ts',
     /(?<=interface ManifestArgument extends ManifestContent, )Bounds/,
     'Thresholds',
   )

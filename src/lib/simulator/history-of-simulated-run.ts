@@ -197,7 +197,7 @@ export interface History {
 }
 
 /**
- * A violated invariant. `id` is its name in docs/simulator.md, and `text` describes the violation
+ * A violated invariant. `id` is its name in spec/simulator.md, and `text` describes the violation
  * in one line.
  */
 export interface Violation {
