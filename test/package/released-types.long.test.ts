@@ -59,11 +59,7 @@ function removeUndocumented(folder: string): void {
     writeFileSync(file, readFileSync(file, 'utf8').replace(from, to))
   }
   for (const entry of ['index.d.ts', 'pure.d.ts']) edit(entry, /\b(Append|Documents|InspectionClient|Ledger)\b,?/g, '')
-  edit(
-    'lib/core/model/manifest.d.ts',
-    /(?<=interface ManifestArgument extends ManifestContent, )Bounds/,
-    'Thresholds',
-  )
+  edit('lib/core/model/manifest.d.ts', /(?<=interface ManifestArgument extends ManifestContent, )Bounds/, 'Thresholds')
 }
 
 /** The upgrade step of a program is to name its `dataVersion`. */
