@@ -179,7 +179,7 @@ test('a fatal transaction halts the queue until it has a receipt, and others go 
   const fresh = await errorOf(
     new ReadConsistency(executor, async () => true).awaitLinearizable('c', 60_000, controllerFor(LOCAL_CALLER)),
   )
-  assert.match(fresh.message, /musig machine repair FILE/)
+  assert.match(fresh.forOperators ?? '', /musig machine repair FILE/)
   await proceed(() => 'run')
   assert.equal([queue.isHalted, queue.halt.fatal, executor.executedBatches], [false, [], 6])
 })

@@ -396,7 +396,7 @@ test('wrong input is refused in one line and leaves nothing behind', async () =>
       'BAD_INPUT',
       /--confirm 2 applies to peers, and the cluster has none; add peers with --peers K/,
     ),
-    refused(['up', '--peers', '1', '--confirm', '5', '--cluster', 'e'], 2, 'BAD_INPUT', /more than the quorum of 4/),
+    refused(['up', '--peers', '1', '--confirm', '7', '--cluster', 'e'], 2, 'BAD_INPUT', /more than the quorum of 6/),
   ])
   await Promise.all([
     refused(

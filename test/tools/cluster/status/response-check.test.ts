@@ -6,7 +6,7 @@ import { checkResponse } from '../../../../src/lib/tools/cluster/response-check.
 const txId = 'ab'.repeat(32)
 const since = '2026-01-01T00:00:00.000Z'
 const machine = { name: 'own', failures: { apply: 1 }, lastFailure: null, slow: null }
-const suspicion = { signer: 1, reason: 'late', count: 1, since, last: since, batchIds: [txId] }
+const suspicion = { signer: 1, kind: 'late', reason: 'late', count: 1, since, last: since, batchIds: [txId] }
 const sink = { name: 'a', type: 'jsonl', target: 'a', state: 'waiting', position: 9, lastError: null, since }
 const check = (fields: Record<string, unknown>) => checkResponse(fields, 'SignerStatus', Object.keys(fields))
 
