@@ -87,7 +87,11 @@ test('a changed part is reported, and the client gets the true results', async (
   }
   for (const [name, respond] of Object.entries(forgeries)) {
     lie(respond)
-    assert.match((await submit(Array.from({ length: COUNT }, put), name)).join('\n'), /^signer 0 at /, name)
+    assert.match(
+      (await submit(Array.from({ length: COUNT }, put), name)).join('\n'),
+      /^signer 0 \(s0, key \w{8}\) at /,
+      name,
+    )
   }
 })
 
@@ -132,7 +136,7 @@ test('an invented page counts only if enough signers have signed it, and it is w
   for (const [name, forge] of Object.entries(forgeries)) {
     const transaction = put()
     respondWith(forge(idOf(transaction)))
-    assert.match((await submit([transaction], name)).join('\n'), /^signer 0 at /, name)
+    assert.match((await submit([transaction], name)).join('\n'), /^signer 0 \(s0, key \w{8}\) at /, name)
   }
   respondWith(...Array(1000).fill({ ...page(''), places: [], pages: [] }))
   assert.match((await submit([put()])).join('\n'), 'a response that does not end')

@@ -206,7 +206,7 @@ export function testForgedResults(): void {
       const transaction = put()
       lie(forge(idOf(transaction)))
       await assertTrue(await client.submit(transaction, { to: 0 }), transaction, name)
-      assert.match(culprits.join('\n'), /^signer 0 at [^\n]+$/, name)
+      assert.match(culprits.join('\n'), /^signer 0 \(s0, key \w{8}\) at [^\n]+$/, name)
       assert.is.not(client.presentSigner, 0, name)
     }
   })

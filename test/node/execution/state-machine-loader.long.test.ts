@@ -151,7 +151,10 @@ test('an exception in a timer ends only the module’s thread; output and reject
   machine.apply(transaction, position)
   await until('the failure', () => failures.length > 0)
   assert.match(failures[0]?.message ?? '', /did not handle an error: stray$/)
-  assert.equal(lines.slice(0, 2), [{ machine: 'a 1' }, { machine: 'harmless' }])
+  assert.equal(
+    lines.slice(0, 2),
+    ['a 1', 'harmless'].map((text) => ({ event: 'machine-output', machine: text })),
+  )
 })
 
 test('state machines from one file share no variables, so one process can run several signers, also in sequence', async () => {

@@ -76,7 +76,7 @@ test('an upgrade behind a held transaction is void, and everything after it wait
   const { disk, node, add, versionsOf, assertComplete } = await nodeWith(batch(fatal), upgrade(v(1)), batch(after))
   assert.equal([node.fatal, versionsOf(after)], [[fatal.id], [undefined]])
   assert.match(
-    await node.runtime.query('b', undefined, OWN_WORK).then(String, String),
+    await node.runtime.query('b', undefined, OWN_WORK).then(String, (error) => error.forOperators),
     'an upgrade waits for the repair',
   )
   await add(repair(v(2), fatal))
