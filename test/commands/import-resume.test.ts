@@ -155,6 +155,17 @@ test('a finished import needs --again, which resumes too, whereas other rows and
   assert.equal(await read('twice'), await oneByOne([...rows, ...rows, 1, 2, 3, 3]))
 })
 
+test('an import with --rest that was killed is recognised after its first row has been corrected', async () => {
+  const rows = rowsUpTo(ROWS + 2)
+  const file = cluster.file('killed.csv', tableOf(rows))
+  const command = commandOf('killed', file)
+  const rest = join(cluster.folder, 'killed.rest')
+  for (let step = 6; (await cluster.musig(['query', 'killed'])).stderr.includes('has nothing at'); step += 2)
+    await runUntil([...command, '--again', '--rest', `${rest}${step}`], 'SIGKILL', step)
+  writeFileSync(file, tableOf(rows.with(0, 1)))
+  await cluster.refused(command, 2, 'ALREADY_EXISTS', /much in common/)
+})
+
 test('a file of --rest is read as UTF-8 although --encoding names another', async () => {
   const file = join(cluster.folder, 'latin.csv')
   writeFileSync(file, 'row,note\n6,Säge\n1,\n', 'latin1')

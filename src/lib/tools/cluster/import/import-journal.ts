@@ -13,7 +13,7 @@ import { isAccepted } from '../submission/submit-one.js'
 import type { Claim, FileIdentity, ImportRecords, OpenRow, UnfinishedImport } from './import-records.js'
 import type { Outcome } from './retrying-submitter.js'
 import type { RowDigests, RowPlace } from './row-digests.js'
-import { addToSample } from './row-sample.js'
+import { addToSample, type RowSample } from './row-sample.js'
 import type { Step } from './run-planner.js'
 
 /** The most numbers of unsuccessful rows that a resumed import lists. */
@@ -93,9 +93,13 @@ export class ImportJournal {
       // After a kill, a row whose search has failed could otherwise succeed on top of the later ones.
       else this.noteOutcome(step.row.item, step.outcome, false)
     }
-    const { records, claim, rest } = this.parts
+    const { records, claim, digests, rest } = this.parts
     if (rest === undefined) return records.save(claim, this.#snapshot())
-    if (!this.#isListed) await records.setFinished(this.#record, true)
+    if (this.#isListed) return
+    // No outcome is recorded before the end. After a kill, an empty sample would let a corrected file pass as new.
+    const applied: RowSample = {}
+    for (const { row } of run) addToSample(applied, digests.digestOf(row.item))
+    await records.setFinished({ ...this.#record, applied }, true)
     this.#isListed = true
   }
 
