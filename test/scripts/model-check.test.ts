@@ -31,7 +31,7 @@ test('every rule that a model cites exists in the specification', () => {
     const cited = [...read(file).matchAll(/\b(?!D?BALLOTS_)([A-Z]{4,})[-_](\d+)/g)].map(
       ([, page, id]) => `${page}-${id}`,
     )
-    assert.ok(cited.length > 0 || file === 'common.pml', file)
+    assert.ok(cited.length > 0 || ['common.pml', 'simulator.md'].includes(file), file)
     assert.equal(
       cited.filter((id) => !rules.has(id)),
       [],
