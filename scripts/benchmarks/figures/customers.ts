@@ -13,7 +13,7 @@ const TIMEOUT_MS = 60_000
 async function perform(client: Library.Client, operation: Operation, index: number): Promise<void> {
   const { payload, secretKey } = transaction(index)
   if (operation === 'read') {
-    const options = { timeoutMs: TIMEOUT_MS }
+    const options = { fresh: false, timeoutMs: TIMEOUT_MS }
     if (!(await client.read(`account:${payload.customer}`, options)).verified)
       throw new Error('a read was not verified')
     return

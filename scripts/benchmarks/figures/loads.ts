@@ -79,7 +79,7 @@ export const LOADS: readonly { name: LoadName; sides: readonly Side[] }[] = [
     name: 'customers',
     sides: [
       { ...CUSTOMERS, label: "orders of varying articles, with `deps: 'auto'`", operation: 'order' },
-      { ...CUSTOMERS, label: 'reads of an unchanged account', operation: 'read' },
+      { ...CUSTOMERS, label: 'reads of an unchanged account, with `fresh: false`', operation: 'read' },
     ],
   },
   {
