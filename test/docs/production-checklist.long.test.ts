@@ -161,7 +161,7 @@ async function followChecklist(operators: Operators, database: PostgresServer): 
   cpSync(source('../../examples/auction/auction.mjs'), alice.at('machine.js'))
   writeFileSync(alice.at('values.yaml'), 'feePercent: 5\n')
   writeFileSync(carol.at('database-url'), `${database.url().replace('@', ':secret@')}\n`, { mode: 0o600 })
-  values.set('--retention 1d', '--retention 10s')
+  values.set('--distance 20', '--distance 20 --retention 10s')
   values.set('https://shop.example', `http://127.0.0.1:${pagePort}`)
   // Another test may use the default port at the same time.
   values.set('--out reports', `--out reports --api http://127.0.0.1:${peerPort}`)
