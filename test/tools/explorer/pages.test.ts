@@ -125,6 +125,17 @@ test('if no node responds, the page makes no claim about transactions and faults
   assert.not.match(silent, /Proved: nothing|Suspected: nobody/)
 })
 
+test('the card of faults has ticks only if every signer was examined', () => {
+  const asked = ['signer 0', 'signer 1', 'signer 2']
+  const ticksWith = (unexamined) => {
+    const coverage = { batches: 9, unexamined }
+    const faults = { ...mergeFaultReports([], [], { maxByzantine: 1, silent: [] }), asked, coverage }
+    const badges = overviewPage({ ...sampleOverview(3), faults }, []).match(/<span class="badge good">.*?<\/span>/gs)
+    return badges.filter((badge) => /Proved|Suspected/.test(badge)).length
+  }
+  assert.equal([ticksWith([]), ticksWith([2])], [2, 0])
+})
+
 longTest('a diagram of many signers stays legible', async () => {
   if (chromiumPath === undefined)
     return skipped(1, 'no chromium on this machine (apt-get install chromium)', 'chromium')

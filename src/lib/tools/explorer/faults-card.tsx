@@ -42,14 +42,17 @@ export function FaultsCard({ faults, isOfOneSigner = false }: { faults: FaultsDa
   const costs = faults.disruption?.costs ?? []
   const further = evidence.filter((proof) => !first.includes(proof))
   const nodes = `Queried: ${fewNodes(queried) || 'nobody'}. Unresponsive: ${fewNodes(unresponsive) || 'nobody'}.`
+  const verdict = faultsVerdict(faults)
+  // A tick would otherwise also clear the signers that were not examined.
+  const clean = verdict.some(({ tone }) => tone === 'good') ? 'good' : 'faint'
   return (
     <Card id="faults" title="Faults" aside={<small>{nodes}</small>}>
-      {!isOfOneSigner && <Verdict of={faultsVerdict(faults)} />}
+      {!isOfOneSigner && <Verdict of={verdict} />}
       <div class="row">
-        <Badge tone={evidence.length > 0 ? 'bad' : 'good'}>
+        <Badge tone={evidence.length > 0 ? 'bad' : clean}>
           Proved: {evidence.length > 0 ? count(evidence.length, 'proof') : 'nothing'}
         </Badge>
-        <Badge tone={suspects.length > 0 ? 'warn' : 'good'}>
+        <Badge tone={suspects.length > 0 ? 'warn' : clean}>
           Suspected: {suspects.length > 0 ? signersText(suspects) : 'nobody'}
         </Badge>
       </div>
