@@ -160,7 +160,7 @@ longTest('no command passes on control characters from untrusted text', async ()
   // The other verifying commands reject their arguments, or get the same reply from every signer.
   assert.equal(
     refused,
-    ['tx:open', 'tx:show', 'tx:transfer', 'tx:watch'].flatMap((id) => [id, id]),
+    ['query', 'tx:open', 'tx:show', 'tx:transfer', 'tx:watch'].flatMap((id) => [id, id]),
   )
 })
 

@@ -254,7 +254,8 @@ longTest('commands follow a remote cluster through an admission', async () => {
     assert.is((await bench.musig(['manifest', 'approve', proposal, ...by])).code, 0)
   }
   const next = join(bench.folder, 'manifest-1.json')
-  assert.is((await far('manifest', 'change', proposal, ...approvals, '--out', next)).epoch, 1)
+  // With the tolerance 1/2, five signers need --force.
+  assert.is((await far('manifest', 'change', proposal, ...approvals, '--out', next, '--force')).epoch, 1)
   const url = `https://127.0.0.1:${apiPort}`
   const eve = { key: join(keys, 'eve.json'), store: join(bench.folder, 'eve'), joins: true, api: url, access }
   running.push(await startSigner({ configs: [{ ...shared, ...eve }] }, 0))

@@ -104,10 +104,12 @@ longTest('every file in the home folder of a running cluster is documented', () 
     files.some((entry) => pattern.test(relative(cluster.home, join(entry.parentPath, entry.name))))
   const absent = known.filter((pattern) => !seen(pattern)).map(String)
   // These files exist only sometimes: a lock during a command, an old log after 32 MiB, evidence
-  // after a Byzantine fault, a state machine that is not built in, a genesis state, and a
-  // checkpoint, its indexes or a base after many transactions.
+  // after a Byzantine fault, a state machine that is not built in, a genesis state, the records
+  // of imports, and a checkpoint, its indexes or a base after many transactions.
   assert.equal(
-    absent.filter((pattern) => !/lock|old|evidence|machine|genesis|candidate|checkpoint|indexes|base/.test(pattern)),
+    absent.filter(
+      (pattern) => !/lock|old|evidence|machine|genesis|imports|candidate|checkpoint|indexes|base/.test(pattern),
+    ),
     [],
     'the page has files that there are not',
   )

@@ -47,7 +47,8 @@ test('transactions are submitted, their certificate is verified offline', async 
 
 test('an unreachable cluster is reported with the error code and a statement that nothing happened', async () => {
   cpSync(examplePath('certificates/manifest.json'), join(project.folder, 'nowhere', 'manifest.json'))
-  project.write('nowhere/cluster.json', JSON.stringify({ signers: [{ url: 'http://127.0.0.1:9' }] }))
+  const record = { manifest: 'manifest.json', signers: [{ url: 'http://127.0.0.1:9' }] }
+  project.write('nowhere/cluster.json', JSON.stringify(record))
   const { code, stdout, stderr } = await project.node(['submit.mjs', 'nowhere'])
   assert.equal([code, stdout], [1, ''])
   assert.match(
