@@ -95,6 +95,9 @@ function ownStatements(manifest: Manifest, records: readonly OwnedRecord[]): Set
       case 'accept':
         say(acceptName(record.order.batchId, record.order.ballot, valueDigest(manifest.clusterId, record.order.value)))
         break
+      case 'accept-lock':
+        say(acceptName(record.batchId, record.lock.ballot, valueDigest(manifest.clusterId, record.lock.value)))
+        break
       case 'promise':
         say(promiseName(record.batchId, record.ballot))
         break

@@ -249,7 +249,8 @@ if (chromiumPath === undefined) {
         await tab.getByText('globalThis.hurt=1').first().waitFor()
         assert.is(await tab.evaluate('globalThis.hurt'), undefined)
         await tab.goBack()
-        assert.equal([tab.url(), said], [overview, []])
+        // The address without the secret is refused, and its sign-in page then leads to the overview.
+        assert.equal([tab.url(), said.map((text) => /\b401\b/.test(text))], [overview, [true]])
         await able.bringToFront()
         assert.is(able.url(), overview, 'the secret does not stay in the address')
         await able.getByLabel('payload').fill('from the page')
