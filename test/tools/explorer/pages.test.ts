@@ -127,11 +127,11 @@ test('if no node responds, the page makes no claim about transactions and faults
 
 test('the card of faults has ticks only if every signer was examined', () => {
   const asked = ['signer 0', 'signer 1', 'signer 2']
-  const ticksWith = (unexamined) => {
+  const ticksWith = (unexamined: number[]) => {
     const coverage = { batches: 9, unexamined }
     const faults = { ...mergeFaultReports([], [], { maxByzantine: 1, silent: [] }), asked, coverage }
     const badges = overviewPage({ ...sampleOverview(3), faults }, []).match(/<span class="badge good">.*?<\/span>/gs)
-    return badges.filter((badge) => /Proved|Suspected/.test(badge)).length
+    return badges?.filter((badge) => /Proved|Suspected/.test(badge)).length
   }
   assert.equal([ticksWith([]), ticksWith([2])], [2, 0])
 })
