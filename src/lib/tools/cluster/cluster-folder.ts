@@ -375,3 +375,8 @@ export function readJson(path: string, missing: () => MusigError | undefined): u
   }
   return readJsonText(readText(content, path), path)
 }
+
+/** The port of an address; 0 if there is none. */
+export function portOf(url: string): number {
+  return URL.canParse(url) ? Number(new URL(url).port) : 0
+}

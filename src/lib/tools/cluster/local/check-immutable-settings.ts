@@ -10,7 +10,7 @@ import { isBuiltInVersion, parseMachineName } from '../../../protocol/machines/s
 import { chosenFanout } from '../../../protocol/model/fanout.js'
 import { type Manifest, parseTolerance } from '../../../protocol/model/manifest.js'
 import { loadCrypto } from '../../../system/crypto/load-crypto.js'
-import { type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
+import { type ClusterRecord, clusterFlagSuffix, portOf } from '../cluster-folder.js'
 import { orderModeOf } from '../order-mode.js'
 import { checkSeed, type RequestedSettings } from './create-cluster.js'
 
@@ -88,9 +88,4 @@ export async function checkSameMachine(file: string, { name, machine: inManifest
  */
 function regionList(regions: readonly string[]): string {
   return regions.every((region) => region === '') ? 'none' : regions.join().normalize('NFC')
-}
-
-/** The port of an address; 0 if there is none. */
-export function portOf(url: string): number {
-  return URL.canParse(url) ? Number(new URL(url).port) : 0
 }

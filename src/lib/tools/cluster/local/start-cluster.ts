@@ -23,6 +23,7 @@ import {
   clusterFlagSuffix,
   clustersOf,
   type PeerRecord,
+  portOf,
   type SignerRecord,
 } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
@@ -33,7 +34,7 @@ import { requireSandbox } from '../require-sandbox.js'
 import { inheritRules } from '../state-export/cluster-settings.js'
 import { checkSameGenesis, genesisWarnings, inheritClientKey, prepareGenesis } from '../state-export/import-state.js'
 import { awaitReady } from './await-ready.js'
-import { checkImmutableSettings, checkSameMachine, portOf } from './check-immutable-settings.js'
+import { checkImmutableSettings, checkSameMachine } from './check-immutable-settings.js'
 import { checkOpenFileLimit } from './check-open-file-limit.js'
 import {
   checkByzantineSigners,
