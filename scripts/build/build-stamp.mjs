@@ -10,7 +10,7 @@ const OTHER_INPUTS = [
   'tsconfig.json',
   'scripts/build/build.mjs',
   'scripts/build/bundle.mjs',
-  'scripts/build/command-loader.mjs',
+  'scripts/build/script-loader.mjs',
   'scripts/build/tx-submit-entry.mjs',
 ]
 
