@@ -1,4 +1,4 @@
-/** Tests when a saturated signer waits for a larger batch (decision 0026). */
+/** Tests when a root signer waits for a larger batch (decision 0026). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { batchOf, SmallCluster } from '../small-cluster.js'
@@ -35,9 +35,9 @@ function afterBatch({
   return { cluster, submit, proposedAt, sizes: () => batches().map(({ txIds }) => txIds.length) }
 }
 
-test('a saturated signer waits for as many transactions as it has just seen, and for at most 80', () => {
+test('a saturated signer waits for nine tenths of the transactions that it has just seen, and for at most 80', () => {
   for (const [size, expected] of [
-    [20, 30],
+    [20, 27],
     [200, 80],
   ] as const) {
     const { submit, sizes } = afterBatch({ size })
@@ -48,10 +48,11 @@ test('a saturated signer waits for as many transactions as it has just seen, and
   }
 })
 
-test('the wait ends after six commit latencies, or 400 ms after the last proposal', () => {
+test('the wait ends after six commit latencies, or 300 ms, or two long latencies', () => {
   for (const [delayMs, intervalMs] of [
     [5, 70],
     [50, 400],
+    [100, 600],
   ] as const) {
     const { cluster, sizes, proposedAt } = afterBatch({ delayMs })
     assert.ok(cluster.runUntil(() => sizes().length === 2))
@@ -59,12 +60,22 @@ test('the wait ends after six commit latencies, or 400 ms after the last proposa
   }
 })
 
-test('a signer with spare time, few transactions or a single client does not wait', () => {
+test('a signer with spare time or few transactions does not wait', () => {
   assert.equal(afterBatch({ isSaturated: false }).sizes(), [20, 10])
   assert.equal(afterBatch({ queued: 3 }).sizes(), [20, 3])
-  const { submit, sizes } = afterBatch({ size: 100, queued: 0 })
-  submit(1)
-  assert.equal(sizes(), [100, 1])
+})
+
+test('after a burst, a lone write waits for a sixteenth of a latency, and a group for a quarter', () => {
+  for (const [count, waitMs] of [
+    [1, 5],
+    [30, 20],
+  ] as const) {
+    const { cluster, submit, sizes } = afterBatch({ size: 100, queued: 0, delayMs: 40 })
+    const submittedAt = cluster.now
+    submit(count)
+    assert.ok(cluster.runUntil(() => sizes().length === 2))
+    assert.is(cluster.now - submittedAt, waitMs)
+  }
 })
 
 test('a signer also waits for the crowd that another signer has just served', () => {

@@ -20,6 +20,7 @@ import type { SignerContext } from '../shared-signer-state.js'
 import type { BatchAdmission } from '../voting/batch-admission.js'
 import { holdsUnexecuted } from '../voting/chain-limiter.js'
 import type { Voter } from '../voting/voter.js'
+import { BatchLatency } from './batch-latency.js'
 import { BatchPacing } from './batch-pacing.js'
 import { isOutrunByClock, refusalOf, type SubmitResult } from './check-submission.js'
 import { LoadShedder, windowOf } from './load-shedding.js'
@@ -28,8 +29,6 @@ import { OwnShare } from './own-share.js'
 import { TransactionQueue } from './transaction-queue.js'
 import { type QueuedTransaction, selectNextBatch } from './transaction-selection.js'
 
-/** The maximum batching delay while another batch of this signer is in flight, in milliseconds. */
-const MAX_PACK_WAIT_MS = 1000
 /**
  * The queue length at which a second batch is proposed without waiting for the one in flight, so
  * that signers can process one batch while the other is in transit.
@@ -67,11 +66,12 @@ export interface BatchContent {
 }
 
 export class BatchProposer {
-  readonly pacing = new BatchPacing()
   /** Absent unless root signers have shares. */
   readonly share: OwnShare | undefined
   readonly #queue: TransactionQueue
   readonly #loadShedder: LoadShedder
+  readonly #latency: BatchLatency
+  readonly #pacing: BatchPacing
   /**
    * Whether any queued transaction is held back because it conflicts with a batch on the slow path.
    */
@@ -85,8 +85,6 @@ export class BatchProposer {
    * new transactions normally accumulate in the queue for the next batch.
    */
   readonly #inFlight = new Set<Id>()
-  /** The commit latency of this signer's last fast-path batch, in milliseconds. */
-  #lastLatencyMs = 0
   /** The time until which this signer proposes nothing except a reconfiguration. */
   #pausedUntil = Number.NEGATIVE_INFINITY
   /**
@@ -117,6 +115,8 @@ export class BatchProposer {
   ) {
     this.#queue = new TransactionQueue(ctx)
     this.#loadShedder = new LoadShedder(ctx, this.#queue)
+    this.#latency = new BatchLatency(ctx)
+    this.#pacing = new BatchPacing(ctx)
     const { rootShares } = ctx.options
     const propose = () => this.#proposeIfDue(this.#inFlight.size === 0)
     this.share = rootShares && new OwnShare(ctx, rootShares, this.#queue, propose)
@@ -281,18 +281,15 @@ export class BatchProposer {
   }
 
   onBatchCommitted(batchId: Id): void {
-    const proposed = this.#undecided.get(batchId)
-    if (proposed !== undefined) {
-      this.#undecided.delete(batchId)
-      if (this.#inFlight.delete(batchId)) {
-        this.#lastLatencyMs = this.ctx.now - proposed
-        const size = this.ctx.journal.get(batchId)?.batch.txIds.length ?? 0
-        // Behind another batch, the batching timer applies, and a wait would make it start again.
-        if (this.#inFlight.size === 0 && this.ctx.isSaturated)
-          this.pacing.onBatchCommitted({ size, proposedAt: proposed }, this.#queue.waiting.length, this.ctx.now)
-      }
-    } else if (!this.#isHolding && !this.#isPaused) return
-    this.#proposeIfDue(this.#inFlight.size === 0)
+    const isOwn = this.#undecided.delete(batchId)
+    this.#inFlight.delete(batchId)
+    const measured = this.#latency.measure(batchId)
+    const queued = this.#queue.waiting.length
+    // Behind another batch, the batching timer applies, and a wait would make it start again. So
+    // would each batch of another signer, if it could begin a wait for transactions that are queued.
+    const mayWait = this.#inFlight.size === 0 && (isOwn || queued === 0)
+    if (measured && mayWait && (measured.isSlow || this.ctx.isSaturated)) this.#pacing.awaitCallersOf(measured, queued)
+    if (isOwn || this.#isHolding || this.#isPaused) this.#proposeIfDue(this.#inFlight.size === 0)
   }
 
   /**
@@ -300,14 +297,14 @@ export class BatchProposer {
    * and will take long to decide.
    */
   onSlowPath(batchId: Id): void {
+    this.#latency.forget(batchId)
     if (this.#inFlight.delete(batchId)) this.#proposeIfDue(this.#inFlight.size === 0)
   }
 
   /** Lets the next batch follow after one round trip, as it does on the fast path (LOCK-20). */
   onUncontestedOrder(batchId: Id): void {
-    const proposed = this.#undecided.get(batchId)
-    if (proposed === undefined) return
-    this.#lastLatencyMs = this.ctx.now - proposed
+    if (!this.#undecided.has(batchId)) return
+    this.#latency.measure(batchId)
     this.onSlowPath(batchId)
   }
 
@@ -317,6 +314,7 @@ export class BatchProposer {
    */
   onBatchArrived(batch: Batch): void {
     this.#queue.onBatchArrived(batch)
+    this.#latency.onBatchArrived(batch)
   }
 
   onBatchesExecuted(executed: readonly ExecutedBatch[]): void {
@@ -326,7 +324,7 @@ export class BatchProposer {
     const wasWaiting = this.#retry !== undefined || this.#awaitsExecution
     this.#awaitsExecution = false
     for (const { batch, value } of executed) {
-      this.pacing.onBatchExecuted(batch.txIds.length, now)
+      this.#pacing.onBatchExecuted(batch.txIds.length)
       if (batch.initiator !== self) continue
       if (value.untimely || batch.sequence < (this.#retry?.sequence ?? 0)) {
         const waitMs = this.#retryWaitAfter(batch)
@@ -352,11 +350,12 @@ export class BatchProposer {
   }
 
   /**
-   * Proposes a batch if the window has room, `pacing` allows it, and one of these conditions holds:
+   * Proposes a batch if the window and the time bound leave room, no wait for callers
+   * lasts, and one of these conditions holds:
    * - this signer has no batch in flight;
    * - the queue holds a full batch;
    * - one batch is in flight and at least PIPELINE_THRESHOLD transactions are queued;
-   * - the batching timer has expired (4 × the last commit latency, at most MAX_PACK_WAIT_MS).
+   * - the batching timer has expired (`queueWaitMs`).
    *
    * Otherwise it waits, because concurrent batches compete for capacity and each takes longer. The
    * timer prevents a stalled batch from blocking the queue.
@@ -365,7 +364,7 @@ export class BatchProposer {
     const { timers, now, batchSize } = this.ctx
     if (this.#isPaused) return this.#proposeReconfiguration()
     if (this.#retry && now < this.#retry.at) return
-    const pacedUntil = this.pacing.waitsUntil(this.#queue.waiting, batchSize, now)
+    const pacedUntil = this.#pacing.waitsUntil(this.#queue.waiting)
     if (pacedUntil !== undefined)
       return timers.set('batch pacing', pacedUntil, () => this.#proposeIfDue(this.#inFlight.size === 0))
     const window = windowOf(this.ctx.manifest)
@@ -379,12 +378,12 @@ export class BatchProposer {
       this.#awaitsExecution = this.#hasTooManyUnexecuted
       if (this.#awaitsExecution) return
       const enough = this.#inFlight.size === 1 ? Math.min(PIPELINE_THRESHOLD, batchSize) : batchSize
-      if (this.#inFlight.size > 0 && !proposeNow && this.#queue.waiting.length < enough) {
-        if (!timers.has('pack'))
-          timers.set('pack', now + Math.min(4 * this.#lastLatencyMs, MAX_PACK_WAIT_MS), () => this.#proposeIfDue(true))
+      const timely = this.#latency.room(this.#queue.waiting.length)
+      if (timely === 0 || (this.#inFlight.size > 0 && !proposeNow && this.#queue.waiting.length < enough)) {
+        if (!timers.has('pack')) timers.set('pack', now + this.#latency.queueWaitMs, () => this.#proposeIfDue(true))
         return
       }
-      const room = Math.min(batchSize, this.share?.room() ?? batchSize)
+      const room = Math.min(batchSize, timely, this.share?.room() ?? batchSize)
       // A repair may be the only thing that can free the share, so it must not wait in the queue.
       if (room === 0) return this.#proposeReconfiguration()
       const { taken, isSplit } = this.#takeBatch(room)
