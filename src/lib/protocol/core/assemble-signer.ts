@@ -139,7 +139,7 @@ export function createComponents(
       epochCloser.onChange()
     },
     onSlowPath(batchId) {
-      for (const component of [voter, proposer]) component.onSlowPath(batchId)
+      for (const component of [voter, proposer, holdUps]) component?.onSlowPath(batchId)
       // A fence postpones no votes, and may have to wait long for the batches before it.
       if (!ctx.journal.fences.includes(batchId)) ballots.onBlocking(batchId)
     },

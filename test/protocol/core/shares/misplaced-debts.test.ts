@@ -6,10 +6,11 @@ import { present } from '../../../../src/lib/base/errors.js'
 import { RootShares } from '../../../../src/lib/protocol/core/shares/root-shares.js'
 import { configuredDistanceMs } from '../../../../src/lib/protocol/model/configured-distance.js'
 import { batchIdOf, type Message } from '../../../../src/lib/protocol/model/message.js'
+import { timeoutDigest } from '../../../../src/lib/protocol/model/signed-statement-digests.js'
 import { timingFor } from '../../../../src/lib/tools/cluster/default-timeouts.js'
 import { distantCluster } from '../distant-cluster.js'
 import { BUSY_KEYS, LoadedCluster } from '../loaded-cluster.js'
-import { HOP_MS, SmallCluster } from '../small-cluster.js'
+import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 import { attackSelectively, type SelectiveAttack } from './slow-roots.js'
 
 const [ROOT, WAITER, OBSERVER, ATTACKER] = [0, 1, 2, 3]
@@ -140,6 +141,19 @@ test('DEBT-4: the batches that arrive during a wait do not multiply its charge',
     cluster.run(30)
   }
   assert.ok(heldUpMs() > 2500 && heldUpMs() < 3300, `${heldUpMs()} ms of 3000`)
+})
+
+test('DEBT-4: a late batch that has held nobody up is charged as soon as it enters the slow path', () => {
+  const { cluster, heldUpMs } = clusterWithShares()
+  const { id } = cluster.propose(ROOT, ['k'])
+  const { delay } = cluster
+  cluster.delay = (sent) => (batchIdOf(sent.message) === id ? undefined : delay(sent))
+  cluster.run(600)
+  assert.is(heldUpMs(), 0)
+  const signature = FAKE.bls.sign(present(cluster.keys[WAITER], 'the keys').bls, timeoutDigest(cluster.manifest, id, 1))
+  cluster.inject(WAITER, OBSERVER, { type: 'timeout', batchId: id, ballot: 1, signature })
+  cluster.run(1)
+  assert.ok(heldUpMs() > 0)
 })
 
 test('DEBT-4: an old batch that nobody waits for neither hides a short wait nor multiplies its charge', () => {

@@ -42,6 +42,8 @@ export class HoldUpMeter {
   /** The unexecuted batches, without reconfigurations, which wait for everything by design. */
   readonly #waits = new Map<Id, Wait>()
   #chargedUntil = Number.NEGATIVE_INFINITY
+  /** Whether the next check is far away, because nobody could be charged at the last one. */
+  #isResting = false
 
   constructor(
     private readonly ctx: SignerContext,
@@ -57,6 +59,11 @@ export class HoldUpMeter {
     this.#waits.set(batch.id, wait)
     this.shares.onActive(manifest, root, now)
     this.#checkAt(now + this.#freeMs(wait))
+    this.#endRestIfNeeded()
+  }
+
+  onSlowPath(): void {
+    this.#endRestIfNeeded()
   }
 
   /** A batch's free wait runs on in the state machine, so an attacker cannot use it up twice. */
@@ -75,8 +82,22 @@ export class HoldUpMeter {
     this.ctx.timers.setIfEarlier('hold-ups', time, () => this.#check())
   }
 
+  /** An attacker could otherwise hold the others up for free until the next check. */
+  #endRestIfNeeded(): void {
+    if (this.#isResting && this.#mayHoldUp) this.#checkAt(this.ctx.now)
+  }
+
+  /** The batches of a single root signer hold nobody up while they are on the fast path, however late they are. */
+  get #mayHoldUp(): boolean {
+    const [first] = this.#waits.values()
+    for (const [batchId, { root, rival }] of this.#waits)
+      if (root !== first?.root || rival || this.voter.isOnSlowPath(batchId)) return true
+    return false
+  }
+
   #check(): void {
     const { journal, manifest, now } = this.ctx
+    this.#isResting = false
     const overdue = new Map<Id, Wait>()
     let shortestMs = Number.POSITIVE_INFINITY
     let nextOverdueAt = Number.POSITIVE_INFINITY
@@ -91,7 +112,9 @@ export class HoldUpMeter {
       else overdue.set(batchId, wait)
     }
     if (overdue.size === 0) return this.#waits.size > 0 ? this.#checkAt(nextOverdueAt) : undefined
-    const intervalMs = Math.max(1, Math.min(CHECK_FRACTION * shortestMs, MAX_CHECK_HOPS * manifest.timing.hopTimeoutMs))
+    const longestMs = MAX_CHECK_HOPS * manifest.timing.hopTimeoutMs
+    this.#isResting = !this.#mayHoldUp
+    const intervalMs = Math.max(1, this.#isResting ? longestMs : Math.min(CHECK_FRACTION * shortestMs, longestMs))
     // The charge is for the time until the next check. If it were for the time since the last one,
     // a wait that ends just before each check would be free.
     if (this.#canJudge) this.#charge(overdue, now + intervalMs)
