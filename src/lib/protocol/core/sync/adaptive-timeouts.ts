@@ -5,6 +5,7 @@
  * further timeouts. Safety does not depend on these timeouts.
  */
 
+import type { Id } from '../../../base/bytes.js'
 import { isLargeCluster } from '../../model/large-cluster.js'
 import { ConnectionMap } from '../connections.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -15,6 +16,8 @@ import { SlowRoundTrips } from './slow-round-trips.js'
  * probes the other signers in round-robin order.
  */
 const PROBE_INTERVAL_MS = 250
+/** The same for a signer that waits for nobody. The probes of all leaves would cost about as much as the batches. */
+const LEAF_PROBE_INTERVAL_MS = 1000
 /**
  * The safety margin for adaptive timeouts: they are extended until the timeout for one network hop
  * is this many times the measured response time.
@@ -24,6 +27,8 @@ const MARGIN = 4
 const MAX_TIMEOUT_FACTOR = 16
 /** How many responses of each signer show its distance. Under load, most of them have waited. */
 const DISTANCE_SAMPLES = 16
+/** With more undecided batches, a signer probes often without looking at their trees. */
+const MAX_EXAMINED_BATCHES = 8
 
 /** The state of the latency probes sent to one signer. */
 interface ProbeState {
@@ -55,10 +60,26 @@ export class AdaptiveTimeouts {
     this.#turn = isLargeCluster(ctx.manifest) ? ctx.self : 0
   }
 
-  /** Starts probing the other signers, unless probing is already running. */
+  /** Starts probing the other signers, or probes more often if that has become necessary. */
   startProbing(): void {
     const { timers, now, rules } = this.ctx
-    if (rules.measuredWaits && !timers.has('pace')) timers.set('pace', now + PROBE_INTERVAL_MS, () => this.#next())
+    const intervalMs = this.#waitsForNobody ? LEAF_PROBE_INTERVAL_MS : PROBE_INTERVAL_MS
+    if (rules.measuredWaits) timers.setIfEarlier('pace', now + intervalMs, () => this.#next())
+  }
+
+  /**
+   * Whether this signer is a leaf of a large cluster in every undecided batch, and no batch is in recovery.
+   * Extended timeouts need frequent probes too, or they would outlast the overload, and delay a failover.
+   */
+  get #waitsForNobody(): boolean {
+    const { manifest, journal, self, timeoutFactor, upcalls } = this.ctx
+    if (!isLargeCluster(manifest) || timeoutFactor > 1 || manifest.order === 'fair') return false
+    const isLeafIn = (batchId: Id): boolean => {
+      const batch = journal.get(batchId)?.batch
+      if (!batch || upcalls.ballots.ballotOf(batchId) > 0) return false
+      return this.ctx.treeOf(batch).childrenOf(self).length === 0
+    }
+    return journal.undecided.size <= MAX_EXAMINED_BATCHES && [...journal.undecided].every(isLeafIn)
   }
 
   #next(): void {
