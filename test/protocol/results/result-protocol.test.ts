@@ -189,6 +189,17 @@ test('a signer keeps few requests for subjects that do not exist, and declines t
   assert.equal([cluster.receiversOf('result-share').length, cluster.node(1).signatures], [100, 0])
 })
 
+test('RESULT-21: a large cluster audits a first batch after a second, and further ones every five seconds', () => {
+  const cluster = new ResultCluster(17)
+  const audits = () => cluster.receiversOf('result-request').filter((signer) => signer === 1).length
+  const counts = Array.from({ length: 12 }, (_, second) => {
+    cluster.node(0).protocol.audit([cluster.execute(batchWith(`batch ${second}`))])
+    cluster.run(1010)
+    return audits()
+  })
+  assert.equal(counts, [1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 3, 3])
+})
+
 test('an announcement goes to the signers that did not sign, and equal results cost no pairing', () => {
   const cluster = new ResultCluster(5)
   for (const name of ['a', 'b']) cluster.node(0).protocol.audit([cluster.execute(batchWith(name))])

@@ -34,6 +34,8 @@ export const RESULT_LIMITS = {
   timeForPeers: 0.1,
   /** The interval between the audits of a node's recent batches, in milliseconds. */
   auditIntervalMs: 1000,
+  /** The same in a large cluster, where an audit takes many signatures and few batches are decided in a second. */
+  largeAuditIntervalMs: 5000,
   /** The maximum number of subjects in one audit. */
   subjectsPerAudit: 2048,
 } as const

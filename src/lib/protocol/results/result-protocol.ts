@@ -5,6 +5,7 @@
  */
 import { hasBit } from '../../base/bitmap.js'
 import { invariant, unreachable } from '../../base/errors.js'
+import { isLargeCluster } from '../model/large-cluster.js'
 import type { Manifest } from '../model/manifest.js'
 import { MAX_SUBJECTS, type ResultMessage, type Subject } from '../model/result-messages.js'
 import { CertificateRequester } from './certificate-requester.js'
@@ -164,9 +165,14 @@ export class ResultProtocol {
   }
 
   #startAudit(): void {
-    const subjects = this.#unaudited.filter((subject) => typeof this.#ctx.host.subtreeOf(subject) !== 'string')
+    const { host, manifest } = this.#ctx
+    const subjects = this.#unaudited.filter((subject) => typeof host.subtreeOf(subject) !== 'string')
     this.#unaudited = []
-    this.#cancelAudit = undefined
+    // Only the later audits of a large cluster wait longer, so a lone write is compared as soon as ever.
+    this.#cancelAudit =
+      isLargeCluster(manifest) && subjects.length > 0
+        ? host.setTimer(RESULT_LIMITS.largeAuditIntervalMs, () => this.#startAudit())
+        : undefined
     for (let start = 0; start < subjects.length; start += MAX_SUBJECTS)
       this.certify(subjects.slice(start, start + MAX_SUBJECTS), (outcome) => {
         if (typeof outcome !== 'string') this.#announce(outcome.content)
