@@ -2,12 +2,14 @@
  * Accepts the WebSockets on which clients make calls (`protocol/contract/calls.ts`). The dispatcher admits and
  * routes each call like an HTTP request, so a socket grants nothing by itself.
  */
+
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocketServer } from 'ws'
 import { API_LIMITS } from '../../protocol/contract/api-constants.js'
 import { CALL_LIMITS } from '../../protocol/contract/calls.js'
 import { FairPool } from '../../system/fair-shares.js'
+import { checkEvery } from '../../system/periodic-check.js'
 import { sharesOf } from '../../system/process-limits.js'
 import { MAX_FRAGMENTS } from '../links/framing.js'
 import { CallSocket, type CallSocketOptions } from './call-socket.js'
@@ -30,9 +32,9 @@ export class CallServer {
    * connection. Admission does not count health checks, or requests that wait for a refusal.
    */
   readonly #places = new FairPool('calls', () => Math.min(API_LIMITS.connections, sharesOf().apiConnections))
-  readonly #checks = setInterval(() => {
+  readonly #stopChecks = checkEvery(API_LIMITS.lookMs, () => {
     for (const socket of this.#sockets) socket.closeIfOverdue()
-  }, API_LIMITS.lookMs).unref()
+  })
 
   constructor(private readonly options: Pick<CallSocketOptions, 'handle' | 'headers'>) {
     this.#webSockets.on('headers', (lines) => lines.push(...headerLines(options.headers())))
@@ -49,7 +51,7 @@ export class CallServer {
 
   /** Closes all sockets, and accepts no more. */
   close(): void {
-    clearInterval(this.#checks)
+    this.#stopChecks()
     this.#webSockets.close()
     for (const socket of this.#sockets) socket.closeWithin(LAST_RESPONSES_MS)
   }

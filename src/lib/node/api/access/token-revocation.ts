@@ -2,19 +2,22 @@
  * Checks the callers of long requests again while the requests are open, so that a token that is
  * removed or restricted loses its subscriptions and waits.
  */
+
+import type { CancelTimer } from '../../../system/clock.js'
+import { checkEvery } from '../../../system/periodic-check.js'
 import { API_LIMITS, HttpError, type RequestHead } from '../request-validation.js'
 
 /** The open requests of a node, and the timer that checks them. */
 export class Revocations {
   readonly #open = new Map<RequestHead, (rejection: HttpError) => void>()
-  readonly #timer: NodeJS.Timeout
+  readonly #stopChecks: CancelTimer
 
   /** `recheck` throws a `Refusal` if the caller of a request is no longer allowed to make it. */
   constructor(
     private readonly recheck: (request: RequestHead) => void,
     everyMs: number = API_LIMITS.lookMs,
   ) {
-    this.#timer = setInterval(() => this.#checkAll(), everyMs).unref()
+    this.#stopChecks = checkEvery(everyMs, () => this.#checkAll())
   }
 
   /** Calls `revoked` once if the caller loses its access. Returns a function that cancels. */
@@ -25,7 +28,7 @@ export class Revocations {
 
   /** Stops all checks. */
   close(): void {
-    clearInterval(this.#timer)
+    this.#stopChecks()
   }
 
   #checkAll(): void {

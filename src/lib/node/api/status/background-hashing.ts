@@ -4,9 +4,12 @@
  * have to compute all missing hashes, which takes seconds after a long run. A process hashes for
  * all its nodes in turn while it has spare time.
  */
+
 import { performance } from 'node:perf_hooks'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { DeferredHashing } from '../../../base/interruptible-computation.js'
+import type { CancelTimer } from '../../../system/clock.js'
+import { checkEvery } from '../../../system/periodic-check.js'
 
 /** How often the process checks for missing hashes, in milliseconds. */
 const POLL_INTERVAL_MS = 250
@@ -34,7 +37,7 @@ export interface HashingTask {
 }
 
 const tasks = new Set<HashingTask>()
-let timer: NodeJS.Timeout | undefined
+let stopPolling: CancelTimer | undefined
 let lastUtilization = performance.eventLoopUtilization()
 /** The time spent on hashing since `lastUtilization`. */
 let hashingMs = 0
@@ -44,12 +47,12 @@ let isWorking = false
 /** Works on the given tasks in the background. Returns a function that stops it. */
 export function hashInBackground(own: readonly HashingTask[]): () => void {
   for (const task of own) tasks.add(task)
-  timer ??= setInterval(poll, POLL_INTERVAL_MS).unref()
+  stopPolling ??= checkEvery(POLL_INTERVAL_MS, poll)
   return () => {
     for (const task of own) tasks.delete(task)
     if (tasks.size > 0) return
-    clearInterval(timer)
-    timer = undefined
+    stopPolling?.()
+    stopPolling = undefined
   }
 }
 

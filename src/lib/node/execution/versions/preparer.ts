@@ -1,6 +1,9 @@
 /** Starts and ends a node's `Preparation`, so that it follows the request in the store and the running version. */
+
 import type { PreparationStatus } from '../../../protocol/contract/machine-status.js'
 import { parseMachineName } from '../../../protocol/machines/state-machine-versions.js'
+import type { CancelTimer } from '../../../system/clock.js'
+import { checkEvery } from '../../../system/periodic-check.js'
 import { Preparation, type PreparationHost } from './preparation.js'
 import { type PreparationRequest, readPreparationRequest } from './preparation-request.js'
 
@@ -8,7 +11,7 @@ const POLL_MS = 1000
 
 export class Preparer {
   #current: { request: PreparationRequest; preparation: Preparation } | undefined
-  #timer: NodeJS.Timeout | undefined
+  #stopPolling: CancelTimer | undefined
   #isSwitching = false
   /** Resolves when all earlier preparations have released the value store. */
   #released = Promise.resolve()
@@ -19,7 +22,7 @@ export class Preparer {
   ) {}
 
   start(): void {
-    this.#timer ??= setInterval(() => this.#followRequest(), POLL_MS).unref()
+    this.#stopPolling ??= checkEvery(POLL_MS, () => this.#followRequest())
     this.#followRequest()
   }
 
@@ -42,14 +45,14 @@ export class Preparer {
   }
 
   close(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#timer = undefined
+    this.#stopPolling?.()
+    this.#stopPolling = undefined
     this.#endPreparation()
     return this.#released
   }
 
   #followRequest(): void {
-    if (!this.#timer || this.#isSwitching) return
+    if (!this.#stopPolling || this.#isSwitching) return
     const request = readPreparationRequest(this.store)
     if (request && this.#isServing(request)) return
     this.#endPreparation()
