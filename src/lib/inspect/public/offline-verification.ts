@@ -43,7 +43,8 @@ export type Manifests = ProvedManifest | readonly ProvedManifest[]
 export interface CryptoOptions {
   /**
    * The default is the pure JavaScript backend. In Node, `loadCrypto()` returns the native backend,
-   * which verifies about 30 times as fast and gives the same verdicts.
+   * which verifies about 30 times as fast and gives the same verdicts. `newTransaction` and
+   * `signTransaction` already sign natively if Node imports them from `musig-paxos`.
    */
   crypto?: Crypto | undefined
 }
