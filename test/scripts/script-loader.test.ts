@@ -57,7 +57,7 @@ test('a cache is accepted although its writer changed a flag of V8 while it ran'
 
 test('processes that start with different flags keep a cache each', () => {
   const { run, caches } = install()
-  const runBoth = () => ['--max-semi-space-size=32', '--max-semi-space-size=64'].map((flag) => run(flag))
+  const runBoth = () => ['--lazy', '--no-lazy'].map((flag) => run(flag))
   runBoth()
   const inodes = caches().map(inodeOf)
   assert.is(inodes.length, 2)
