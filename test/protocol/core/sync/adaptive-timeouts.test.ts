@@ -64,15 +64,14 @@ test('in a large cluster, no signer has to answer the probes of many others', ()
   assert.equal([probed.length, new Set(probed).size], [17, 17])
 })
 
-test('WAIT-1: the leaves of a large cluster probe once a second, until a batch needs recovery', () => {
+test('WAIT-1: the leaves of a large cluster probe once a second, until a batch is late', () => {
   const cluster = new SmallCluster({ n: 17, fanout: 16, tolerance: '1/3' })
   const probesOf = (signer: number) => cluster.sentOf('heads-request').filter(({ from }) => from === signer).length
   for (let i = 0; i < 100; i++) assert.ok(cluster.settle(cluster.propose(3, ['k']).id))
   assert.ok(probesOf(5) > 0 && probesOf(3) >= 3 * probesOf(5), `${probesOf(5)} probes beside ${probesOf(3)}`)
   cluster.delay = ({ message }) => (message.type === 'vote' || message.type === 'promise' ? undefined : 10)
   cluster.propose(3, ['k'])
-  assert.ok(cluster.runUntil(() => cluster.sentOf('promise').length > 0))
-  cluster.run(1000)
+  cluster.run(2000)
   cluster.forget()
   cluster.run(1000)
   assert.is(probesOf(5), 4)

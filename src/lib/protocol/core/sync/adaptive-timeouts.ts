@@ -51,6 +51,8 @@ export class AdaptiveTimeouts {
   readonly #probes: ConnectionMap<ProbeState>
   /** The index after which the round-robin order continues. */
   #turn: number
+  /** The oldest batch that was undecided at the latest probe, and whether it was so at the one before too. */
+  #oldest: { batchId: Id | undefined; isLate: boolean } = { batchId: undefined, isLate: false }
 
   constructor(private readonly ctx: SignerContext) {
     this.slowRoundTrips = new SlowRoundTrips(ctx.manifest.deltaMs)
@@ -68,21 +70,23 @@ export class AdaptiveTimeouts {
   }
 
   /**
-   * Whether this signer is a leaf of a large cluster in every undecided batch, and no batch is in recovery.
-   * Extended timeouts need frequent probes too, or they would outlast the overload, and delay a failover.
+   * Whether this signer is a leaf of a large cluster in every undecided batch, and none of them is late.
+   * With rare probes, the timeouts would grow too slowly under overload, and start needless recoveries.
+   * They would also outlast the overload, and delay a failover.
    */
   get #waitsForNobody(): boolean {
-    const { manifest, journal, self, timeoutFactor, upcalls } = this.ctx
-    if (!isLargeCluster(manifest) || timeoutFactor > 1 || manifest.order === 'fair') return false
+    const { manifest, journal, self, timeoutFactor } = this.ctx
+    if (!isLargeCluster(manifest) || manifest.order === 'fair' || timeoutFactor > 1 || this.#oldest.isLate) return false
     const isLeafIn = (batchId: Id): boolean => {
       const batch = journal.get(batchId)?.batch
-      if (!batch || upcalls.ballots.ballotOf(batchId) > 0) return false
-      return this.ctx.treeOf(batch).childrenOf(self).length === 0
+      return batch !== undefined && this.ctx.treeOf(batch).childrenOf(self).length === 0
     }
     return journal.undecided.size <= MAX_EXAMINED_BATCHES && [...journal.undecided].every(isLeafIn)
   }
 
   #next(): void {
+    const [batchId] = this.ctx.journal.undecided
+    this.#oldest = { batchId, isLate: batchId !== undefined && batchId === this.#oldest.batchId }
     this.#probeNextSigner()
     this.#updateTimeoutFactor()
     if (this.ctx.journal.undecided.size > 0 || this.ctx.timeoutFactor > 1) this.startProbing()
