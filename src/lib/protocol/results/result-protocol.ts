@@ -168,7 +168,7 @@ export class ResultProtocol {
     const { host, manifest } = this.#ctx
     const subjects = this.#unaudited.filter((subject) => typeof host.subtreeOf(subject) !== 'string')
     this.#unaudited = []
-    // Only the later audits of a large cluster wait longer, so a lone write is compared as soon as ever.
+    // A large cluster keeps the longer interval until one has passed without a batch.
     this.#cancelAudit =
       isLargeCluster(manifest) && subjects.length > 0
         ? host.setTimer(RESULT_LIMITS.largeAuditIntervalMs, () => this.#startAudit())

@@ -10,10 +10,17 @@ const TIME_BOUND_MS = 10_000
  * Runs signers that share a machine, and so work on one batch after the other. Each caller submits
  * again `returnMs` after its transaction is executed.
  */
-function sharedMachine({ n = 4, fixedMs = 300, eachMs = 0, hopMs = 1, returnMs = 200 } = {}) {
+function sharedMachine({
+  n = 4,
+  fixedMs = 300,
+  eachMs = 0,
+  hopMs = 1,
+  returnMs = 200,
+  timeBoundMs = TIME_BOUND_MS,
+} = {}) {
   let busyUntil = 0
   const signingMs = () => Math.max(0, busyUntil - cluster.now)
-  const cluster: SmallCluster = new SmallCluster({ n, fanout: n - 1, timeBoundMs: TIME_BOUND_MS, signingMs })
+  const cluster: SmallCluster = new SmallCluster({ n, fanout: n - 1, timeBoundMs, signingMs })
   const proposals = new Map<string, { root: number; size: number; at: number; latencyMs?: number }>()
   cluster.delay = ({ at, message }) => {
     if (message.type === 'propose' && !proposals.has(message.batch.id)) {
@@ -111,6 +118,46 @@ test('TIME-16: under overload, no batch takes half of the time bound, and the ba
   assert.ok(Math.max(...latencies) < TIME_BOUND_MS / 2, latencies.join())
   const sizes = sizesOf(batches())
   assert.ok(sizes.length > 6 && Math.min(...sizes) > 200, sizes.join())
+})
+
+test('a latency that does not come from the size does not shrink the batches', () => {
+  const { submit, run, batches } = sharedMachine({ fixedMs: 600, timeBoundMs: 2000 })
+  submit(0, 1000)
+  run(5000, 0)
+  assert.ok(Math.max(...sizesOf(batches()).slice(3)) >= 384, sizesOf(batches()).join())
+})
+
+test('transactions that arrive at a fixed rate soon stop waiting for callers', () => {
+  const { submit, run, batches } = sharedMachine({ fixedMs: 200 })
+  for (let i = 0; i < 500; i++) {
+    submit(0, 2)
+    run(30)
+  }
+  const sizes = sizesOf(batches())
+  assert.ok(sizes.filter((size) => size > 16).length <= sizes.length / 8, sizes.join())
+})
+
+test('the slow batch of another root signer holds up a trickle for at most half a second', () => {
+  const { cluster, submit, run, batches } = sharedMachine({ fixedMs: 1000 })
+  submit(1, 100)
+  run(1100)
+  submit(2, 1)
+  const submittedAt = cluster.now
+  while (batches().length < 2) {
+    run(50)
+    submit(2, 1)
+  }
+  assert.is(batches()[1]?.at, submittedAt + 500)
+})
+
+test('distant signers wait no longer when their root signer is saturated', () => {
+  const { cluster, submit, run, batches } = sharedMachine({ fixedMs: 0, hopMs: 150 })
+  cluster.isSaturated = true
+  submit(0, 39)
+  submit(0, 5)
+  run(1000)
+  const [first, second] = batches()
+  assert.is((second?.at ?? 0) - (first?.at ?? 0), 400)
 })
 
 test('quick signers with large batches are not held to the first capacity', () => {

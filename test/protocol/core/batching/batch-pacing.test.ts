@@ -48,11 +48,10 @@ test('a saturated signer waits for nine tenths of the transactions that it has j
   }
 })
 
-test('the wait ends after six commit latencies, or 300 ms, or two long latencies', () => {
+test('the wait ends after six commit latencies, or 400 ms after the last proposal', () => {
   for (const [delayMs, intervalMs] of [
     [5, 70],
     [50, 400],
-    [100, 600],
   ] as const) {
     const { cluster, sizes, proposedAt } = afterBatch({ delayMs })
     assert.ok(cluster.runUntil(() => sizes().length === 2))

@@ -19,6 +19,8 @@ const QUEUE_WAIT = { latencies: 4, maxMs: 1000 }
 const STALLED_MS = 5000
 /** The transactions in flight should be decided within half of the time after which TIME-16 sends them again. */
 const TIME_BOUND_SHARE = 1 / 4
+/** They may always take this many times as long as a small batch. */
+const SMALL_LATENCY_FACTOR = 1.5
 /** For this long after a batch of its own, a signer does not learn from the batches of the others. */
 const OWN_BATCH_MS = 5000
 /** What may be in flight among slow signers before any large batch has been measured. */
@@ -35,7 +37,7 @@ export interface MeasuredBatch {
 
 interface TimedBatch {
   size: number
-  /** The transactions that its root signer is known to have had in flight with it, including its own. */
+  /** Its transactions, and for a batch of this signer also those that were in flight before it. */
   load: number
   levels: number
   arrivedAt: number
@@ -48,6 +50,8 @@ export class BatchLatency {
   #latest: MeasuredBatch = { size: 0, latencyMs: 0, isSlow: false }
   /** How many transactions the cluster can decide at a time, well within the time bound. */
   #capacity = INITIAL_CAPACITY
+  /** The latency of this signer's latest small batch, which shows the costs that do not depend on the size. */
+  #smallLatencyMs = 0
   #ownActiveUntil = Number.NEGATIVE_INFINITY
 
   constructor(private readonly ctx: SignerContext) {}
@@ -81,20 +85,21 @@ export class BatchLatency {
     // its turn it must not, because a Byzantine root signer can make its own batches as slow as it likes.
     if (!isOwn && (!isSlow || this.#own.size > 0 || now < this.#ownActiveUntil)) return undefined
     this.#latest = { size: timed.size, latencyMs, isSlow }
-    this.#updateCapacity(timed.load, latencyMs)
+    if (isOwn) this.#updateCapacity(timed.load, latencyMs)
     return this.#latest
   }
 
-  /**
-   * A small batch mostly shows the fixed costs and the execution of the batch before it. It therefore
-   * never lowers the capacity, which would otherwise fall further with each smaller batch.
-   */
   #updateCapacity(load: number, latencyMs: number): void {
-    const targetMs = TIME_BOUND_SHARE * (this.ctx.manifest.timeBoundMs ?? Number.POSITIVE_INFINITY)
+    if (load <= EFFICIENT_SIZE) this.#smallLatencyMs = latencyMs
+    // If even small batches miss the target, then smaller ones would only lower the throughput. A
+    // Byzantine signer could otherwise keep the capacity at its minimum, just by voting late.
+    const targetMs = Math.max(
+      TIME_BOUND_SHARE * (this.ctx.manifest.timeBoundMs ?? Number.POSITIVE_INFINITY),
+      SMALL_LATENCY_FACTOR * this.#smallLatencyMs,
+    )
     const fitting = Math.floor((load * targetMs) / Math.max(latencyMs, SLOW.ms))
     if (latencyMs <= targetMs) this.#capacity = Math.max(this.#capacity, fitting)
-    else if (load > EFFICIENT_SIZE)
-      this.#capacity = Math.max(EFFICIENT_SIZE, Math.ceil(load / 2), Math.min(this.#capacity, fitting))
+    else this.#capacity = Math.max(EFFICIENT_SIZE, Math.ceil(load / 2), Math.min(this.#capacity, fitting))
   }
 
   /** How long transactions wait behind a batch in flight. */

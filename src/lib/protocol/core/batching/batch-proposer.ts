@@ -288,7 +288,7 @@ export class BatchProposer {
     // Behind another batch, the batching timer applies, and a wait would make it start again. So
     // would each batch of another signer, if it could begin a wait for transactions that are queued.
     const mayWait = this.#inFlight.size === 0 && (isOwn || queued === 0)
-    if (measured && mayWait && (measured.isSlow || this.ctx.isSaturated)) this.#pacing.awaitCallersOf(measured, queued)
+    if (measured && mayWait) this.#pacing.onBatchCommitted(measured, queued)
     if (isOwn || this.#isHolding || this.#isPaused) this.#proposeIfDue(this.#inFlight.size === 0)
   }
 
