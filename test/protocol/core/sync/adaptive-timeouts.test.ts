@@ -77,6 +77,18 @@ test('WAIT-1: the leaves of a large cluster probe once a second, until a batch i
   assert.is(probesOf(5), 4)
 })
 
+test('WAIT-1: a leaf forgets the slow responses of a busy spell as quickly as the root signer does', () => {
+  const cluster = new SmallCluster({ n: 17, fanout: 16, tolerance: '1/3', delay: () => 100 })
+  const runLoad = (ms: number) => {
+    for (const end = cluster.now + ms; cluster.now < end; ) assert.ok(cluster.settle(cluster.propose(3, ['k']).id))
+  }
+  runLoad(18_000)
+  cluster.delay = () => 50
+  cluster.forget()
+  runLoad(4000)
+  assert.ok(cluster.sentOf('heads-request').filter(({ from }) => from === 5).length >= 11)
+})
+
 test('a joining signer reads the responses to its probes, and so stops probing when it is idle', () => {
   const secrets = { blsSecretKey: new Uint8Array(32).fill(1), linkSecretKey: new Uint8Array(32).fill(2) }
   const joining = new Signer({ self: -1, manifest, crypto: FAKE, ...secrets, check: () => undefined })

@@ -27,6 +27,8 @@ const MARGIN = 4
 const MAX_TIMEOUT_FACTOR = 16
 /** How many responses of each signer show its distance. Under load, most of them have waited. */
 const DISTANCE_SAMPLES = 16
+/** A response time below this share of `hopTimeoutMs` lengthens no wait (WAIT-6). */
+const IRRELEVANT_HOPS = 1 / 64
 /** With more undecided batches, a signer probes often without looking at their trees. */
 const MAX_EXAMINED_BATCHES = 8
 
@@ -51,6 +53,7 @@ export class AdaptiveTimeouts {
   readonly #probes: ConnectionMap<ProbeState>
   /** The index after which the round-robin order continues. */
   #turn: number
+  #latestResponseMs = 0
   /** The oldest batch that was undecided at the latest probe, and whether it was so at the one before too. */
   #oldest: { batchId: Id | undefined; isLate: boolean } = { batchId: undefined, isLate: false }
 
@@ -72,11 +75,14 @@ export class AdaptiveTimeouts {
   /**
    * Whether this signer is a leaf of a large cluster in every undecided batch, and none of them is late.
    * With rare probes, the timeouts would grow too slowly under overload, and start needless recoveries.
-   * They would also outlast the overload, and delay a failover.
+   * The measured waits would also outlast the overload, and delay a failover.
    */
   get #waitsForNobody(): boolean {
-    const { manifest, journal, self, timeoutFactor } = this.ctx
+    const { manifest, journal, self, timeoutFactor, usualResponseMs } = this.ctx
     if (!isLargeCluster(manifest) || manifest.order === 'fair' || timeoutFactor > 1 || this.#oldest.isLate) return false
+    const mayBeOutdated =
+      usualResponseMs > Math.max(this.#latestResponseMs, IRRELEVANT_HOPS * manifest.timing.hopTimeoutMs)
+    if (mayBeOutdated) return false
     const isLeafIn = (batchId: Id): boolean => {
       const batch = journal.get(batchId)?.batch
       return batch !== undefined && this.ctx.treeOf(batch).childrenOf(self).length === 0
@@ -134,6 +140,8 @@ export class AdaptiveTimeouts {
     this.slowRoundTrips.record(signer, tookMs, now)
     this.#updateTimeoutFactor()
     this.#updateDistance()
+    this.#latestResponseMs = tookMs
+    if (this.ctx.timers.has('pace')) this.startProbing()
   }
 
   /**
