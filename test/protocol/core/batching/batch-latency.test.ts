@@ -5,6 +5,8 @@ import { SmallCluster } from '../small-cluster.js'
 
 const STEP_MS = 10
 const TIME_BOUND_MS = 10_000
+/** The timeouts from which a signer infers `--distance 150`. */
+const DISTANT_TIMING = { hopTimeoutMs: 4000, reachBackMs: 1750 }
 
 /**
  * Runs signers that share a machine, and so work on one batch after the other. Each caller submits
@@ -17,10 +19,11 @@ function sharedMachine({
   hopMs = 1,
   returnMs = 200,
   timeBoundMs = TIME_BOUND_MS,
+  timing = {},
 } = {}) {
   let busyUntil = 0
   const signingMs = () => Math.max(0, busyUntil - cluster.now)
-  const cluster: SmallCluster = new SmallCluster({ n, fanout: n - 1, timeBoundMs, signingMs })
+  const cluster: SmallCluster = new SmallCluster({ n, fanout: n - 1, timeBoundMs, timing, signingMs })
   const proposals = new Map<string, { root: number; size: number; at: number; latencyMs?: number }>()
   cluster.delay = ({ at, message }) => {
     if (message.type === 'propose' && !proposals.has(message.batch.id)) {
@@ -151,13 +154,22 @@ test('the slow batch of another root signer holds up a trickle for at most half 
 })
 
 test('distant signers wait no longer when their root signer is saturated', () => {
-  const { cluster, submit, run, batches } = sharedMachine({ fixedMs: 0, hopMs: 150 })
+  const { cluster, submit, run, batches } = sharedMachine({ fixedMs: 0, hopMs: 150, timing: DISTANT_TIMING })
   cluster.isSaturated = true
   submit(0, 39)
   submit(0, 5)
   run(1000)
   const [first, second] = batches()
   assert.is((second?.at ?? 0) - (first?.at ?? 0), 400)
+})
+
+test('saturated signers in shared processes gather their callers, although their probes are slow too', () => {
+  const { cluster, submit, run, batches } = sharedMachine({ fixedMs: 400, hopMs: 40 })
+  cluster.isSaturated = true
+  submit(0, 39)
+  submit(0, 61)
+  run(2000, 0)
+  assert.equal(sizesOf(batches()).slice(0, 3), [39, 100, 100])
 })
 
 test('quick signers with large batches are not held to the first capacity', () => {

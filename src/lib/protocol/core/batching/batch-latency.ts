@@ -73,13 +73,14 @@ export class BatchLatency {
 
   /** Ends the timing of a batch. Returns the measurement, if this signer goes by it from now on. */
   measure(batchId: Id): MeasuredBatch | undefined {
-    const { now, distanceMs, manifest } = this.ctx
+    const { now, distanceMs, isSaturated, manifest } = this.ctx
     const isOwn = this.#own.has(batchId)
     const timed = this.#own.get(batchId) ?? this.#others.get(batchId)
     if (!timed) return undefined
     this.forget(batchId)
     const latencyMs = now - timed.arrivedAt
-    const roundTripMs = Math.max(distanceMs, 2 * configuredDistanceMs(manifest.timing))
+    // The responses to a saturated signer's probes wait in its own queues, and make the others seem distant.
+    const roundTripMs = Math.max(isSaturated ? 0 : distanceMs, 2 * configuredDistanceMs(manifest.timing))
     const isSlow = latencyMs >= Math.max(SLOW.ms, SLOW.roundTrips * timed.levels * roundTripMs)
     // A signer's turn begins minutes after its last one, so it learns from the others until then. During
     // its turn it must not, because a Byzantine root signer can make its own batches as slow as it likes.
