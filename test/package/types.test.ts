@@ -151,7 +151,9 @@ test('both entries load with the packages that are named as dependencies, and gi
   const script = `
     import * as all from 'musig-paxos'
     import * as pure from 'musig-paxos/pure'
-    for (const [name, value] of Object.entries(pure)) if (all[name] !== value) throw new Error(name)
+    const signNatively = ['newTransaction', 'signTransaction']
+    for (const [name, value] of Object.entries(pure))
+      if ((all[name] !== value) !== signNatively.includes(name)) throw new Error(name)
     console.log(Object.keys(all).sort().join())`
   const { stdout, stderr } = await project.node(['--input-type=module', '--eval', script])
   assert.is(stdout.trim(), Object.keys(library).sort().join(), stderr)
