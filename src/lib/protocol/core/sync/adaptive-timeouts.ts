@@ -83,11 +83,11 @@ export class AdaptiveTimeouts {
     const mayBeOutdated =
       usualResponseMs > Math.max(this.#latestResponseMs, IRRELEVANT_HOPS * manifest.timing.hopTimeoutMs)
     if (mayBeOutdated) return false
-    const isLeafIn = (batchId: Id): boolean => {
-      const batch = journal.get(batchId)?.batch
-      return batch !== undefined && this.ctx.treeOf(batch).childrenOf(self).length === 0
-    }
-    return journal.undecided.size <= MAX_EXAMINED_BATCHES && [...journal.undecided].every(isLeafIn)
+    if (journal.undecided.size > MAX_EXAMINED_BATCHES) return false
+    const batches = [...journal.undecided].flatMap((batchId) => journal.get(batchId)?.batch ?? [])
+    // The batches of several root signers may conflict, and the waits of a conflict follow the response times.
+    if (new Set(batches.map(({ initiator }) => initiator)).size > 1) return false
+    return batches.every((batch) => this.ctx.treeOf(batch).childrenOf(self).length === 0)
   }
 
   #next(): void {
