@@ -116,6 +116,8 @@ async function meetOutage(page: Page, newPage: () => Promise<Page>): Promise<voi
   page.on('console', (message) => details.push(message.text()))
   await signInAt(page, origin, 'ann')
   await bookingOn(page, 'booked').waitFor()
+  // A list that has not loaded before the outage stays loading, and never becomes out of date.
+  await cardOn(page, 'Catalogue').getByText('✓ Verified').waitFor()
   await service.whileSignersAreDown(2, async () => {
     await Promise.all([newcomer.goto(`${origin}/login`), owner.goto(origin)])
     await owner.evaluate('location.assign("/login?sign-out=everywhere")')

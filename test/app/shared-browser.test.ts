@@ -74,6 +74,7 @@ async function signOutInOneTab(browser: BrowserContext, first: Page): Promise<vo
   const ann = await accountOn(second)
   // Each tab has a call without an answer, because the signer's socket swallows it.
   for (const page of [first, second]) {
+    await bookingOn(page).first().waitFor()
     await page.evaluate('WebSocket.prototype.send = () => {}; window.fetch = () => new Promise(() => {}); 0')
     await bookingOn(page).first().getByRole('button', { name: 'Cancel' }).click()
     assert.is((await page.evaluate<string[]>(STORED)).length, 2)
