@@ -21,6 +21,8 @@ export const API_LIMITS = {
   idleMs: 120_000,
   /** How often a node checks its connections against the time limits. */
   lookMs: 1_000,
+  /** The longest time that a health check with `within` gives the other signers to respond. */
+  healthCheckMs: 3_000,
   /** Maximum number of simultaneous API connections to one node. */
   connections: 4_096,
   /** The largest JSON response, or part of a streamed one. Clients read no more than this. */
