@@ -24,7 +24,7 @@ export function manifestLines(manifest: Manifest): string[] {
     ...(manifest.treeBytes ? ['The larger a batch is, the narrower and deeper is its tree'] : []),
     ...sandboxLines('Its code', machine),
     ...(genesisState
-      ? [`They start from the exported state with digest ${genesisState.digest} and checksum ${genesisState.checksum}`]
+      ? [`They start from the genesis state with digest ${genesisState.digest} and checksum ${genesisState.checksum}`]
       : []),
     `If a batch makes no progress for ${timing.recoveryTimeoutMs} ms, another signer takes it over`,
     retentionLine(manifest.retentionSeconds),
