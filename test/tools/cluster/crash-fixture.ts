@@ -147,9 +147,9 @@ export class CrashBench {
   /**
    * Starts a cluster of `n` signers through the command line, with the accounts `a`, `b` and `c`.
    */
-  static async up(n: number, bundle: string, fanout = 2): Promise<CrashBench> {
+  static async up(n: number, bundle: string, ownFlags: Record<string, string | number> = {}): Promise<CrashBench> {
     const made = new CrashBench(n, bundle, await findPortBlock())
-    const flags = { '-n': n, '--pack': n, '--fanout': fanout, '--base-port': made.#basePort }
+    const flags = { '-n': n, '--pack': n, '--fanout': 2, '--base-port': made.#basePort, ...ownFlags }
     await made.musig('up', ...Object.entries(flags).flat().map(String))
     made.#manifest = made.folder.manifest(made.folder.read())
     for (const name of ['a', 'b', 'c'])

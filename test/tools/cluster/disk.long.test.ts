@@ -15,7 +15,7 @@ let bench: CrashBench
 let crashing: Crashing
 
 test.before(async () => {
-  bench = await CrashBench.up(N, await bundleCrashingSigner())
+  bench = await CrashBench.up(N, await bundleCrashingSigner(), { '--tolerance': '1/2' })
   await bench.musig('kill', String(SIGNER))
   crashing = await bench.start(SIGNER)
 })
@@ -39,8 +39,8 @@ async function untilItEnds(signer: Crashing): Promise<Promise<unknown>[]> {
 }
 
 /**
- * With four signers every batch needs every vote, so a batch must not commit while a vote for it
- * could not be written.
+ * With four signers and the tolerance 1/2, every batch needs every vote, so a batch must not commit
+ * while a vote for it could not be written.
  */
 async function back(answers: readonly Promise<unknown>[]): Promise<void> {
   const states = await Promise.all([0, 2, 3].map((from) => bench.status(from)))

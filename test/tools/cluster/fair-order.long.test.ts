@@ -21,7 +21,7 @@ const FAIR_MESSAGES = 'report-request|report|bodies-request|bodies|relay'
 
 const cluster = new FairCluster()
 const sink = join(cluster.folder, 'executed.jsonl')
-test.before(() => cluster.start('--peers', '1', '--sink', `jsonl:${sink}`))
+test.before(() => cluster.start('-n', '5', '--tolerance', '1/2', '--peers', '1', '--sink', `jsonl:${sink}`))
 test.after(() => cluster.end())
 
 /** Returns the root signer of the latest result, which most likely builds the next batch too. */

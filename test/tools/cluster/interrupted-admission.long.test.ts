@@ -48,9 +48,9 @@ test('a command that is interrupted while the new signer starts reports the admi
   const record = join(bench.home, 'clusters', 'cut', 'cluster.json')
   // Interrupt once the reconfiguration is complete and recorded.
   const looking = setInterval(() => JSON.parse(readFileSync(record, 'utf8')).signers.length === 5 && stop.abort(), 5)
-  const reason = await admitSigner(bench.home, 'cut', { name: undefined, signal: stop.signal, warn }).catch(
-    (error: Error) => error.name,
-  )
+  // With the tolerance 1/2, a fifth signer weakens the cluster, and needs force.
+  const options = { name: undefined, signal: stop.signal, force: true, warn }
+  const reason = await admitSigner(bench.home, 'cut', options).catch((error: Error) => error.name)
   clearInterval(looking)
   assert.is(reason, 'AbortError')
   assert.equal(warnings, [

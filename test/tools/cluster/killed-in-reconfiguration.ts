@@ -22,7 +22,7 @@ const N = 5
 type Scenario = (bench: CrashBench, tools: { bundle: string; renew: () => Promise<CrashBench> }) => Promise<Outcome[]>
 
 /** Registers and runs a scenario, and then checks the resulting state. */
-export function runScenario(name: string, scenario: Scenario, fanout?: number): void {
+export function runScenario(name: string, scenario: Scenario, fanout = 2): void {
   let bench: CrashBench | undefined
   test.after(async () => {
     await bench?.end()
@@ -34,7 +34,7 @@ export function runScenario(name: string, scenario: Scenario, fanout?: number): 
     const renew = async () => {
       await bench?.stopAndCheckStores()
       await bench?.end()
-      bench = await CrashBench.up(N, bundle, fanout)
+      bench = await CrashBench.up(N, bundle, { '--fanout': fanout })
       return bench
     }
     const outcomes = await scenario(await renew(), { bundle, renew })

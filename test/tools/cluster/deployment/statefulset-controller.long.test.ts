@@ -56,7 +56,8 @@ test.after(async () => {
 
 test('an upgrade restarts no pod, and a recovery, a replacement or an admission only its own', async () => {
   if (!KubernetesApi.isHere) return skipped(1, 'there is no Kubernetes on this machine', 'kube-apiserver')
-  const steps = (await app.create()).filter((command) => !command.includes('rollout status'))
+  // With a history, a replacement waits for its signer, which does not run here. The test on real containers has one.
+  const steps = (await app.create('--no-keep-history')).filter((command) => !command.includes('rollout status'))
   await api.start()
   api.startControllers()
   app.kubeconfig = api.kubeconfig

@@ -281,7 +281,7 @@ test('systemd: the address list identifies a signer that joined later', async ()
   const joining = ['--manifest', at('founded', 'manifest.json'), '--addresses', addresses, '--keys', at('eve-keys')]
   const { signers } = await good(['deploy', 'systemd', ...joining, '--out', at('eve')])
   assert.equal(signers, [{ index: N, name: 'the-bank-5', key: 'eve' }])
-  assert.match(readFileSync(at('eve', 'the-bank-5', 'environment'), 'utf8'), / --joins$/m)
+  assert.match(readFileSync(at('eve', 'the-bank-5', 'environment'), 'utf8'), / --joins( |$)/m)
   assert.equal(JSON.parse(readFileSync(at('eve', 'the-bank-5', 'addresses.json'), 'utf8')).at(-1), eve)
   const { signers: pods } = await good(['deploy', 'kubernetes', ...joining, '--out', at('eve-pods')])
   assert.equal(pods, [{ index: N, name: 'the-bank-0', key: 'eve' }])
