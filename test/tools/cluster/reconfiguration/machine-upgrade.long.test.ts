@@ -137,8 +137,8 @@ test('so does a stored cluster of release 2db75db7, from whole state to keyed st
     // This cluster prunes every five batches, so it could leave a peer behind that restarts at an
     // epoch change. Both of its peers are added after the upgrades.
     await cluster.musig('cluster', 'up')
-    // Four signers cannot spare one.
-    await cluster.musig('cluster', 'admit')
+    // Four signers with the tolerance 1/2 cannot spare one. A fifth lowers their fault bound, and needs force.
+    await cluster.musig('cluster', 'admit', '--force')
     cluster.reconnect()
     const healthOfNewSigner = () => cluster.client.health({ from: 4 }).catch(() => undefined)
     await until('the new signer votes', async () => (await healthOfNewSigner())?.status === 'ready', 120_000)
