@@ -215,7 +215,7 @@ pruning('a rollback undoes the writes of the discarded batches, which are then e
   cluster.files.configs = configs
   await cluster.up(3)
   const alone = new Client({ addresses: [cluster.files.addresses[3] ?? ''], token: TOKEN, verify: false })
-  const after = await alone.query('k*').catch(String)
+  const after = await alone.query('k*', { fresh: false }).catch(String)
   alone.close()
   for (const index of [0, 1, 2]) await cluster.up(index)
   await cluster.agree()
