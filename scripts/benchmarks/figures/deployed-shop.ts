@@ -55,7 +55,9 @@ export async function withDeployedShop<T>(
   const read = (file: string) => readFileSync(join(cwd, file), 'utf8').trim()
   const signers: { child: ChildProcess; ended: Promise<unknown> }[] = []
   try {
-    const addresses = await writeClusterFiles(cwd, musigOf(release), await prepare(cwd))
+    // The default of 0.10.0 is the tolerance 1/2, with which four signers stop while one restarts.
+    const tolerance = release === packageFolder ? [] : ['--tolerance', '1/3']
+    const addresses = await writeClusterFiles(cwd, musigOf(release), [...(await prepare(cwd)), ...tolerance])
     const manifest = readManifest(JSON.parse(read('manifest.json')))
     const start = (index: number, folder = release) => {
       const { name } = present(manifest.signers[index], 'a signer')
