@@ -167,7 +167,8 @@ export class FarCluster {
   /** Installs the service of the signer whose key is on a host. */
   async #install(host: number, addresses: string, out: string, flags: readonly string[]): Promise<void> {
     const files = [`--manifest=${this.#manifest}`, `--addresses=${addresses}`, `--out=${out}`]
-    const { signers } = await this.#musig(host, 'deploy systemd', ...files)
+    // This cluster has no retention period, so a history would keep the signers from pruning its open epoch.
+    const { signers } = await this.#musig(host, 'deploy systemd', '--no-keep-history', ...files)
     const [{ name }] = signers as [{ name: string }]
     copyFileSync(this.#at('access.json'), join(out, name, 'access.json'))
     const environment = join(out, name, 'environment')
