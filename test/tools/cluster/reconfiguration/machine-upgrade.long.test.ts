@@ -1,4 +1,4 @@
-// time limit: 900 s
+// time limit: 400 s
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
