@@ -15,7 +15,7 @@ import { type Order, signOrder } from '../model/certificate.js'
 import type { Message, MessageOf } from '../model/message.js'
 import { isFast } from '../model/ordering-score.js'
 import { prepareDigest, timeoutDigest, valueDigest, voteDigest } from '../model/signed-statement-digests.js'
-import { type Batch, makeBatch } from '../model/transaction.js'
+import { type Batch, MAX_BATCH_TIME, makeBatch } from '../model/transaction.js'
 import { countedViews, multiSignatureOf, type VoteSet, voteSetOf } from '../model/vote-set.js'
 import { fastValue, slowValue, tallyOf } from '../model/vote-tally.js'
 import {
@@ -186,7 +186,8 @@ function equivocatingRootSigner(tools: AttackContext): Attack {
           epoch,
           initiator,
           sequence,
-          time: time + 1,
+          // No signer could decode a batch with a later time.
+          time: time < MAX_BATCH_TIME ? time + 1 : time - 1,
           transactions,
         })
       twins.set(batch.id, twin)

@@ -134,6 +134,9 @@ export function validateClientSignature(ed25519: Ed25519, clusterId: Id, transac
     : 'the client’s signature is invalid'
 }
 
+/** The latest time that a batch can name, in Unix seconds. */
+export const MAX_BATCH_TIME = 2 ** 40
+
 const batchContent = {
   epoch: uint(2 ** 32),
   initiator: uint(LIMITS.signers),
@@ -143,7 +146,7 @@ const batchContent = {
    */
   sequence: uint(2 ** 52),
   /** The root signer's clock in whole Unix seconds. */
-  time: uint(2 ** 40),
+  time: uint(MAX_BATCH_TIME),
   transactions: list(transactionCodec, LIMITS.transactionsPerBatch),
 }
 const optionalContent = {
