@@ -2,7 +2,7 @@
  * Linearizable reads with Byzantine signers: a majority must report the same value, further signers
  * are queried if some are unresponsive or Byzantine, and the value may change during the read.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
@@ -47,7 +47,8 @@ test('if a minority reports the same false value or is down, the other signers d
 async function agreedOrder(orders: readonly string[], timeoutMs = 60_000, isDeterministic = false): Promise<string> {
   const replies = orders.map((all) => all.split(' '))
   const readFrom = async (place: number) => {
-    await sleep(place)
+    // Timers of different lengths can fire out of order after the process has been held up.
+    for (let turn = 0; turn <= place; turn++) await nextTurn()
     const left = replies[place] ?? []
     const order = (left.length > 1 ? left.shift() : left[0]) ?? ''
     if (order === 'silent') return new Promise<never>(() => {})
