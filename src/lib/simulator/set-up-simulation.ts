@@ -284,15 +284,13 @@ function timeHistoryOf(run: Run): TimeHistory | undefined {
 }
 
 /**
- * Returns how many recoveries of one batch the run's duration explains. Ballots can also start before
- * the recovery timeout, after a refusal (NACK-3) or with fair order (REPORT-26). These count only
- * once for each hop timeout and up to n, so that a storm of ballots does not raise its own limit.
+ * Returns how many recoveries of one batch the run's duration explains. Fair order starts ballots
+ * after a hop timeout, but only once for each signer (REPORT-26). They count only at that rate and
+ * up to that number, so that a storm of ballots does not raise its own limit.
  */
-function countRecoveries({ world, manifest: { n, order, timing } }: Run): number {
-  const { recorder, timeline } = world
+function countRecoveries({ world: { recorder, timeline }, manifest: { n, order, timing } }: Run): number {
   const timeouts = timeline.now / timing.recoveryTimeoutMs
-  // Refused ballots count only if they led to a decision. An endless storm would otherwise be found late.
-  if (order !== 'fair' && !world.isDone) return timeouts
+  if (order !== 'fair') return timeouts
   const highestBallot = recorder.orders.reduce((highest, { ballot }) => Math.max(highest, ballot), 0)
   return Math.max(timeouts, Math.min(highestBallot, n, timeline.now / timing.hopTimeoutMs))
 }
