@@ -53,7 +53,7 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
     forwarded: (from, message) => components.forwarder.onForwarded(from, message),
     sums: (from, message) => components.aggregator.onSums(from, message),
     promise: (from, message) => coordinator.onPromise(from, message),
-    refuse: (from, message) => ballots.onNack(from, message),
+    refuse: (from, message) => ballots.refusals.onRefusal(from, message),
     blockers: (from, message) => coordinator.onBlockers(from, message),
     'justifications-request': (from, message) => components.justifications.onRequest(from, message),
     justifications: (from, message) => components.justifications.onResponse(from, message),

@@ -1,15 +1,15 @@
 /**
  * Runs recovery ballots 1, 2, … for batches that make no progress (protocol/recovery.md,
  * *Recovery*). This file is responsible for progress timeouts, for joining ballots, and for
- * responding to a ballot's coordinator. `coordinator.ts` implements the coordinator, and
- * `acceptor.ts` makes promises and accepts proposed values.
+ * responding to a ballot's coordinator. `coordinator.ts` and `refusals.ts` implement the
+ * coordinator, and `acceptor.ts` makes promises and accepts proposed values.
  */
 
 import { type Id, uint32, utf8 } from '../../../base/bytes.js'
 import { getOrAdd } from '../../../base/collections.js'
 import { invariant } from '../../../base/errors.js'
 import { digestOf } from '../../../base/hash.js'
-import { justifiedBatchId, type Order } from '../../model/certificate.js'
+import type { Order } from '../../model/certificate.js'
 import { type Lock, validateLock } from '../../model/lock.js'
 import { type MessageOf, makeAcceptMessage } from '../../model/message.js'
 import {
@@ -19,7 +19,6 @@ import {
   timeoutDigest,
   type ValuePhase,
 } from '../../model/signed-statement-digests.js'
-import { omitsBatch } from '../../model/vote-tally.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import { type KnownBatch, lastAcceptOf } from '../journal/batch-state.js'
 import type { Acceptor } from '../round/acceptor.js'
@@ -29,6 +28,7 @@ import { BallotTree, takesTree } from './ballot-tree.js'
 import type { Coordinator, Timeout } from './coordinator.js'
 import { EarlyRecovery } from './early-recovery.js'
 import { RecoveryWindow } from './recovery-window.js'
+import { Refusals } from './refusals.js'
 import type { ResponseAggregator } from './sum-along-tree.js'
 import { hasEnoughTimeouts } from './timeout-proof.js'
 
@@ -53,8 +53,6 @@ class RecoveryState {
    * The ballot of the last ORDER message that this signer rejected, or −1 if it has rejected none.
    */
   lastRejectedBallot = -1
-  /** The signers that rejected the ORDER message of a ballot that this signer coordinates. */
-  refusals: { ballot: number; signers: Set<number> } | undefined
 }
 
 /**
@@ -69,6 +67,7 @@ const QUICK_RETRY_HOPS = 1 / 4
 const BALLOT_HOPS = 3
 
 export class Ballots implements BallotUpcalls {
+  readonly refusals: Refusals
   readonly #early: EarlyRecovery
   readonly #window: RecoveryWindow
   readonly #recoveries = new Map<Id, RecoveryState>()
@@ -83,6 +82,7 @@ export class Ballots implements BallotUpcalls {
     private readonly aggregator: ResponseAggregator,
     private readonly justifications: Justifications,
   ) {
+    this.refusals = new Refusals(ctx, this, certificates, justifications)
     this.#early = new EarlyRecovery(ctx, this)
     this.#window = new RecoveryWindow(ctx, (batchId) => this.#onProgressTimeout(batchId))
   }
@@ -157,12 +157,16 @@ export class Ballots implements BallotUpcalls {
    * or this signer rejected the coordinator's ORDER message.
    */
   #isLikelyToFail(batchId: Id): boolean {
+    const isRejected = this.#recoveries.get(batchId)?.lastRejectedBallot === this.ballotOf(batchId)
+    return isRejected || this.#isCoordinatorGone(batchId)
+  }
+
+  /** Whether this signer has no connection to the coordinator of the batch's current ballot. */
+  #isCoordinatorGone(batchId: Id): boolean {
     const { journal, connected, manifest, self } = this.ctx
-    const ballot = this.ballotOf(batchId)
-    if (this.#recoveries.get(batchId)?.lastRejectedBallot === ballot) return true
     const batch = connected.size < manifest.n - 1 ? journal.get(batchId)?.batch : undefined
     if (!batch) return false
-    const coordinator = this.ctx.coordinatorOf(batch, ballot)
+    const coordinator = this.ctx.coordinatorOf(batch, this.ballotOf(batchId))
     return coordinator !== self && !connected.has(coordinator)
   }
 
@@ -256,10 +260,11 @@ export class Ballots implements BallotUpcalls {
   onOrderRejected(batchId: Id, ballot: number, others: Iterable<Id>): void {
     this.#recoveryOf(batchId).lastRejectedBallot = ballot
     this.shortenTimeout(batchId)
-    this.#shortenTimeouts(others)
+    this.shortenTimeouts(others)
   }
 
-  #shortenTimeouts(batchIds: Iterable<Id>): void {
+  /** Shortens the progress timeouts of the batches that have caused a refusal. */
+  shortenTimeouts(batchIds: Iterable<Id>): void {
     const { journal, manifest } = this.ctx
     const ballotHops = BALLOT_HOPS + this.ctx.acceptDelayMs / manifest.timing.hopTimeoutMs
     for (const batchId of batchIds)
@@ -286,6 +291,7 @@ export class Ballots implements BallotUpcalls {
     this.ctx.timers.clear(`progress ${batchId}`)
     this.#early.onBatchCommitted(batchId)
     this.#window.onBatchCommitted(batchId)
+    this.refusals.onBatchCommitted(batchId)
     const { assistance } = this.ctx.finality
     if (assistance) assistance.retain(batchId)
     else this.discard(batchId)
@@ -362,6 +368,10 @@ export class Ballots implements BallotUpcalls {
     this.#early.restartWait(known.batch.id)
     // Otherwise the batch's turn would interrupt the ballot that this signer joins now.
     if (this.#window.isWaiting(known.batch.id)) this.restartProgressTimer(known.batch.id)
+    // The conflicting batches would otherwise wait a recovery timeout for a dead coordinator
+    // (TIMEOUT-7). With a lock round, the early requests skip it sooner (TIMEOUT-16).
+    if (!isRepeated && !known.committed && !manifest.hasLockRound && this.#isCoordinatorGone(known.batch.id))
+      this.shortenTimeout(known.batch.id)
     if (known.committed) finality.assistance?.onOwnRequest(known.batch.id)
     else events.onSlowPath(known.batch.id)
     const signature = this.ctx.sign(timeoutDigest(manifest, known.batch.id, ballot))
@@ -518,34 +528,5 @@ export class Ballots implements BallotUpcalls {
     if (!signature) return this.aggregator.abstain(known, ballot, phase)
     const response = makeAcceptMessage(manifest, { batchId: known.batch.id, ballot, value }, self, signature, phase)
     this.aggregator.respond(known, this.ctx.coordinatorOf(known.batch, ballot), response)
-  }
-
-  /**
-   * Handles another signer's rejection of the ORDER message that this signer sent as coordinator.
-   * The rejection carries proof that certain conflicting batches must be ordered first, and this
-   * signer will list those batches in its next promise. If too few signers remain to form a quorum
-   * of accepts, this signer requests the next ballot.
-   */
-  onNack(from: number, { batchId, ballot, backings: justifications }: MessageOf<'refuse'>): void {
-    const { journal, manifest, connected, self } = this.ctx
-    const known = journal.get(batchId)
-    const order = known?.orders.get(ballot)
-    if (!known || known.committed || !order) return
-    const omitted = justifications.filter((one) => omitsBatch(order.value, justifiedBatchId(one), journal.logs))
-    this.justifications.receive(from, known.batch, omitted)
-    const proved = omitted.filter((one) => this.justifications.find(known.batch, justifiedBatchId(one)))
-    for (const one of proved) if (one.type === 'certificate') this.certificates.receive(from, one.certificate)
-    // Replayed refusals would otherwise end every later ballot early.
-    if (known.committed || this.ballotOf(batchId) > ballot) return
-    const recovery = this.#recoveryOf(batchId)
-    if (recovery.refusals?.ballot !== ballot) recovery.refusals = { ballot, signers: new Set() }
-    const refusing = recovery.refusals.signers
-    if (refusing.has(from)) return
-    refusing.add(from)
-    this.#shortenTimeouts(proved.map(justifiedBatchId))
-    // Count the signers that can still accept the proposed value: those that are connected and have
-    // not rejected it.
-    const accepting = [self, ...connected].filter((signer) => !refusing.has(signer))
-    if (accepting.length < manifest.quorum) this.requestBallot(known, ballot + 1, true)
   }
 }
