@@ -247,7 +247,7 @@ test('the printed command repeats its run, because every setting round-trips thr
 })
 
 const BAD: [Partial<Scenario>, RegExp][] = [
-  [{ n: 0 }, /manifest has no signers|at least one/],
+  [{ n: 0 }, /n is 0; a cluster needs at least one signer/],
   [{ crashes: 2 }, /at most n − q = 1/],
   [{ restarts: 8 }, /more than the 7 signers/],
   [{ loss: 1.5 }, /fraction from 0 to 1/],

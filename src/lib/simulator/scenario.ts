@@ -150,6 +150,7 @@ export function validateScenario(
   for (const [name, defaultValue] of Object.entries(DEFAULT_SCENARIO))
     if (typeof scenario[name as keyof Scenario] !== typeof defaultValue)
       reject(`${name} must be a ${typeof defaultValue}`)
+  if (scenario.n === 0) reject('n is 0; a cluster needs at least one signer')
   if (scenario.n > LIMITS.signers) reject(`n is ${scenario.n}; the maximum is ${LIMITS.signers} signers`)
   if (scenario.txs > MAX_TXS) reject(`txs is ${scenario.txs}; the maximum is ${MAX_TXS}`)
   if (!TOPOLOGIES.includes(scenario.topology)) reject(`topology must be one of ${TOPOLOGIES.join(', ')}`)
