@@ -368,10 +368,7 @@ export class Ballots implements BallotUpcalls {
     this.#early.restartWait(known.batch.id)
     // Otherwise the batch's turn would interrupt the ballot that this signer joins now.
     if (this.#window.isWaiting(known.batch.id)) this.restartProgressTimer(known.batch.id)
-    // The conflicting batches would otherwise wait a recovery timeout for a dead coordinator
-    // (TIMEOUT-7). With a lock round, the early requests skip it sooner (TIMEOUT-16).
-    if (!isRepeated && !known.committed && !manifest.hasLockRound && this.#isCoordinatorGone(known.batch.id))
-      this.shortenTimeout(known.batch.id)
+    if (!isRepeated && this.#maySkip(known, ballot)) this.shortenTimeout(known.batch.id)
     if (known.committed) finality.assistance?.onOwnRequest(known.batch.id)
     else events.onSlowPath(known.batch.id)
     const signature = this.ctx.sign(timeoutDigest(manifest, known.batch.id, ballot))
@@ -379,6 +376,17 @@ export class Ballots implements BallotUpcalls {
     this.ctx.timers.clear(`timeout ${known.batch.id}`)
     if (isRepeated || isGivingUp || !takesTree(this.ctx, ballot)) this.ctx.sendAll(message)
     else this.#sendUpTheTreeFirst(known, message)
+  }
+
+  /**
+   * Whether a newly requested ballot gets only a hop timeout, because its coordinator is gone
+   * (TIMEOUT-7). This wait never grows, so it ends with the ballots that crashes alone can explain.
+   * Otherwise Byzantine signers could end each honest ballot, together with one honest signer that
+   * lacks the link to its coordinator. With a lock round, TIMEOUT-16 applies instead.
+   */
+  #maySkip({ batch, committed }: KnownBatch, ballot: number): boolean {
+    const { hasLockRound, crashBound } = this.ctx.manifest
+    return !committed && !hasLockRound && ballot <= crashBound && this.#isCoordinatorGone(batch.id)
   }
 
   /**

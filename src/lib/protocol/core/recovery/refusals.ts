@@ -97,7 +97,7 @@ export class Refusals {
   }
 
   #abandon({ known, order: { batchId, ballot } }: RefusedBallot): void {
-    this.#discard(batchId)
+    this.ctx.timers.clear(`abandon ${batchId}`)
     if (this.ballots.ballotOf(batchId) <= ballot) this.ballots.requestBallot(known, ballot + 1, true)
   }
 
