@@ -1,12 +1,11 @@
 // runs in CI
 /**
  * Byzantine signers make the recovery timers of honest signers expire while a ballot with an honest
- * coordinator is starting or running (protocol/recovery.md, TIMEOUT-7, TIMEOUT-15 and NACK-8).
+ * coordinator is starting or running (protocol/recovery.md, TIMEOUT-15 and NACK-8).
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../../src/lib/base/errors.js'
-import { treeOf } from '../../../../src/lib/protocol/model/aggregation-tree.js'
 import type { Order } from '../../../../src/lib/protocol/model/certificate.js'
 import { timeoutDigest } from '../../../../src/lib/protocol/model/signed-statement-digests.js'
 import type { Batch } from '../../../../src/lib/protocol/model/transaction.js'
@@ -122,53 +121,6 @@ test('TIMEOUT-15: timers that expire just after a ballot was requested cannot sk
       attack.prepare(batch, ballot, honest)
     }
   assert.unreachable(`the batch is undecided in ballot ${ballot}`)
-})
-
-test('TIMEOUT-7: honest signers with missing links cannot be used to skip every honest coordinator', () => {
-  const [n, quorum, root] = [29, 22, 28]
-  const liars = [26, 27, root]
-  const attack = new Attack({ n, liars })
-  const { cluster, honest } = attack
-  attack.delayOf = ({ message }) => (message.type === 'order' ? 50 : 10)
-  // A quorum has all links. Each of its members lacks the link to one of the other four honest signers.
-  const outsiderOf = (member: number) => quorum + (member % 4)
-  for (let member = 0; member < quorum; member++) cluster.cut(member, outsiderOf(member))
-  const isCut = (a: number, b: number) => Math.min(a, b) < quorum && Math.max(a, b) === outsiderOf(Math.min(a, b))
-  // The root signer chooses a batch for which no signer misses the messages of two successive ballots.
-  const coordinatorsOf = ({ id }: Batch) => treeOf(id, root, cluster.manifest).permutation
-  const suits = (coordinators: readonly number[]) =>
-    coordinators.every((one, i) => {
-      const next = present(coordinators[(i + 1) % n], 'a coordinator')
-      return !isCut(one, next) && !honest.some((signer) => isCut(one, signer) && isCut(next, signer))
-    })
-  let batch = attack.batch(root, [27])
-  while (!suits(coordinatorsOf(batch))) batch = attack.batch(root, [27])
-  const { id: batchId } = batch
-  const coordinators = coordinatorsOf(batch)
-  attack.arrive(batch, honest)
-  // From now on, the request of a single honest signer makes all others join.
-  for (const liar of liars) request(attack, liar, batch, 1000)
-  const isCommitted = () => attack.committed(batch).some((value) => value !== undefined)
-  for (let ballot = 2; ballot < n && !isCommitted(); ballot++) {
-    assert.ok(cluster.runUntil(() => isCommitted() || hasRequested(attack, batch, ballot)))
-    cluster.forget()
-    const coordinator = present(coordinators[ballot], 'a coordinator')
-    if (liars.includes(coordinator)) {
-      const prepare = attack.prepareMessage(batch, ballot, [0, ...liars])
-      for (const signer of honest) cluster.inject(coordinator, signer, prepare)
-      continue
-    }
-    // The coordinator waits for the liars' promises, and then for a justification.
-    cluster.run(500)
-    cluster.inject(root, coordinator, { type: 'blockers', batchId, ballot, ids: ['0'.repeat(64)] })
-    cluster.inject(root, coordinator, {
-      type: 'promise',
-      batchId,
-      ballot,
-      promise: attack.promise(root, batch, ballot, []),
-    })
-  }
-  assert.ok(isCommitted())
 })
 
 test.run()

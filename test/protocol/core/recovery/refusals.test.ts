@@ -1,7 +1,6 @@
-/** A refused batch does not use up ballots while it waits for another batch (NACK-13 and TIMEOUT-7). */
+/** A refused batch does not rush through ballots while it waits for another batch (NACK-13). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { present } from '../../../../src/lib/base/errors.js'
 import type { Batch } from '../../../../src/lib/protocol/model/transaction.js'
 import { Attack } from '../attack.js'
 import { HOP_MS } from '../small-cluster.js'
@@ -69,32 +68,6 @@ test('NACK-13: the commit of the blocker ends the wait', () => {
   assert.ok(cluster.runUntil(() => isDecided(attack, blocker)))
   assert.ok(cluster.runUntil(() => isDecided(attack, refused), 8 * HOP_MS))
   assert.not.ok(attack.fork(refused, blocker))
-})
-
-/** Returns the ballots that are requested for an abandoned batch, within this many hop timeouts of the first. */
-function requestsWithDead(dead: readonly number[], hopTimeouts: number): number[] {
-  const attack = new Attack({ n: 13, liars: [ROOT], rules: { shortWaits: false } })
-  const { cluster } = attack
-  const batch = attack.batch(ROOT, [0])
-  for (const signer of dead) cluster.crash(signer)
-  attack.arrive(
-    batch,
-    attack.honest.filter((signer) => !dead.includes(signer)),
-  )
-  assert.ok(cluster.runUntil(() => highestRequest(attack, batch) > 0))
-  cluster.run(hopTimeouts * cluster.manifest.timing.hopTimeoutMs)
-  const last = present(attack.honest.at(-1), 'a signer')
-  return cluster
-    .sentOf('timeout', batch.id)
-    .flatMap(({ from, to, message }) => (from === last && to === 2 ? [message.ballot] : []))
-}
-
-test('TIMEOUT-7: a signer waits one hop timeout for a coordinator that was gone before its ballot', () => {
-  assert.equal(requestsWithDead([ROOT, 0], 2), [1, 2])
-})
-
-test('TIMEOUT-7: repeated requests without a quorum still back off', () => {
-  assert.equal(requestsWithDead([ROOT, 0, 3, 4, 5], 9), [1, 1])
 })
 
 test.run()

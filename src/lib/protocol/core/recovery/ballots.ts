@@ -157,16 +157,12 @@ export class Ballots implements BallotUpcalls {
    * or this signer rejected the coordinator's ORDER message.
    */
   #isLikelyToFail(batchId: Id): boolean {
-    const isRejected = this.#recoveries.get(batchId)?.lastRejectedBallot === this.ballotOf(batchId)
-    return isRejected || this.#isCoordinatorGone(batchId)
-  }
-
-  /** Whether this signer has no connection to the coordinator of the batch's current ballot. */
-  #isCoordinatorGone(batchId: Id): boolean {
     const { journal, connected, manifest, self } = this.ctx
+    const ballot = this.ballotOf(batchId)
+    if (this.#recoveries.get(batchId)?.lastRejectedBallot === ballot) return true
     const batch = connected.size < manifest.n - 1 ? journal.get(batchId)?.batch : undefined
     if (!batch) return false
-    const coordinator = this.ctx.coordinatorOf(batch, this.ballotOf(batchId))
+    const coordinator = this.ctx.coordinatorOf(batch, ballot)
     return coordinator !== self && !connected.has(coordinator)
   }
 
@@ -368,7 +364,6 @@ export class Ballots implements BallotUpcalls {
     this.#early.restartWait(known.batch.id)
     // Otherwise the batch's turn would interrupt the ballot that this signer joins now.
     if (this.#window.isWaiting(known.batch.id)) this.restartProgressTimer(known.batch.id)
-    if (!isRepeated && this.#maySkip(known, ballot)) this.shortenTimeout(known.batch.id)
     if (known.committed) finality.assistance?.onOwnRequest(known.batch.id)
     else events.onSlowPath(known.batch.id)
     const signature = this.ctx.sign(timeoutDigest(manifest, known.batch.id, ballot))
@@ -376,17 +371,6 @@ export class Ballots implements BallotUpcalls {
     this.ctx.timers.clear(`timeout ${known.batch.id}`)
     if (isRepeated || isGivingUp || !takesTree(this.ctx, ballot)) this.ctx.sendAll(message)
     else this.#sendUpTheTreeFirst(known, message)
-  }
-
-  /**
-   * Whether a newly requested ballot gets only a hop timeout, because its coordinator is gone
-   * (TIMEOUT-7). This wait never grows, so it ends with the ballots that crashes alone can explain.
-   * Otherwise Byzantine signers could end each honest ballot, together with one honest signer that
-   * lacks the link to its coordinator. With a lock round, TIMEOUT-16 applies instead.
-   */
-  #maySkip({ batch, committed }: KnownBatch, ballot: number): boolean {
-    const { hasLockRound, crashBound } = this.ctx.manifest
-    return !committed && !hasLockRound && ballot <= crashBound && this.#isCoordinatorGone(batch.id)
   }
 
   /**
