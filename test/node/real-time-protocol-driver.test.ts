@@ -145,27 +145,6 @@ test('STALL-1: the batches of an ignored signer are not verified, so no message 
   )
 })
 
-test('STALL-1: a flood of an ignored signer is dropped unread, and its link is reopened afterwards', async () => {
-  const { steppable, transport, receive } = await setUp()
-  const [ignored, reopened] = [new Set([1, 3]), [] as number[]]
-  Object.assign(steppable, { ignores: (signer: number) => ignored.has(signer) })
-  Object.assign(transport, { reopen: (signer: number) => reopened.push(signer) })
-  const probe = encodeMessage(codec, { type: 'heads-request', heights: new Map() })
-  const passing = (from: number, count: number) => {
-    steppable.events.length = 0
-    for (let i = 0; i < count; i++) transport.handlers?.message(from, probe)
-    return steppable.events.length
-  }
-  assert.ok(passing(3, 20_000) < 10_000)
-  assert.equal([passing(1, 4000), passing(2, 10_000)], [4000, 10_000])
-  await until('a later probe passes', () => passing(3, 1) === 1)
-  assert.equal(reopened, [])
-  ignored.clear()
-  receive()
-  await until('the new link', () => reopened.length > 0)
-  assert.equal([reopened, passing(3, 10_000)], [[3], 10_000])
-})
-
 test('inputs wait behind those whose signatures are being verified, and keep their order', async () => {
   const finishers: (() => void)[] = []
   const signing: Signing = { sign() {}, verify() {}, verifyAhead: (_, __, then) => finishers.push(then) > 0 }

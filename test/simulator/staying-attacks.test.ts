@@ -30,6 +30,7 @@ const SLOW_ROOT_SIGNER: Run = { ...MEASURED, seed: 10_000_000_040, slowStepMs: 1
 const MUTATING_ATTACKERS: Run = { ...SEVEN_SLOW, seed: 15_300_000_304, isCostly: true }
 const FALSE_LOGS: Run = { ...MEASURED, seed: 16_000_000_025, hiding: 'false logs' }
 const WITHHELD_CERTIFICATES: Run = { ...MEASURED, seed: 16_000_000_043, hiding: 'withheld certificates' }
+const JUNK: Run = { ...MEASURED, seed: 10_000_000_002, junkEveryMs: 50, payloadBytes: 250_000 }
 const EARLY_AGGREGATES: Run = {
   ...{ ...MEASURED, seed: 10_000_000_001 },
   earlyAggregates: {
@@ -67,6 +68,7 @@ for (const [settings, attack] of [
   [COSTLY_BATCHES, 'private and costly batches'],
   [SLOW_ROOT_SIGNER, 'a root signer that sends each step late'],
   [FALSE_LOGS, 'false logs'],
+  [JUNK, 'junk beside large batches'],
   [EARLY_AGGREGATES, 'certificates that a voter completes'],
   [FENCE, 'a fence, until the operators ignore its author'],
 ] as const)

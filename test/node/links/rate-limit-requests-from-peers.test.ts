@@ -2,11 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import {
-  inOneStep,
-  PeerScheduler,
-  type ScheduledPeer,
-} from '../../../src/lib/node/links/rate-limit-requests-from-peers.js'
+import { PeerScheduler, type ScheduledPeer } from '../../../src/lib/node/links/rate-limit-requests-from-peers.js'
+import { inOneStep } from '../../../src/lib/node/replica/link-turns.js'
 import { until } from '../../until.js'
 
 const RATES = { bytesPerSecond: 100_000, burstBytes: 100_000, unreadBytes: 1000 }

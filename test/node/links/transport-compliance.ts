@@ -67,6 +67,21 @@ export function transportCompliance(test: Test, linked: (n: number) => MeshOptio
     )
   })
 
+  test('a paused link stays open, also a new one is paused, and resuming reports the end of what was held back', async () => {
+    const { nodes } = await mesh(2, { timing: quick })
+    const [a, b] = nodes
+    assert.ok(a && b)
+    a.transport.reopen?.(1)
+    await until('the end of the link', () => b.links.length > 1)
+    b.transport.pause?.(0)
+    await until('a new link', () => nodes.every(({ transport }) => transport.metrics.connects === 2))
+    for (let i = 0; i < 100; i++) a.transport.send(1, new Uint8Array(50_000).fill(1))
+    await sleep(3 * quick.deadMs)
+    assert.is(b.received.length, 0)
+    const arrived = await new Promise((resolve) => b.transport.resume?.(0, 600_000, () => resolve(b.received.length)))
+    assert.equal([arrived, b.transport.metrics.disconnects], [100, 1])
+  })
+
   test('either end can reopen a link, also both at once', async () => {
     const { nodes } = await mesh(2)
     for (const [round, ends] of [[0], [1], [0, 1]].entries()) {

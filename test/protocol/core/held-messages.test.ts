@@ -2,7 +2,7 @@
 /** The messages that a signer holds for later stay within a budget for each sender (MSG-6). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { HeldMessages, memoryOf } from '../../../src/lib/protocol/core/held-messages.js'
+import { HeldMemory, HeldMessages, memoryOf } from '../../../src/lib/protocol/core/held-messages.js'
 import { treeOf } from '../../../src/lib/protocol/model/aggregation-tree.js'
 import { emptyView } from '../../../src/lib/protocol/model/arrival-view.js'
 import { type Justification, type PromiseSet, signOrder } from '../../../src/lib/protocol/model/certificate.js'
@@ -68,7 +68,12 @@ async function countRetained(
 
 test('a sender displaces only its own oldest messages, and its newest one always stays', () => {
   const dropped: string[] = []
-  const held = new HeldMessages<string>(2, (name) => dropped.push(name))
+  const memory = new HeldMemory()
+  const held = new HeldMessages<string>(
+    () => memory,
+    2,
+    (name) => dropped.push(name),
+  )
   const third = new Uint8Array(LIMITS.heldBytesPerSender / 3 + 1)
   held.hold(0, 'a', third, 'honest')
   for (const name of ['a', 'b', 'c']) held.hold(1, name, third, name)
@@ -77,6 +82,37 @@ test('a sender displaces only its own oldest messages, and its newest one always
   assert.equal(held.takeAll(), ['honest', 'large'])
   for (const name of ['x', 'y', 'z']) held.hold(1, 'a', third.subarray(0, 1), name)
   assert.equal(held.take('a'), ['y', 'z'])
+})
+
+test('a sender’s purposes share a limit, which one large message does not use up', () => {
+  const memory = new HeldMemory()
+  const purposes = Array.from({ length: 8 }, () => new HeldMessages<string>(() => memory, 8))
+  const most = new Uint8Array(0.9 * LIMITS.heldBytesPerSender)
+  const huge = Array(10).fill(most)
+  const heldNow = () => purposes.flatMap((held) => held.takeAll())
+  purposes[7]?.hold(0, 'a', most, 'honest')
+  for (const [i, held] of purposes.entries()) held.hold(1, 'a', most, `${i}`)
+  assert.equal(heldNow(), ['4', '5', '6', 'honest', '7'])
+  for (const [i, held] of purposes.entries()) held.hold(1, 'a', huge, `${i}`)
+  assert.equal(heldNow(), ['7'])
+  purposes[0]?.hold(1, 'a', huge, 'order')
+  purposes[1]?.hold(1, 'a', most, 'justifications')
+  assert.equal(heldNow(), ['order', 'justifications'])
+})
+
+test('a message for an unknown batch is not held if it alone exceeds the budget', async () => {
+  const send = (story: Attack, votes: VoteSet) => {
+    votes.entries.push(...votes.entries, ...votes.entries)
+    story.cluster.inject(LIAR, 0, junkOrder(story, newId(), votes))
+  }
+  assert.is(await countRetained(send), 0)
+})
+
+test('signers that share a process divide the budget', async () => {
+  const story = new Attack({ n: 6, liars: [LIAR] })
+  story.cluster.signers[0]?.step({ type: 'start', now: story.cluster.now, signersInProcess: 2 })
+  const send = (_: Attack, votes: VoteSet) => story.cluster.inject(LIAR, 0, junkOrder(story, newId(), votes))
+  assert.is(await countRetained(send, story), 1)
 })
 
 test('ORDER messages for unknown batches stay within the budget', async () => {

@@ -59,7 +59,7 @@ export interface Cluster {
   /** Delivers a message of a Byzantine signer at once. */
   inject(from: number, to: number, message: Message): void
   /** Adds a client that submits a transaction until it is executed. Returns its id. */
-  submit(host: number, keys: string[]): Id
+  submit(host: number, keys: string[], payloadBytes?: number): Id
   /** Gives a Byzantine signer transactions of its own, which no client submits again elsewhere. */
   submitOwn(host: number, keys: string[], count: number): void
   /** Makes the clients resubmit only to honest signers from now on. */

@@ -221,13 +221,15 @@ class CoreCluster implements Cluster {
     if (from !== to) hosts[to]?.deliver({ type: 'message', from, message })
   }
 
-  #newTransaction(deps: string[]): Transaction {
-    const [payload, nonce] = [this.#dice.bytes(24), this.#dice.bytes(16)]
+  #newTransaction(deps: string[], payloadBytes = 24): Transaction {
+    const payload = new Uint8Array(payloadBytes)
+    payload.set(this.#dice.bytes(24))
+    const nonce = this.#dice.bytes(16)
     return { deps, payload, client: null, nonce, expiry: null, signature: null }
   }
 
-  submit(signer: number, deps: string[]): Id {
-    const transaction = this.#newTransaction(deps)
+  submit(signer: number, deps: string[], payloadBytes?: number): Id {
+    const transaction = this.#newTransaction(deps, payloadBytes)
     const txId = transactionId(this.manifest.clusterId, transaction)
     this.world.clients.add({ transaction, txId, atMs: this.timeline.now, after: null, signer })
     return txId

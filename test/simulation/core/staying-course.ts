@@ -11,6 +11,7 @@ import { Adversary } from '../attackers/adversary.js'
 import { EarlyAggregates, type EarlyAggregatesPlan, earlyAggregatesPlanOf } from '../attackers/early-aggregates.js'
 import type { Forger } from '../attackers/forger.js'
 import { FalseLogs, WithheldCertificates } from '../attackers/hiders.js'
+import { Junk } from '../attackers/junk.js'
 import { Pacer } from '../attackers/pacer.js'
 import { obtainFence } from '../attackers/preparer.js'
 import { ATTACKED_KEY, Stayer } from '../attackers/stayer.js'
@@ -57,9 +58,25 @@ export interface StayingPlan {
   hiding?: keyof typeof HIDERS
   /** The attack, if the attackers only send valid messages by unexpected routes. */
   earlyAggregates?: EarlyAggregatesPlan
+  /** How often the attackers also send a message about an invented batch. */
+  junkEveryMs?: number
+  /** The size of the measured writes, if they are large. */
+  payloadBytes?: number
 }
 
 export function stayingPlanOf(seed: number): StayingPlan {
+  const plan = attackPlanOf(seed)
+  const dice = new Dice(`staying-traffic/${seed}`)
+  // With shorter hops, the writes of one run would take hundreds of megabytes.
+  const isLarge = plan.isMeasured && plan.hopMs >= 20 && dice.chance(0.6)
+  return {
+    ...plan,
+    ...(dice.chance(0.25) && { junkEveryMs: dice.pick([20, 50, 500]) }),
+    ...(isLarge && { payloadBytes: dice.pick([60_000, 250_000]) }),
+  }
+}
+
+function attackPlanOf(seed: number): StayingPlan {
   const dice = new Dice(`staying/${seed}`)
   const n = dice.pick([4, 4, 4, 4, 4, 7, 7, dice.pick([5, 6])])
   const hopMs = dice.pick(HOPS_MS)
@@ -122,12 +139,13 @@ export function* stayingCourse(cluster: Cluster, seed: number, plan: StayingPlan
   // The attack may begin in any turn of the rota.
   const boundMs = present(BOUNDS_MS[plan.n], 'a bound')
   yield 10_000 + dice.upTo(boundMs)
-  const floor = isMeasured && new ThroughputFloor(cluster, dice.pick(honestHosts(cluster)))
+  const floor = isMeasured && new ThroughputFloor(cluster, dice.pick(honestHosts(cluster)), plan.payloadBytes)
   // With equal delays, two measurements differ only by the attack.
   scheduler.isStalling = isMeasured
   if (floor) yield* floor.measureHealthy(hopMs)
   scheduler.areMutationsPaused = false
   const forger = present(adversary.forger, 'a Byzantine signer')
+  if (plan.junkEveryMs) spawn(cluster, new Junk(cluster, new Dice(`junk/${seed}`), plan.junkEveryMs).run())
   const slowRoots = plan.slowStepMs !== undefined && new SlowRoots(cluster, plan.slowStepMs)
   const early = plan.earlyAggregates && new EarlyAggregates(forger, plan.earlyAggregates, hopMs)
   const onlyAttack = plan.hiding ? new HIDERS[plan.hiding](cluster, dice) : (early ?? slowRoots)

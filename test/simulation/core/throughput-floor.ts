@@ -44,6 +44,7 @@ export class ThroughputFloor implements Observer {
   constructor(
     private readonly cluster: Cluster,
     private readonly host: number,
+    private readonly payloadBytes?: number,
   ) {
     cluster.observers.add(this)
   }
@@ -73,7 +74,7 @@ export class ThroughputFloor implements Observer {
 
   #write(): void {
     this.#results.clear()
-    this.#inFlight = this.cluster.submit(this.host, [ATTACKED_KEY])
+    this.#inFlight = this.cluster.submit(this.host, [ATTACKED_KEY], this.payloadBytes)
   }
 
   onExecuted(host: number, { batch, value }: ExecutedBatch): void {

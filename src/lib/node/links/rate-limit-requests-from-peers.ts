@@ -7,6 +7,8 @@
  * lowest recent usage is served next. A large response takes many turns, so that the limits apply
  * between its parts.
  */
+import { getOrAdd } from '../../base/collections.js'
+import { RecentUsage } from '../../system/recent-usage.js'
 
 /** The part of a peer's link that the scheduler needs. */
 export interface ScheduledPeer {
@@ -44,30 +46,18 @@ const FRAME_OUT_COST = 1024
 const TURN_USAGE = 1024
 /** How often the scheduler checks whether a slow reader has caught up, in milliseconds. */
 const POLL_MS = 20
-/** The half-life of a peer's recorded usage, in milliseconds. */
-const USAGE_HALF_LIFE_MS = 1000
 
 interface Waiting {
   /** The pending tasks for the peer, oldest first. Each turn takes one step of the first task. */
   work: Iterator<void>[]
 }
 
-/** Returns a task that does all its work in one turn. */
-export function inOneStep(work: () => void): Iterator<void> {
-  return {
-    next() {
-      work()
-      return { done: true, value: undefined }
-    },
-  }
-}
-
 export class PeerScheduler {
   readonly #isBacklogged: () => boolean
   readonly #rates: PeerRateLimits
   readonly #now: () => number
-  /** Each peer's recent usage, and the time at which it was computed. */
-  readonly #usage = new Map<ScheduledPeer, { bytes: number; at: number }>()
+  /** Each peer's recent usage, in bytes. */
+  readonly #usage = new Map<ScheduledPeer, RecentUsage>()
   /** The peers whose sockets are paused until their next turn. */
   readonly #waiting = new Map<ScheduledPeer, Waiting>()
   #tokens: number
@@ -145,7 +135,7 @@ export class PeerScheduler {
   }
 
   #addUsage(peer: ScheduledPeer, bytes: number): void {
-    this.#usage.set(peer, { bytes: this.#usedBy(peer) + bytes, at: this.#now() })
+    getOrAdd(this.#usage, peer, () => new RecentUsage()).add(bytes, this.#now())
   }
 
   #refill(): void {
@@ -156,8 +146,7 @@ export class PeerScheduler {
   }
 
   #usedBy(peer: ScheduledPeer): number {
-    const used = this.#usage.get(peer)
-    return used ? used.bytes * 0.5 ** ((this.#now() - used.at) / USAGE_HALF_LIFE_MS) : 0
+    return this.#usage.get(peer)?.at(this.#now()) ?? 0
   }
 
   #scheduleTurn(): void {

@@ -16,14 +16,11 @@ import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import type { Effect, Event, ExecutedBatch, Steppable } from '../../protocol/core/events-and-effects.js'
 import { maxMessageBytes } from '../../protocol/model/cluster-size-limits.js'
-import { isLargeCluster } from '../../protocol/model/large-cluster.js'
 import {
-  decodeMessage,
   encodeMessage,
   isSnapshotRequest,
   type Message,
   messageCodec,
-  peerRequestCodec,
   type SnapshotRequest,
 } from '../../protocol/model/message.js'
 import { LIMITS } from '../../protocol/model/protocol-limits.js'
@@ -31,9 +28,10 @@ import type { Batch, Transaction } from '../../protocol/model/transaction.js'
 import { type DurableRecord, encodedRecords, recordCodec } from '../../protocol/model/write-ahead-log-records.js'
 import { type CancelTimer, type Clock, systemClock } from '../../system/clock.js'
 import type { Signing, Store, Transport } from '../storage/interfaces.js'
-import { IgnoredTraffic } from './ignored-traffic.js'
+import { FrameDecoder, namesType } from './frame-decoder.js'
 import { Inbox } from './inbox.js'
-import { decodeCached } from './message-cache.js'
+import { IncomingLinks } from './incoming-links.js'
+import { inOneStep, LinkTurns } from './link-turns.js'
 import { Saturation } from './saturation.js'
 
 /** A signer's response to a submitted transaction. */
@@ -55,6 +53,10 @@ export interface DriverObserver {
   sent?(to: number, bytes: number): void
   /** Called when an incoming frame is dropped because it cannot be decoded. */
   undecodable?(from: number, reason: string): void
+  /** Also called if a signer has sent that frame, and no honest signer of any release would. */
+  invalidFrame?(signer: number): void
+  /** Called when a signer's link is paused, because too many of its frames wait for their turn. */
+  linkPaused?(signer: number): void
   /** Called when an outgoing message is dropped because it exceeds the message size limit. */
   unsendable?(to: number, what: string): void
 }
@@ -64,8 +66,12 @@ export interface DriverOptions {
   clusterId: Id
   /** Link indexes from this number upwards belong to peers. Undefined if there are no peers. */
   peersFrom?: number
+  /** The largest number of signers that any known epoch has had. Default: `peersFrom`. */
+  mostSigners?: number
   store: Pick<Store, 'append'>
   transport: Transport
+  /** The turns of the signers' links, if other drivers in this process share them. */
+  turns?: LinkTurns | undefined
   /** Required if the steppable signs and verifies votes on a background thread. */
   signing?: Signing | undefined
   /** The inputs that may wait for the signing threads to verify client signatures. Default: all. */
@@ -119,6 +125,9 @@ const RESPONSE_STEP_BYTES = 128 * 1024
 /** Peers are not served while this many bytes of responses to them wait for an append. */
 const MAX_HELD_RESPONSE_BYTES = 1024 * 1024
 
+/** An estimate of the time that a signing thread takes to verify one client signature. */
+const MS_PER_CLIENT_SIGNATURE = 0.05
+
 /** The records whose signatures are about to be sent. */
 const URGENT_RECORDS: ReadonlySet<string> = new Set(['accept', 'endorse', 'accept-lock'])
 
@@ -131,6 +140,10 @@ function transactionsToVerify(message: Message): readonly Transaction[] | undefi
 /** Whether an effect is performed in its step, without waiting for any record. */
 function isImmediate(effect: Effect): boolean {
   return effect.type === 'send' ? effect.isPassedOn === true : effect.type === 'sign' || effect.type === 'verify'
+}
+
+function storesRecord(effects: readonly Effect[]): boolean {
+  return effects.some(({ type }) => type === 'persist')
 }
 
 function isQueuedMessage(effect: Effect): boolean {
@@ -150,7 +163,9 @@ export class Driver {
   readonly #frames = new WeakMap<Message, Uint8Array>()
   /** Messages, submissions and changes of links pass through it, if they may wait. */
   readonly #inbox = new Inbox()
-  readonly #ignored = new IgnoredTraffic((signer) => this.#options.steppable.ignores?.(signer) === true)
+  readonly #decoder: FrameDecoder
+  readonly #turns: LinkTurns
+  readonly #incoming: IncomingLinks
   /** The calls of `submit` that still wait for replies, ordered by request id. */
   #pendingReplies: PendingReplies[] = []
   #queuedEffects: Effect[] = []
@@ -184,14 +199,25 @@ export class Driver {
     this.#messages = messageCodec(options.clusterId)
     this.#records = recordCodec(options.clusterId)
     this.#observers = options.observers ?? []
+    this.#decoder = new FrameDecoder(options, this.#messages, this.#maxMessageBytes)
+    this.#turns = options.turns ?? new LinkTurns(this.#clock)
+    this.#incoming = new IncomingLinks({
+      clock: this.#clock,
+      turns: this.#turns,
+      transport: options.transport,
+      isAwaited: () => this.#hasEnded || options.steppable.awaitsUnreadFrames === true,
+      onPaused: (signer) => this.#notifyObservers((observer) => observer.linkPaused?.(signer)),
+    })
   }
 
   /** Sends the `start` event to the steppable, then opens the links. */
   async start(): Promise<void> {
     this.#started = true
-    this.#step({ type: 'start', now: this.#clock.now(), time: this.#time() })
+    const { signersInProcess } = this.#options.transport
+    this.#step({ type: 'start', now: this.#clock.now(), time: this.#time(), signersInProcess })
     await this.#options.transport.start({
-      message: (from, frame) => this.#receive(from, frame),
+      message: (from, frame) => this.#inTurn(from, frame.length, this.#receive(from, frame)),
+      pinged: (signer) => this.#inTurn(signer, 0, [].values()),
       connected: (signer) => this.#onLinkChanged('connected', signer),
       disconnected: (signer) => this.#onLinkChanged('disconnected', signer),
       peers: {
@@ -227,16 +253,18 @@ export class Driver {
         reject,
       })
       // The API limits the bytes of the submissions in flight.
-      this.#stepWhenVerified(this.#options.waitingInputs === 'none' ? undefined : transactions, 0, () => ({
-        type: 'submit',
-        now: this.#clock.now(),
-        requests,
-        time: this.#time(),
-        limitMs,
-        isSentToAll,
-        isCarriedOver,
-        isSaturated: this.#saturation.check(),
-      }))
+      this.#whenVerified(this.#options.waitingInputs === 'none' ? undefined : transactions, 0, () =>
+        this.#step({
+          type: 'submit',
+          now: this.#clock.now(),
+          requests,
+          time: this.#time(),
+          limitMs,
+          isSentToAll,
+          isCarriedOver,
+          isSaturated: this.#saturation.check(),
+        }),
+      )
     })
   }
 
@@ -301,16 +329,34 @@ export class Driver {
     return this.#queuedEffects.length
   }
 
-  #receive(from: number, frame: Uint8Array): void {
-    const isIgnored = this.#ignored.ignores(from)
-    if (isIgnored && !this.#ignored.admits(from, frame.length, this.#clock.now())) return
-    const message = this.#decode(from, frame)
+  get #hasEnded(): boolean {
+    return this.#stopped || this.#failure !== undefined
+  }
+
+  /** Whether a link belongs to another signer of this signer's epoch. */
+  #isSignerLink(link: number): boolean {
+    return link < (this.#options.peersFrom ?? 0)
+  }
+
+  /** Peers have turns of their own, and a peer takes the frames of signers as they come. */
+  #inTurn(from: number, bytes: number, steps: Iterator<void>): void {
+    if (this.#isSignerLink(from)) this.#incoming.add(from, bytes, steps)
+    else while (!steps.next().done);
+  }
+
+  *#receive(from: number, frame: Uint8Array): Generator<void> {
+    const message = yield* this.#decode(from, frame)
     if (!message) return
-    const event = (): Event => ({ type: 'message', now: this.#clock.now(), from, message, time: this.#time() })
+    const step = () => this.#step({ type: 'message', now: this.#clock.now(), from, message, time: this.#time() })
     // The messages of all other signers would wait behind the signatures in an ignored batch.
-    const transactions = isIgnored ? undefined : transactionsToVerify(message)
-    if (this.#mayMessagesWait) this.#stepWhenVerified(transactions, frame.length, event)
-    else this.#step(event())
+    const transactions = this.#options.steppable.ignores?.(from) ? undefined : transactionsToVerify(message)
+    if (!this.#mayMessagesWait) return void step()
+    // The sender pays in advance, or it could fill the inbox before its first batch proved useless.
+    const advanceMs = MS_PER_CLIENT_SIGNATURE * (transactions?.filter(({ signature }) => signature).length ?? 0)
+    if (advanceMs > 0) this.#turns.charge(from, advanceMs)
+    this.#whenVerified(transactions, frame.length, () => {
+      if (storesRecord(step()) && advanceMs > 0) this.#turns.charge(from, -advanceMs)
+    })
   }
 
   get #mayMessagesWait(): boolean {
@@ -320,15 +366,15 @@ export class Driver {
   #onLinkChanged(type: 'connected' | 'disconnected', signer: number): void {
     const step = () => this.#step({ type, now: this.#clock.now(), signer })
     // If the messages of a link bypass the inbox, as those of a peer do, its changes must too.
-    if (!this.#mayMessagesWait || signer >= (this.#options.peersFrom ?? Number.POSITIVE_INFINITY)) step()
-    else this.#inbox.add(step)
+    const mayWait = this.#mayMessagesWait && signer < (this.#options.peersFrom ?? Number.POSITIVE_INFINITY)
+    this.#inTurn(signer, 0, inOneStep(mayWait ? () => this.#inbox.add(step) : step))
   }
 
   /** Takes a step in its turn, once the signing threads have verified these transactions. */
-  #stepWhenVerified(transactions: readonly Transaction[] | undefined, bytes: number, event: () => Event): void {
+  #whenVerified(transactions: readonly Transaction[] | undefined, bytes: number, step: () => void): void {
     const { signing, clusterId } = this.#options
     this.#inbox.add(
-      () => this.#step(event()),
+      step,
       bytes,
       transactions && ((done) => signing?.verifyAhead?.(clusterId, transactions, done) === true),
     )
@@ -339,7 +385,7 @@ export class Driver {
    * to the steppable one batch at a time, until the response has reached the usual size limit.
    */
   *#servePeer(from: number, frame: Uint8Array): Generator<void> {
-    const request = this.#decode(from, frame)
+    const request = yield* this.#decode(from, frame)
     if (!request) return
     if (isSnapshotRequest(request)) return this.#options.onSnapshotRequest?.(from, request)
     const parts = request.type === 'fetch' ? request.ids.map((id) => ({ ...request, ids: [id] })) : [request]
@@ -376,22 +422,16 @@ export class Driver {
   }
 
   /** Returns the message in a frame, or undefined if the frame is dropped. */
-  #decode(from: number, frame: Uint8Array): Message | undefined {
-    if (this.#stopped || this.#failure) return undefined
+  *#decode(from: number, frame: Uint8Array): Generator<void, Message | undefined> {
+    if (this.#hasEnded) return undefined
     this.#notifyObservers((observer) => observer.received?.(from, frame.length))
-    const { clusterId, peersFrom: n } = this.#options
     try {
-      if (frame.length > this.#maxMessageBytes)
-        throw new MusigError(
-          'BAD_ENCODING',
-          `a message of ${frame.length} bytes exceeds ${this.#maxMessageBytes} bytes`,
-        )
-      if (n !== undefined && from >= n) return decodeMessage(peerRequestCodec, frame)
-      if (n !== undefined && isLargeCluster({ n })) return decodeCached(clusterId, this.#messages, frame)
-      return decodeMessage(this.#messages, frame)
+      return yield* this.#decoder.decode(from, frame)
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error)
       this.#notifyObservers((observer) => observer.undecodable?.(from, reason))
+      if (this.#isSignerLink(from) && !namesType(frame))
+        this.#notifyObservers((observer) => observer.invalidFrame?.(from))
       return undefined
     }
   }
@@ -408,11 +448,22 @@ export class Driver {
    * Passes an event to the steppable, starts performing the resulting effects, and returns them.
    */
   #step(event: Event): readonly Effect[] {
-    if (this.#stopped || this.#failure) return []
+    if (this.#hasEnded) return []
+    const sender = event.type === 'message' ? event.from : event.type === 'connected' ? event.signer : undefined
+    const payer = sender !== undefined && this.#isSignerLink(sender) ? sender : undefined
+    return this.#turns.measure(
+      () => this.#takeStep(event, payer),
+      (effects) => (storesRecord(effects) ? undefined : payer),
+    )
+  }
+
+  #takeStep(input: Event, sender: number | undefined): readonly Effect[] {
+    const { waitingSince } = this.#options.transport
+    const { unreadSince } = this.#incoming
+    const event = (waitingSince ?? unreadSince) === undefined ? input : { ...input, waitingSince, unreadSince }
     let effects: Effect[]
     try {
-      const { waitingSince } = this.#options.transport
-      effects = this.#options.steppable.step(waitingSince === undefined ? event : { ...event, waitingSince })
+      effects = this.#options.steppable.step(event)
     } catch (error) {
       this.#fail(error)
       return []
@@ -425,12 +476,13 @@ export class Driver {
     }
     // A report goes behind every message of its step, and waits for the disk only if one of them does.
     if (reports.length > 0 && effects.some(isQueuedMessage)) this.#queuedEffects.push(...reports.splice(0))
-    for (const signer of this.#ignored.takeLinksToReopen()) this.#queuedEffects.push({ type: 'reopen-link', signer })
     if (effects.length === 0 && event.type === 'message' && event.message.type === 'notice')
       this.#notifyObservers((observer) => observer.recordQuietNotice?.(event))
     else this.#notifyObservers((observer) => observer.recordStep?.(event, effects))
     for (const effect of effects) {
       if (effect.type === 'send' && effect.isPassedOn) this.#send(effect.to, effect.message)
+      // A short request can ask for megabytes, so its response is encoded while its sender pays.
+      else if (effect.type === 'send' && effect.to === sender) this.#frameOf(effect.message)
       else if (effect.type === 'sign') this.#sign(effect)
       else if (effect.type === 'verify') this.#verify(effect)
     }
@@ -560,8 +612,10 @@ export class Driver {
         this.#send(effect.to, effect.message)
         return
       case 'execute':
-        this.#options.executed(effect.executed)
-        return
+        return this.#turns.measure(
+          () => this.#options.executed(effect.executed),
+          () => undefined,
+        )
       case 'reply': {
         const pending = this.#pendingReplies.find(({ next }) => effect.requestId < next)
         if (!pending) return
@@ -588,10 +642,14 @@ export class Driver {
     }
   }
 
+  #frameOf(message: Message): Uint8Array {
+    return getOrAdd(this.#frames, message, () => encodeMessage(this.#messages, message))
+  }
+
   /** Returns the frame of a message that is being sent. */
   #takeFrame(message: Message): Uint8Array {
     const held = this.#heldResponses.get(message)
-    if (!held) return getOrAdd(this.#frames, message, () => encodeMessage(this.#messages, message))
+    if (!held) return this.#frameOf(message)
     this.#heldResponses.delete(message)
     this.#heldResponseBytes -= held.length
     return held

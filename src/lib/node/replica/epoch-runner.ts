@@ -45,6 +45,8 @@ export class EpochRunner {
       ...parts,
       clusterId: role.journal.manifest.clusterId,
       transport: parts.links,
+      turns: parts.links.turns,
+      mostSigners: role.journal.epochs.manifests.reduce((most, { n }) => Math.max(most, n), 0),
       waitingInputs: waitingInputsOf(role.journal.manifest),
       time: () => role.timeMs / 1000,
       onRollback: (reason) => {

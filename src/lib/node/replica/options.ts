@@ -9,6 +9,7 @@ import type { Transport } from '../storage/interfaces.js'
 import type { openStore } from '../storage/leveldb-record-store.js'
 import type { ApplicationConfig } from './application.js'
 import type { ReplayProgress } from './checkpoints/restore-progress.js'
+import type { LinkTurns } from './link-turns.js'
 import type { SinkSpec } from './sinks/sink-flag-parser.js'
 
 /** The links to the signers of one manifest. They are started and stopped once. */
@@ -17,6 +18,8 @@ export interface Links extends Transport {
   capabilitiesOf(signer: number): readonly string[] | undefined
   /** Returns the key of the node behind a peer's link, even if the link has a temporary key. */
   ownerOf?(peer: number): string | undefined
+  /** The turns that the signers of this process share. */
+  readonly turns?: LinkTurns | undefined
 }
 
 export interface Network {

@@ -43,6 +43,8 @@ export interface TransportHandlers {
   message(from: number, frame: Uint8Array): void
   connected(signer: number): void
   disconnected(signer: number): void
+  /** Called for each ping and pong of a signer. */
+  pinged?(signer: number): void
   /** Serves the requests of peers. Without it, their frames are passed to `message`. */
   peers?: PeerRequestHandler
 }
@@ -68,6 +70,12 @@ export interface Transport {
   send(to: number, frame: Uint8Array, isPushed?: boolean): void
   /** Closes the link to a signer, and lets it open again. Both ends are told of both changes. */
   reopen?(signer: number): void
+  /** Stops reading the frames of a signer, also on later links, until `resume` is called. */
+  pause?(signer: number): void
+  /** Calls `caughtUp` behind the frames that the signer has sent so far, unless they take more than `limitMs`. */
+  resume?(signer: number, limitMs: number, caughtUp: () => void): void
+  /** How many signers of the cluster share this process. */
+  readonly signersInProcess?: number | undefined
   /** The time on the system clock at which the oldest frame arrived that is not handled yet. */
   readonly waitingSince?: number | undefined
   stop(): Promise<void>

@@ -28,12 +28,14 @@ export interface TransactionRequest {
  * clock in Unix seconds, and may have a fraction. For an event without `time`, the signer adds the
  * monotonic time that has passed to the last reading. `waitingSince` is the arrival time of the oldest
  * received message that is not handled yet, including this one. No later timer runs (GUARD-45).
+ * `unreadSince` is the same for the links that wait for their turn (LINK-27). It holds back only the
+ * waits of the guard, or one signer's flood would delay every timer (GUARD-49).
  */
-export type Event = Input & { waitingSince?: number }
+export type Event = Input & { waitingSince?: number | undefined; unreadSince?: number | undefined }
 
 type Input =
   /** Always the first event, sent after the records are restored. */
-  | { type: 'start'; now: number; time?: number }
+  | { type: 'start'; now: number; time?: number; signersInProcess?: number | undefined }
   /**
    * Submits transactions from clients. Each gets a `reply` effect with its request id. `limitMs`
    * is how long the clients wait; a transaction that would execute later gets the reply `busy`.
@@ -187,6 +189,8 @@ export interface Steppable {
    * The time on the events' clock at which the next `tick` is due, or undefined if no timer is set.
    */
   readonly wakeAt: number | undefined
+  /** Whether a wait of the guard would be over, were it not for unread frames. */
+  readonly awaitsUnreadFrames?: boolean
   /** Whether a signer is being ignored, so that the driver should spend little on its frames. */
   ignores?(signer: number): boolean
 }

@@ -32,13 +32,55 @@ interface Entry<T> {
   value: T | undefined
 }
 
+/** What one sender has held for one purpose. */
+interface Holding {
+  bytes: number
+  /** Returns false, and drops nothing, if the oldest entry is `spared`. */
+  dropOldest(spared: object): boolean
+}
+
+/** Beside the fullest purpose, a sender's other purposes share this many budgets. */
+const SHARED_BUDGETS = 3
+/** However many signers share a process, a budget still holds a few of the largest batches. */
+const MAX_BUDGET_DIVISOR = 8
+
+/** The memory that one signer has for the held messages of all purposes. */
+export class HeldMemory {
+  /** A sender can fill its budgets at each of them, so they divide those budgets. */
+  signersInProcess = 1
+  readonly #holdings = new Map<number, Set<Holding>>()
+
+  /** The budget of one sender for one purpose. */
+  get budgetBytes(): number {
+    return LIMITS.heldBytesPerSender / Math.min(MAX_BUDGET_DIVISOR, this.signersInProcess)
+  }
+
+  holdingsOf(sender: number): Set<Holding> {
+    return getOrAdd(this.#holdings, sender, () => new Set())
+  }
+
+  /**
+   * Drops a sender's oldest messages until its purposes together fit. The fullest one is not counted,
+   * or the justifications of a large ORDER would displace that ORDER.
+   */
+  trim(sender: number, newest: object): void {
+    for (;;) {
+      const holdings = [...this.holdingsOf(sender)].sort((a, b) => b.bytes - a.bytes)
+      const otherBytes = holdings.slice(1).reduce((sum, { bytes }) => sum + bytes, 0)
+      if (otherBytes <= SHARED_BUDGETS * this.budgetBytes) return
+      if (!holdings.some((holding) => holding.dropOldest(newest))) return
+    }
+  }
+}
+
 export class HeldMessages<T = () => void> {
   /** Both maps list the oldest entry first. */
-  readonly #bySender = new Map<number, { entries: Set<Entry<T>>; bytes: number }>()
+  readonly #bySender = new Map<number, Holding & { entries: Set<Entry<T>> }>()
   readonly #byBatch = new Map<Id, Set<Entry<T>>>()
 
   /** A sender has at most `perBatch` messages about one batch. `onDropped` gets displaced ones. */
   constructor(
+    private readonly memory: () => HeldMemory,
     private readonly perBatch: number,
     private readonly onDropped?: (value: T) => void,
   ) {}
@@ -48,12 +90,18 @@ export class HeldMessages<T = () => void> {
    * beyond its budget. The newest one always stays, however large it is.
    */
   hold(from: number, batchId: Id, content: unknown, value: T): void {
-    this.#add(from, batchId, content, value)
+    this.#add(from, batchId, memoryOf(content), value)
+  }
+
+  /** Like `hold`, for content that anyone can invent. It is not held if it alone exceeds the budget. */
+  holdIfSmall(from: number, batchId: Id, content: unknown, value: T): void {
+    const bytes = memoryOf(content)
+    if (bytes <= this.memory().budgetBytes) this.#add(from, batchId, bytes, value)
   }
 
   /** Holds a callback, and returns a function that runs it once, unless it has been dropped. */
   holdRetry(this: HeldMessages, from: number, batchId: Id, content: unknown, retry: () => void): () => void {
-    const entry = this.#add(from, batchId, content, retry)
+    const entry = this.#add(from, batchId, memoryOf(content), retry)
     return () => this.#remove(entry)?.()
   }
 
@@ -77,18 +125,29 @@ export class HeldMessages<T = () => void> {
     return [...(this.#byBatch.get(batchId) ?? [])].filter((entry) => entry.from === from)
   }
 
-  #add(from: number, batchId: Id, content: unknown, value: T): Entry<T> {
-    const entry = { from, batchId, bytes: ENTRY_BYTES + memoryOf(content), value }
-    const sender = getOrAdd(this.#bySender, from, () => ({ entries: new Set<Entry<T>>(), bytes: 0 }))
+  #add(from: number, batchId: Id, contentBytes: number, value: T): Entry<T> {
+    const memory = this.memory()
+    const entry = { from, batchId, bytes: ENTRY_BYTES + contentBytes, value }
+    const sender = getOrAdd(this.#bySender, from, () => this.#newHolding())
+    memory.holdingsOf(from).add(sender)
     sender.entries.add(entry)
     sender.bytes += entry.bytes
     getOrAdd(this.#byBatch, batchId, () => new Set()).add(entry)
     for (const old of this.#entriesOf(from, batchId).slice(0, -this.perBatch)) this.#drop(old)
-    for (const old of sender.entries) {
-      if (old === entry || sender.bytes <= LIMITS.heldBytesPerSender) break
-      this.#drop(old)
-    }
+    while (sender.bytes > memory.budgetBytes) if (!sender.dropOldest(entry)) break
+    memory.trim(from, entry)
     return entry
+  }
+
+  #newHolding(): Holding & { entries: Set<Entry<T>> } {
+    const entries = new Set<Entry<T>>()
+    const dropOldest = (spared: object): boolean => {
+      const [oldest] = entries
+      if (!oldest || oldest === spared) return false
+      this.#drop(oldest)
+      return true
+    }
+    return { entries, bytes: 0, dropOldest }
   }
 
   #drop(entry: Entry<T>): void {
@@ -101,7 +160,10 @@ export class HeldMessages<T = () => void> {
     const sender = this.#bySender.get(from)
     if (!sender?.entries.delete(entry)) return undefined
     sender.bytes -= bytes
-    if (sender.entries.size === 0) this.#bySender.delete(from)
+    if (sender.entries.size === 0) {
+      this.#bySender.delete(from)
+      this.memory().holdingsOf(from).delete(sender)
+    }
     const ofBatch = this.#byBatch.get(batchId)
     ofBatch?.delete(entry)
     if (ofBatch?.size === 0) this.#byBatch.delete(batchId)

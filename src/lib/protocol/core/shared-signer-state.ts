@@ -26,10 +26,12 @@ import { VoteSetVerifier } from '../model/vote-set-verifier.js'
 import type { ExecutingRecord } from '../model/write-ahead-log-records.js'
 import type { Event, ExecutedBatch } from './events-and-effects.js'
 import type { Finality } from './finality-interface.js'
+import { HeldMemory } from './held-messages.js'
 import type { KnownBatch } from './journal/batch-state.js'
 import type { EarlyRenewalPolicy } from './journal/next-garbage-collection-time.js'
 import { NodeContext, type NodeContextOptions } from './node-context.js'
 import type { RootShares } from './shares/root-shares.js'
+import { Timers } from './timers.js'
 
 /** Up to this round trip, in milliseconds, a hop costs less than the work that would save it. */
 const NEAR_MS = 20
@@ -283,13 +285,19 @@ export class SignerContext extends NodeContext {
     return this.self >= 0
   }
 
-  /** See `Event`. */
-  waitingSince: number | undefined
-
   /** The time up to which every received message is handled. Only silence until then counts (GUARD-45). */
   get heardUntil(): number {
-    return Math.min(this.now, this.waitingSince ?? this.now)
+    return Math.min(this.now, this.waitingSince ?? this.now, this.unreadSince ?? this.now)
   }
+
+  /** See `Event`. */
+  waitingSince: number | undefined
+  unreadSince: number | undefined
+
+  /** The timers that take silence for an answer. Unlike the others, they run only up to `heardUntil`. */
+  readonly waits = new Timers()
+
+  readonly heldMemory = new HeldMemory()
 
   /** Set only by the attack strategy `withhold`. */
   isAbstaining = false

@@ -25,6 +25,9 @@ import type { StateRecoveryProgress } from './state-loss/state-recovery.js'
 
 export type { SignerOptions } from './shared-signer-state.js'
 
+/** Unread frames need not lead to a step, so a wait that they hold back is checked this often. */
+const UNREAD_CHECK_MS = 10
+
 export class Signer implements Steppable {
   readonly #ctx: SignerContext
   /**
@@ -207,7 +210,16 @@ export class Signer implements Steppable {
   }
 
   get wakeAt(): number | undefined {
-    return this.#isStopped ? undefined : this.#ctx.timers.next
+    if (this.#isStopped) return undefined
+    const { timers, waits, now } = this.#ctx
+    const waitEndsAt = this.awaitsUnreadFrames ? now + UNREAD_CHECK_MS : waits.next
+    return waitEndsAt === undefined ? timers.next : Math.min(waitEndsAt, timers.next ?? waitEndsAt)
+  }
+
+  get awaitsUnreadFrames(): boolean {
+    const { waits, now, unreadSince } = this.#ctx
+    if (unreadSince === undefined || waits.next === undefined) return false
+    return unreadSince < waits.next && waits.next <= now
   }
 
   step(event: Event): Effect[] {
@@ -215,7 +227,9 @@ export class Signer implements Steppable {
     this.#ctx.now = Math.max(this.#ctx.now, event.now)
     if ((event.type === 'tick' || event.type === 'message') && event.time !== undefined) this.#ctx.setClock(event.time)
     this.#ctx.waitingSince = event.waitingSince
-    this.#ctx.timers.run(this.#ctx.heardUntil)
+    this.#ctx.unreadSince = event.unreadSince
+    this.#ctx.timers.run(Math.min(this.#ctx.now, event.waitingSince ?? this.#ctx.now))
+    this.#ctx.waits.run(this.#ctx.heardUntil)
     this.#handleEvent(event)
     const { self } = this.#ctx
     for (let own = this.#ctx.takeOwnMessage(); own; own = this.#ctx.takeOwnMessage()) this.#receive(self, own)
@@ -239,6 +253,7 @@ export class Signer implements Steppable {
     switch (event.type) {
       case 'start':
         this.#ctx.setClock(event.time ?? 0)
+        this.#ctx.heldMemory.signersInProcess = event.signersInProcess ?? 1
         return this.#start()
       case 'submit':
         this.#ctx.setClock(event.time)

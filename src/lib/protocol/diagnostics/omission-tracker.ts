@@ -89,7 +89,7 @@ export class OmissionTracker {
     if ('time' in event && event.time !== undefined) this.#wallOffsetMs = 1000 * event.time - now
     if (this.#wasPausedUntil(now)) this.#resumedAt = now
     this.#steppedAt = now
-    this.#backlogMs = now - (event.waitingSince ?? now)
+    this.#backlogMs = now - Math.min(event.waitingSince ?? now, event.unreadSince ?? now)
     if (event.type === 'start') this.#clear(now)
     else if (event.type === 'connected') this.#onConnected(event.signer, now)
     else if (event.type === 'disconnected') this.#liableFrom.delete(event.signer)

@@ -202,7 +202,8 @@ export const LIMITS = {
   heldBytes: 64 * 1024 * 1024,
   /**
    * Maximum estimated memory, in bytes, of the messages of one sender that a signer holds for one
-   * purpose. A larger message is held alone.
+   * purpose. A larger message is held alone. All purposes but the fullest share three times as much.
+   * Up to eight signers in one process divide these limits.
    */
   heldBytesPerSender: 32 * 1024 * 1024,
   /** Number of recent batches for which a signer keeps a timeline of events for `musig inspect`. */

@@ -21,6 +21,7 @@ export type SuspicionCode =
   | 'invalid-forward'
   | 'invalid-lock'
   | 'invalid-log'
+  | 'invalid-message'
   | 'invalid-notice'
   | 'invalid-order'
   | 'invalid-prepare'
@@ -54,6 +55,7 @@ export const KIND_OF_SUSPICION: Readonly<Record<SuspicionCode, SuspicionKind>> =
   'invalid-forward': 'invalid',
   'invalid-lock': 'invalid',
   'invalid-log': 'invalid',
+  'invalid-message': 'invalid',
   'invalid-notice': 'invalid',
   'invalid-order': 'invalid',
   'invalid-prepare': 'invalid',

@@ -12,13 +12,15 @@ import { LIMITS } from './protocol-limits.js'
 import { bitmapCodec, blsSignatureCodec, type SigningDomain, voteDigest } from './signed-statement-digests.js'
 import type { CountedView } from './vote-tally.js'
 
+export const voteEntriesCodec = list(object({ view: viewCodec, signers: bitmapCodec }), LIMITS.signers)
+
 /**
  * Encodes a set of votes with one aggregate signature. Each entry is a distinct vote and the
  * signers that cast it. Entries are sorted by vote digest, and no signer appears in more than one
  * entry.
  */
 export const voteSetCodec = object({
-  entries: list(object({ view: viewCodec, signers: bitmapCodec }), LIMITS.signers),
+  entries: voteEntriesCodec,
   signature: blsSignatureCodec,
 })
 

@@ -7,8 +7,13 @@ import { HOP_MS, SmallCluster } from '../small-cluster.js'
 const DELTA_MS = 100
 const BUSY = 4
 
-for (const repeatsOrder of [false, true])
-  test(`a signer with an older frame in its queue does not accept ${repeatsOrder ? 'a repeated ORDER' : 'by a timer'}`, () => {
+for (const [field, repeatsOrder] of [
+  ['waitingSince', false],
+  ['waitingSince', true],
+  ['unreadSince', false],
+  ['unreadSince', true],
+] as const)
+  test(`${field}: a signer with an older frame in its queue does not accept ${repeatsOrder ? 'a repeated ORDER' : 'by a timer'}`, () => {
     const cluster = new SmallCluster({ n: 5, fanout: 4, deltaMs: DELTA_MS })
     const signer = present(cluster.signers[BUSY], 'a signer')
     const step = signer.step.bind(signer)
@@ -16,7 +21,7 @@ for (const repeatsOrder of [false, true])
     let isHeld = true
     signer.step = (event) => {
       const order = isHeld && orderSent()
-      return step(order ? { ...event, waitingSince: order.at + HOP_MS } : event)
+      return step(order ? { ...event, [field]: order.at + HOP_MS } : event)
     }
     // The test wakes this signer itself, because a held timer stays due.
     Object.defineProperty(signer, 'wakeAt', { value: undefined })
@@ -35,6 +40,7 @@ for (const repeatsOrder of [false, true])
     runFor(8 * DELTA_MS)
     assert.ok(orderSent())
     assert.is(cluster.recordsOf(BUSY, 'accept').length, 0)
+    assert.is(signer.awaitsUnreadFrames, field === 'unreadSince')
     isHeld = false
     runFor(2 * HOP_MS)
     assert.ok(cluster.recordsOf(BUSY, 'accept').length > 0)
@@ -52,6 +58,20 @@ test('a restarted signer does not make do with fewer confirmations while another
   assert.is(signer.isVerifyingLog, true)
   signer.step({ type: 'tick', now: now + 4 * DELTA_MS })
   assert.is(signer.isVerifyingLog, false)
+})
+
+test('a link that waits for its turn holds back neither other timers nor the fast path', () => {
+  const cluster = new SmallCluster({ n: 5, fanout: 4, deltaMs: DELTA_MS })
+  assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
+  const unreadSince = cluster.now
+  for (const signer of cluster.signers) {
+    const step = present(signer, 'a signer').step.bind(signer)
+    present(signer, 'a signer').step = (event) => step({ ...event, unreadSince })
+  }
+  assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
+  cluster.forget()
+  cluster.run(cluster.manifest.timing.recoveryTimeoutMs * 4)
+  assert.ok(cluster.sentOf('sync').length > 0)
 })
 
 test.run()

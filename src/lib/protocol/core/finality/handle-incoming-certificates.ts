@@ -46,9 +46,9 @@ export class Certificates implements CertificateUpcalls {
   readonly #relay: CertificateRelay
   readonly #certificateMessages = new WeakMap<Certificate, MessageOf<'certificate'>>()
   /** The callbacks that handle messages once their batch has arrived. */
-  readonly #early = new HeldMessages(MESSAGES_PER_BATCH)
+  readonly #early = new HeldMessages(() => this.ctx.heldMemory, MESSAGES_PER_BATCH)
   /** The callbacks that record certificates once earlier batches have been executed. */
-  readonly #unrecorded = new HeldMessages(MESSAGES_PER_BATCH)
+  readonly #unrecorded = new HeldMessages(() => this.ctx.heldMemory, MESSAGES_PER_BATCH)
   /**
    * Callbacks that wait until the log of a dependency key has grown to a required length (height),
    * grouped by the batch that they concern.
@@ -333,7 +333,7 @@ export class Certificates implements CertificateUpcalls {
   holdUntilArrival(from: number, message: { readonly batchId: Id }, retry: () => void): void {
     const { batchId } = message
     this.missing.request([batchId], [from])
-    if (this.missing.isFetching(batchId)) this.#early.hold(from, batchId, message, retry)
+    if (this.missing.isFetching(batchId)) this.#early.holdIfSmall(from, batchId, message, retry)
   }
 
   #awaitBatch(from: number, certificate: Certificate, retry: () => void): void {

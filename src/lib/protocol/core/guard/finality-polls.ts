@@ -43,7 +43,7 @@ export class FinalityPolls {
 
   /** Begins a poll at a report, or at a timeout, whose TIMEOUT or INQUIRE asks for the reports. */
   begin({ batch, provisional }: KnownBatch): void {
-    const { manifest, journal, connected, self, timers, now, upcalls } = this.ctx
+    const { manifest, journal, connected, self, waits, now, upcalls } = this.ctx
     if (!provisional || this.#polls.has(batch.id)) return
     const absent = this.#setOf(
       [...manifest.signers.keys()].filter((signer) => signer !== self && !connected.has(signer)),
@@ -58,11 +58,11 @@ export class FinalityPolls {
     // A correct signer can lag for a moment. If its old SYNC counted it as faulty, the remaining
     // reporters could all be Byzantine. Only a signer that still lags in mid-poll counts.
     if (this.#lagging.size > 0)
-      timers.set(`poll lagging ${batch.id}`, now + absenceMs / 2, () => {
+      waits.set(`poll lagging ${batch.id}`, now + absenceMs / 2, () => {
         poll.leftBehind = this.#setOf()
         for (const signer of this.#lagging.keys()) upcalls.logSync.compareWith(signer)
       })
-    timers.set(`poll ${batch.id}`, now + absenceMs + 2 * manifest.deltaMs, () => {
+    waits.set(`poll ${batch.id}`, now + absenceMs + 2 * manifest.deltaMs, () => {
       poll.isOver = true
       this.rechecks.recheck(batch.id)
       this.#polls.delete(batch.id)

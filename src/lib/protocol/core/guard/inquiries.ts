@@ -49,7 +49,7 @@ export class Inquiries {
 
   /** Asks all signers for anything that overrides the certificate held for a batch, if any. */
   askAll(about: Id, held: Certificate | undefined): ResponseWait {
-    const { timers, now } = this.ctx
+    const { timers, waits, now } = this.ctx
     this.#queuedWait ??= new ResponseWait(this.ctx)
     const wait = this.#queuedWait
     this.#queued.set(about, questionAbout(about, held))
@@ -60,7 +60,7 @@ export class Inquiries {
       send(this.ctx, this.ctx.connected, questions)
       wait.begin(() => {
         for (const { batchId } of questions)
-          timers.set(`inquired ${batchId}`, wait.endsAt, () => this.rechecks.recheck(batchId))
+          waits.set(`inquired ${batchId}`, wait.endsAt, () => this.rechecks.recheck(batchId))
       })
     })
     return wait

@@ -94,10 +94,10 @@ export class LinkWaits {
 
   /** Keeps certificates provisional for one round trip, so that missed notices can arrive first. */
   #pause(): void {
-    const { timers, rules } = this.ctx
+    const { waits, rules } = this.ctx
     if (!rules.settling) return
     this.#latestPause = new ResponseWait(this.ctx)
-    this.#latestPause.begin(() => timers.set('settled', this.finalityResumesAt, () => this.#recheck()))
+    this.#latestPause.begin(() => waits.set('settled', this.finalityResumesAt, () => this.#recheck()))
   }
 
   /**
@@ -105,11 +105,11 @@ export class LinkWaits {
    * No event reports that, so the check repeats.
    */
   #recheck(): void {
-    const { timers, now, heardUntil, manifest } = this.ctx
+    const { waits, now, heardUntil, manifest } = this.ctx
     // A later pause may have been waiting for the disk when this timer was set.
-    if (heardUntil < this.finalityResumesAt) return timers.set('settled', this.finalityResumesAt, () => this.#recheck())
+    if (heardUntil < this.finalityResumesAt) return waits.set('settled', this.finalityResumesAt, () => this.#recheck())
     if (this.awaitsAnyLink)
-      timers.set('settled', Math.min(this.#linksDueAt, now + 2 * manifest.deltaMs), () => this.#recheck())
+      waits.set('settled', Math.min(this.#linksDueAt, now + 2 * manifest.deltaMs), () => this.#recheck())
     this.rechecks.recheckAll()
   }
 }

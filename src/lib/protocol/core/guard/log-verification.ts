@@ -414,8 +414,8 @@ export class LogVerification {
    * that they lack.
    */
   #scheduleEvaluation(): void {
-    const { timers, now, manifest } = this.ctx
-    timers.set('compare', now + 4 * manifest.deltaMs, () => {
+    const { waits, now, manifest } = this.ctx
+    waits.set('compare', now + 4 * manifest.deltaMs, () => {
       this.#evaluate()
       if (!this.ctx.isVerifyingLog) return
       // Repeat the requests, because lagging signers may have caught up and responses may be lost.
@@ -447,7 +447,7 @@ export class LogVerification {
   }
 
   #evaluate(): void {
-    const { timers, heardUntil } = this.ctx
+    const { waits, heardUntil } = this.ctx
     const contradicting = this.#divergentSigners.size
     if (contradicting >= this.#requiredConfirmations) return this.#rollBackContradicted()
     const completed = this.#results.filter(({ missing, inquiry }) => missing.size === 0 || inquiry.isOver)
@@ -457,7 +457,7 @@ export class LogVerification {
     // Byzantine signer could reconnect, and so begin another pause, before each regular one.
     const { finalityResumesAt } = this.parts.waits
     if (heardUntil < finalityResumesAt)
-      return timers.set('compare after pause', finalityResumesAt, () => this.#evaluate())
+      return waits.set('compare after pause', finalityResumesAt, () => this.#evaluate())
     const missingBySigner = completed.map(({ missing }) => missing)
     const verdict = this.#verdict.judge({ missingBySigner, sufficient, contradicting, isOverdue: this.#isOverdue })
     if (verdict === 'verified') this.#reportVerified()
@@ -490,7 +490,7 @@ export class LogVerification {
     // hear a NOTICE nor object over a link that is still opening.
     if (this.parts.waits.awaitsAnyLink) return
     this.ctx.isVerifyingLog = false
-    for (const timer of ['compare', 'compare after pause']) this.ctx.timers.clear(timer)
+    for (const timer of ['compare', 'compare after pause']) this.ctx.waits.clear(timer)
     this.parts.digests.onLogVerified()
     this.parts.replaced.onLogVerified()
     this.onLogVerified()

@@ -120,20 +120,20 @@ export class Notices {
   awaitBatch(from: number, batchId: Id, isNeeded = false): void {
     const isExempt = isNeeded && !this.#exemptedNotices.has(`${from} ${batchId}`)
     if (isExempt) dropOldest(this.#exemptedNotices.add(`${from} ${batchId}`), MAX_EXEMPTIONS)
-    const { timers, journal } = this.ctx
+    const { waits, journal } = this.ctx
     const name = `unread ${from} ${batchId}`
-    if (!isExempt && (timers.has(name) || this.#distrustedSigners.has(from))) return
+    if (!isExempt && (waits.has(name) || this.#distrustedSigners.has(from))) return
     const deadlines = this.#unknownBatchDeadlines
     const [isFirst, wait] = [!deadlines.has(batchId), new ResponseWait(this.ctx, 2).begin()]
     deadlines.set(batchId, wait)
     const expire = (): void => {
       // The FETCH may have been waiting for the disk when this timer was set (GUARD-48).
-      if (!wait.isOver) return timers.set(name, wait.endsAt, expire)
+      if (!wait.isOver) return waits.set(name, wait.endsAt, expire)
       if (deadlines.get(batchId) === wait) deadlines.delete(batchId)
       if (isFirst || !journal.hasArrived(batchId)) this.#distrustedSigners.add(from)
       if (deadlines.size === 0) this.rechecks.recheckAll()
     }
-    timers.set(name, wait.endsAt, expire)
+    waits.set(name, wait.endsAt, expire)
   }
 
   trustAgain(signer: number): void {

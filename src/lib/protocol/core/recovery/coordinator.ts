@@ -91,8 +91,16 @@ function requestOf({ prepare, order, lock }: BallotAttempt): CoordinatorMessage 
 export class Coordinator {
   readonly #attempts = new Map<Id, BallotAttempt>()
   /** Each entry can remove a received promise, or a list of further blockers, from its attempt. */
-  readonly #heldPromises = new HeldMessages(1, (remove: () => void) => remove())
-  readonly #heldBlockers = new HeldMessages(1, (remove: () => void) => remove())
+  readonly #heldPromises = new HeldMessages(
+    () => this.ctx.heldMemory,
+    1,
+    (remove: () => void) => remove(),
+  )
+  readonly #heldBlockers = new HeldMessages(
+    () => this.ctx.heldMemory,
+    1,
+    (remove: () => void) => remove(),
+  )
   readonly #verifier: ShareVerifier
   readonly #blockers: BlockerCollector
 

@@ -22,7 +22,7 @@ export class BallotForwarder {
   /** For each undecided batch, the types of the messages received. */
   readonly #received = new Map<Id, Set<CoordinatorMessage['type']>>()
   /** The messages with a certificate, which are forwarded once it has committed the batch. */
-  readonly #withCertificate = new HeldMessages<MessageOf<'forwarded'>>(1)
+  readonly #withCertificate = new HeldMessages<MessageOf<'forwarded'>>(() => this.ctx.heldMemory, 1)
 
   /** `deliver` handles a message as if the coordinator had sent it directly. */
   constructor(

@@ -12,7 +12,7 @@ import type { SignerContext } from '../shared-signer-state.js'
  * Each held message counts as at least this many bytes. That limits their number, which matters
  * because they are all handled in one step when their sender is heard again.
  */
-export const MIN_MESSAGE_BYTES = 2048
+const MIN_MESSAGE_BYTES = 2048
 /** The time that a link gets to open or to reopen, in hop timeouts. */
 const LINKING_HOPS = 3
 

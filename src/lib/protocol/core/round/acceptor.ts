@@ -71,7 +71,7 @@ export class Acceptor {
   /** The recorded ORDER messages and locks that are being signed, with the callbacks that wait. */
   readonly #signing = new Map<Order | Lock, AcceptCallback[]>()
   /** The callbacks that consider an ORDER message again, under the budget of its coordinator. */
-  readonly #waiting = new HeldMessages(1)
+  readonly #waiting = new HeldMessages(() => this.ctx.heldMemory, 1)
   readonly #concessions: Concessions
 
   constructor(
@@ -152,7 +152,7 @@ export class Acceptor {
       return this.ctx.timers.set(`accept ${order.batchId}`, this.ctx.now + manifest.timing.hopTimeoutMs / 4, again())
     const obstacle = finality.accepts?.findObstacle(known, order)
     if (obstacle?.type === 'unannounced') return verdict(undefined)
-    if (obstacle?.type === 'wait') return this.ctx.timers.set(`accept ${order.batchId}`, obstacle.until, again())
+    if (obstacle?.type === 'wait') return this.ctx.waits.set(`accept ${order.batchId}`, obstacle.until, again())
     if (obstacle) {
       this.ctx.send(coordinator, { type: 'certificate', certificate: obstacle.by })
       return this.#reject(order, coordinator, [], verdict)

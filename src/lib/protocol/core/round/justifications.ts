@@ -58,7 +58,7 @@ class Blockers {
 export class Justifications {
   readonly #blockers = new Map<Id, Blockers>()
   /** The responses, which may have to wait for batches to arrive or to be executed. */
-  readonly #responses = new HeldMessages<Justification[]>(1)
+  readonly #responses = new HeldMessages<Justification[]>(() => this.ctx.heldMemory, 1)
 
   constructor(
     private readonly ctx: SignerContext,

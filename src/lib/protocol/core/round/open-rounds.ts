@@ -19,18 +19,30 @@ export class OpenRounds {
    * invalid ORDER for each of its batches, and each round would keep one. They therefore count
    * against that root signer's budget. A round that is pushed out is forgotten, as in a restart.
    */
-  readonly #unaccepted = new HeldMessages<Round>(1, (round) => {
-    delete round.order
-    this.#forget(round.batch.id)
-  })
+  readonly #unaccepted = new HeldMessages<Round>(
+    () => this.ctx.heldMemory,
+    1,
+    (round) => {
+      delete round.order
+      this.#forget(round.batch.id)
+    },
+  )
   /**
    * The rounds of batches that were not admitted. A signer forwards a batch before it validates it
    * (PROPOSE-3), so a Byzantine ancestor can open any number of rounds, and a Byzantine descendant
    * can fill them with votes. What each of them has sent counts against its own budget.
    */
-  readonly #unadmitted = new HeldMessages<Round>(Number.POSITIVE_INFINITY, (round) => this.#abandon(round))
+  readonly #unadmitted = new HeldMessages<Round>(
+    () => this.ctx.heldMemory,
+    Number.POSITIVE_INFINITY,
+    (round) => this.#abandon(round),
+  )
   /** The rounds that stay only for late responses (RELAY-7). Their statements may be padded. */
-  readonly #decided = new HeldMessages<Round>(Number.POSITIVE_INFINITY, (round) => this.#abandon(round))
+  readonly #decided = new HeldMessages<Round>(
+    () => this.ctx.heldMemory,
+    Number.POSITIVE_INFINITY,
+    (round) => this.#abandon(round),
+  )
 
   constructor(
     private readonly ctx: SignerContext,

@@ -40,7 +40,7 @@ export class CertificateAttestations {
    * The callbacks that process certificates once their query is settled, or this signer is no longer
    * far behind. Dropping one is safe, because the certificate is fetched again with its batch.
    */
-  readonly #waiting = new HeldMessages(4)
+  readonly #waiting = new HeldMessages(() => this.ctx.heldMemory, 4)
   /** The signers that missed the response deadline, until they respond or reconnect. */
   readonly #unresponsive: ConnectionSet
 

@@ -1,0 +1,159 @@
+/**
+ * Divides a process's main thread among the signers that send it frames (protocol/links.md, LINK-27).
+ *
+ * Time that leads to a record, or that no signer's frame has caused, is the process's own work. All
+ * other time is charged to the sender of the frame. A sender within its share has its frames handled
+ * at once. One that is over its share waits while there is other work, and otherwise gets one slice
+ * in each turn of the event loop. Nothing is dropped, and a sender's frames stay in order.
+ */
+import { getOrAdd } from '../../base/collections.js'
+import { type Clock, sleep } from '../../system/clock.js'
+import { RecentUsage, USAGE_PERIOD_MS } from '../../system/recent-usage.js'
+
+/** The part of the time that a sender may always use. */
+const BASE_SHARE = 0.1
+const SLICE_MS = 5
+/**
+ * Other work counts as waiting for this long after its last step. A batch leaves the thread idle
+ * between its steps, so a flood that filled those gaps would delay each of them.
+ */
+const OTHER_WORK_MS = 100
+/** A step that seems longer was most likely interrupted, by a frozen process or by the garbage collector. */
+const MAX_STEP_MS = 100
+/**
+ * What a frame of several steps builds outlives the young generation of the heap. Collecting it takes
+ * a multiple of the decoding time, later and on other threads, where it cannot be measured.
+ */
+const GARBAGE_FACTOR = 2
+
+/** A frame or a change of a link, which is handled in one or more steps. */
+export interface LinkTask {
+  /** Returns whether the task is finished. */
+  step(): boolean
+  /** Whether other work waits for this task, which then gets its turns even over the share. */
+  isAwaited(): boolean
+}
+
+/** Returns work that needs only one step. */
+export function inOneStep(work: () => void): Iterator<void> {
+  return {
+    next() {
+      work()
+      return { done: true, value: undefined }
+    },
+  }
+}
+
+/** A signer's index, or undefined for the process's own work. */
+type Payer = number | undefined
+
+interface QueuedTask {
+  readonly task: LinkTask
+  next?: QueuedTask
+}
+
+interface Sender {
+  readonly index: number
+  readonly usedMs: RecentUsage
+  /** A task stays first while it runs. */
+  first?: QueuedTask | undefined
+  last?: QueuedTask | undefined
+}
+
+export class LinkTurns {
+  /** A sender outlasts its links, or reconnecting would clear its usage. */
+  readonly #senders = new Map<number, Sender>()
+  readonly #ownMs = new RecentUsage()
+  /** The time that measurements inside the running one have taken. */
+  #nestedMs = 0
+  #latestPayer: Payer
+  #latestWorkAt = Number.NEGATIVE_INFINITY
+  /** When another payer than the latest one last worked. */
+  #earlierWorkAt = Number.NEGATIVE_INFINITY
+
+  constructor(private readonly clock: Clock) {}
+
+  /** Runs a task after the sender's earlier ones, and at once if the sender is within its share. */
+  add(from: number, task: LinkTask): void {
+    const sender = this.#senderOf(from)
+    const { last } = sender
+    sender.last = { task }
+    if (last) {
+      last.next = sender.last
+      return
+    }
+    sender.first = sender.last
+    if (!this.#isOverShare(sender)) this.#serve(sender)
+    if (sender.first) void this.#serveInTurns(sender)
+  }
+
+  /** Runs `work`, and charges its time to the payer that its result names. Measurements may be nested. */
+  measure<T>(work: () => T, payerOf: (result: T) => Payer): T {
+    const [startedAt, outerMs] = [this.clock.now(), this.#nestedMs]
+    this.#nestedMs = 0
+    const result = work()
+    const now = this.clock.now()
+    const payer = payerOf(result)
+    const usedMs = payer === undefined ? this.#ownMs : this.#senderOf(payer).usedMs
+    usedMs.add(Math.min(MAX_STEP_MS, now - startedAt - this.#nestedMs), now)
+    this.#nestedMs = outerMs + now - startedAt
+    if (payer !== this.#latestPayer) this.#earlierWorkAt = this.#latestWorkAt
+    this.#latestPayer = payer
+    this.#latestWorkAt = now
+    return result
+  }
+
+  /** Charges an estimate for time that cannot be measured here. A negative one is a refund. */
+  charge(from: number, ms: number): void {
+    this.#senderOf(from).usedMs.add(ms, this.clock.now())
+  }
+
+  #senderOf(index: number): Sender {
+    return getOrAdd(this.#senders, index, () => ({ index, usedMs: new RecentUsage() }))
+  }
+
+  /**
+   * The share grows with the process's own work, because one root signer may bring all batches. It
+   * also grows by what a third of the senders use each, because reads store nothing. One of those is
+   * honest. With a sum over all senders, Byzantine signers could raise each other's shares.
+   */
+  #isOverShare(sender: Sender): boolean {
+    const now = this.clock.now()
+    const excessMs = sender.usedMs.at(now) - BASE_SHARE * USAGE_PERIOD_MS - this.#ownMs.at(now)
+    if (excessMs <= 0) return false
+    let busier = 0
+    for (const other of this.#senders.values()) if (other !== sender && other.usedMs.at(now) >= excessMs) busier++
+    return 3 * busier < this.#senders.size
+  }
+
+  #mustWait(sender: Sender): boolean {
+    const otherWorkAt = this.#latestPayer === sender.index ? this.#earlierWorkAt : this.#latestWorkAt
+    const hasOtherWork = this.clock.now() - otherWorkAt < OTHER_WORK_MS
+    return hasOtherWork && this.#isOverShare(sender) && !sender.first?.task.isAwaited()
+  }
+
+  async #serveInTurns(sender: Sender): Promise<void> {
+    do {
+      await this.clock.nextTurn()
+      while (this.#mustWait(sender)) await sleep(this.clock, SLICE_MS, undefined, true)
+      this.#serve(sender)
+    } while (sender.first)
+  }
+
+  /** Within its share, a sender may go beyond the slice. Its queue could otherwise grow while the turns are long. */
+  #serve(sender: Sender): void {
+    const endsAt = this.clock.now() + SLICE_MS
+    while (sender.first) {
+      const { task } = sender.first
+      const startedAt = this.clock.now()
+      const isFinished = this.measure(
+        () => task.step(),
+        () => sender.index,
+      )
+      if (isFinished) sender.first = sender.first.next
+      else this.charge(sender.index, GARBAGE_FACTOR * Math.min(MAX_STEP_MS, this.clock.now() - startedAt))
+      if (!sender.first) sender.last = undefined
+      else if (this.clock.now() >= endsAt && (!isFinished || this.#isOverShare(sender))) return
+    }
+  }
+}

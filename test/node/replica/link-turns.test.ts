@@ -1,0 +1,240 @@
+/** One signer's frames get a bounded share of a driver's time, and none is lost (LINK-27, LINK-28, MSG-7). */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { object, text, toCbor } from '../../../src/lib/base/codec.js'
+import { Driver } from '../../../src/lib/node/replica/driver.js'
+import { LinkTurns } from '../../../src/lib/node/replica/link-turns.js'
+import type { Effect, Event } from '../../../src/lib/protocol/core/events-and-effects.js'
+import { encodeMessage, type Message, messageCodec } from '../../../src/lib/protocol/model/message.js'
+import type { Clock } from '../../../src/lib/system/clock.js'
+import { RecordingTransport } from '../memory-ports.js'
+
+const CLUSTER = '11'.repeat(32)
+const N = 7
+const FLOODER = 6
+const codec = messageCodec(CLUSTER)
+const RECORD: Effect = { type: 'persist', record: { type: 'promise', batchId: CLUSTER, ballot: 1 } }
+
+/** Time passes only by the cost of steps, and by a millisecond in each turn of the event loop. */
+class WorkClock implements Clock {
+  ms = 0
+  /** The cost of reading the time, with which decoding takes time too. */
+  readingMs = 0
+  readonly #timers = new Set<{ at: number; fire: () => void }>()
+
+  now = () => (this.ms += this.readingMs)
+  wallMs = () => this.ms
+  nextTurn = () => nextTurn()
+
+  setTimer(delayMs: number, fire: () => void) {
+    const timer = { at: this.ms + delayMs, fire }
+    this.#timers.add(timer)
+    return () => void this.#timers.delete(timer)
+  }
+
+  async run(ms: number, eachTurn = () => {}): Promise<void> {
+    for (const end = this.ms + ms; this.ms < end; this.ms++) {
+      for (const timer of [...this.#timers]) if (timer.at <= this.ms && this.#timers.delete(timer)) timer.fire()
+      eachTurn()
+      await nextTurn()
+    }
+  }
+}
+
+/** A signer whose step for a SYNC takes `executed` milliseconds, and stores a record if `from` is 1. */
+async function setUp(clock = new WorkClock(), turns?: LinkTurns) {
+  const events: Event[] = []
+  const usedMs = Array<number>(N).fill(0)
+  const steppable = {
+    wakeAt: undefined,
+    awaitsUnreadFrames: false,
+    step(event: Event): Effect[] {
+      events.push(event)
+      if (event.type !== 'message' || event.message.type !== 'sync') return []
+      clock.ms += event.message.executed
+      usedMs[event.from] = (usedMs[event.from] ?? 0) + event.message.executed
+      return event.message.from === 1 ? [RECORD] : []
+    },
+  }
+  const [paused, catchUps, refused] = [new Set<number>(), [] as (() => void)[], [] as string[]]
+  const reported: number[] = []
+  const transport = Object.assign(new RecordingTransport(), {
+    pause: (signer: number) => void paused.add(signer),
+    resume(signer: number, _limitMs: number, caughtUp: () => void) {
+      paused.delete(signer)
+      catchUps.push(caughtUp)
+    },
+  })
+  const driver = new Driver({
+    ...{ steppable, transport, clock, turns, clusterId: CLUSTER, peersFrom: N },
+    store: { append: async () => {} },
+    executed() {},
+    failed: (error) => assert.unreachable(error.message),
+    observers: [{ undecodable: (_, reason) => refused.push(reason), invalidFrame: (from) => reported.push(from) }],
+  })
+  await driver.start()
+  const receive = (from: number, message: Message) => transport.handlers?.message(from, encodeMessage(codec, message))
+  const work = (from: number, ms: number, stores = false) =>
+    receive(from, { type: 'sync', executed: ms, digest: CLUSTER, from: Number(stores) })
+  for (let signer = 1; signer < N; signer++) work(signer, 0)
+  const flood = (from: number) => {
+    for (let i = 0; i < 20 && !paused.has(from); i++) work(from, 10)
+  }
+  const unreadSince = () => {
+    driver.tick()
+    return events.at(-1)?.unreadSince
+  }
+  return {
+    reported,
+    clock,
+    steppable,
+    transport,
+    events,
+    usedMs,
+    paused,
+    catchUps,
+    refused,
+    receive,
+    work,
+    flood,
+    unreadSince,
+  }
+}
+
+function shareOf({ usedMs, clock }: { usedMs: number[]; clock: WorkClock }, signer: number): number {
+  return (usedMs[signer] ?? 0) / clock.ms
+}
+
+for (const flooders of [[FLOODER], [5, FLOODER]])
+  test(`${flooders.length} flooding signers get a small share each while there is other work`, async () => {
+    const signer = await setUp()
+    await signer.clock.run(5000, () => {
+      for (const flooder of flooders) signer.flood(flooder)
+      signer.work(1, 0, true)
+    })
+    for (const flooder of flooders) assert.ok(shareOf(signer, flooder) < 0.2, `${shareOf(signer, flooder)}`)
+    assert.equal([...signer.paused].sort(), flooders)
+  })
+
+test('a link over its share is not held up while nothing else waits, and loses no frame', async () => {
+  const signer = await setUp()
+  for (let i = 0; i < 1000; i++) signer.work(FLOODER, 10)
+  signer.transport.handlers?.disconnected(FLOODER)
+  assert.ok(signer.paused.has(FLOODER))
+  await signer.clock.run(11_500)
+  assert.equal([signer.usedMs[FLOODER], signer.events.at(-1)?.type, signer.paused.size], [10_000, 'disconnected', 0])
+})
+
+test('a root signer whose frames lead to records may take all the time', async () => {
+  const signer = await setUp()
+  await signer.clock.run(5000, () => {
+    signer.work(1, 20, true)
+    signer.work(1, 10)
+    signer.work(2, 0)
+    assert.is(signer.unreadSince(), undefined)
+  })
+})
+
+test('signers that are equally busy with reads may take all the time', async () => {
+  const signer = await setUp()
+  await signer.clock.run(5000, () => {
+    for (const from of [1, 2, 3]) signer.work(from, 10)
+    assert.is(signer.unreadSince(), undefined)
+  })
+})
+
+test('a sender has one share of a process, however many of its signers it floods', async () => {
+  const clock = new WorkClock()
+  const turns = new LinkTurns(clock)
+  const signers = await Promise.all([0, 1, 2, 3].map(() => setUp(clock, turns)))
+  await clock.run(5000, () => {
+    for (const signer of signers) signer.flood(FLOODER)
+    signers[0]?.work(1, 0, true)
+  })
+  assert.ok(signers.reduce((sum, signer) => sum + shareOf(signer, FLOODER), 0) < 0.2)
+})
+
+test('a flood of pings pauses its link', async () => {
+  const { transport, paused } = await setUp()
+  for (let i = 0; i < 10_000; i++) transport.handlers?.pinged?.(FLOODER)
+  assert.ok(paused.has(FLOODER))
+})
+
+test('GUARD-49: frames count as unread until those that a pause has held back have arrived', async () => {
+  const signer = await setUp()
+  for (let i = 0; i < 20; i++) signer.work(FLOODER, 10)
+  const floodedAt = signer.clock.ms
+  while (!signer.paused.has(FLOODER)) signer.work(FLOODER, 0)
+  await signer.clock.run(1, () => signer.work(1, 0))
+  assert.is(signer.unreadSince(), floodedAt)
+  await signer.clock.run(1000)
+  assert.equal([signer.paused.size, signer.unreadSince()], [0, floodedAt])
+  signer.catchUps[0]?.()
+  assert.is(signer.unreadSince(), undefined)
+})
+
+test('a sender that never catches up holds back the waits for a limited time', async () => {
+  const signer = await setUp()
+  while (!signer.paused.has(FLOODER)) signer.work(FLOODER, 1)
+  await signer.clock.run(4000)
+  assert.type(signer.unreadSince(), 'number')
+  await signer.clock.run(3000)
+  assert.is(signer.unreadSince(), undefined)
+})
+
+test('a link gets its turns beyond its share while a wait of the guard depends on it', async () => {
+  const signer = await setUp()
+  signer.steppable.awaitsUnreadFrames = true
+  await signer.clock.run(2000, () => {
+    signer.flood(FLOODER)
+    signer.work(1, 0, true)
+  })
+  assert.ok(shareOf(signer, FLOODER) > 0.8)
+})
+
+function certificateWith(votes: number): Message {
+  const heights = new Map(Array.from({ length: 4000 }, (_, i) => [`key ${1000 + i}`, 1]))
+  const entries = Array.from({ length: votes }, () => ({ view: { heights, pending: [] }, signers: Uint8Array.of(1) }))
+  const signature = new Uint8Array(96)
+  return {
+    type: 'certificate',
+    certificate: { type: 'fast', epoch: 0, batchId: CLUSTER, votes: { entries, signature } },
+  }
+}
+
+test('the frames of others overtake a long frame while it is decoded, and those of its sender do not', async () => {
+  const { clock, events, receive, work } = await setUp()
+  const long = certificateWith(N)
+  events.length = 0
+  clock.readingMs = 1
+  receive(FLOODER, long)
+  work(FLOODER, 0)
+  work(1, 0)
+  await clock.run(1000)
+  const received = events.flatMap((event) => (event.type === 'message' ? event : []))
+  assert.equal(
+    received.map(({ from, message }) => `${from} ${message.type}`),
+    ['1 sync', '6 certificate', '6 sync'],
+  )
+  assert.equal(received[1]?.message, long)
+})
+
+test('MSG-7: a frame with more votes than signers is refused', async () => {
+  const { events, refused, receive } = await setUp()
+  events.length = 0
+  receive(FLOODER, certificateWith(N + 1))
+  assert.equal([events, refused], [[], ['a message has a set of more than 7 votes']])
+})
+
+test('MSG-8: a sender is reported only for a frame that no honest signer sends or relays', async () => {
+  const signer = await setUp()
+  const ofLaterRelease = toCbor(object({ type: text(16) }), { type: 'unheard-of' })
+  signer.transport.handlers?.message(1, ofLaterRelease)
+  signer.receive(2, certificateWith(N + 1))
+  await signer.clock.run(1000, () => signer.flood(3))
+  signer.transport.handlers?.message(FLOODER, new Uint8Array(100_000))
+  assert.equal([signer.refused.length, signer.reported], [3, [FLOODER]])
+})
+
+test.run()
