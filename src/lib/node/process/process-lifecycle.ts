@@ -14,6 +14,8 @@ import { MIN_DESCRIPTORS, processLimits } from '../../system/process-limits.js'
 import { within } from '../../system/within.js'
 import { isHanging } from '../storage/leveldb-record-store.js'
 import { RepairableDamage } from '../storage/store-errors.js'
+import { LogOutput, nonBlockingStdout } from './log-output.js'
+import { countDroppedLogLines } from './metrics.js'
 import type { NodeSupervisor } from './node-supervisor.js'
 
 export const LOG_LEVELS = ['fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const
@@ -37,6 +39,9 @@ export interface ProcessContext {
   failed: (error: unknown) => void
 }
 
+/** The exit code of a process, or `hangs` if it cannot exit normally. */
+type Outcome = number | 'hangs'
+
 /** The time limit for a clean stop. A stop waits for the last store append, which may hang. */
 const STOP_TIMEOUT_MS = 5_000
 
@@ -47,9 +52,6 @@ export function parseLogLevel(name: string): LogLevel {
     throw new MusigError('BAD_INPUT', `--log-level ${name} is not valid; give one of ${LOG_LEVELS.join(', ')}`)
   return level
 }
-
-/** The maximum number of log bytes that are buffered while the disk is full. */
-const MAX_BUFFERED_LOG_BYTES = 1024 * 1024
 
 /**
  * Runs the nodes that `start` creates until SIGTERM, SIGINT or a failure, and resolves with the
@@ -73,9 +75,7 @@ export async function runNodes(
       `this process may open only ${descriptors} files, but a node needs at least ${MIN_DESCRIPTORS}; raise the limit with ulimit -n, or with LimitNOFILE in a systemd unit`,
     )
   delayOptimization(nodeCount)
-  const out = pino.destination({ fd: 1, sync: true, maxLength: MAX_BUFFERED_LOG_BYTES })
-  // A full log disk must not stop the node. Buffered lines are written when there is space again.
-  out.on('error', () => {})
+  const out = new LogOutput(nonBlockingStdout(), countDroppedLogLines)
   const log = pino(
     { level: logLevel, base: null, timestamp: pino.stdTimeFunctions.isoTime, hooks: { streamWrite: plainJson } },
     out,
@@ -92,19 +92,22 @@ export async function runNodes(
   }
   const failed = (error: unknown) => (error instanceof MusigError ? end(error) : onBug(error))
   process.on('SIGTERM', onSignal).on('SIGINT', onSignal).on('uncaughtException', onBug).on('unhandledRejection', onBug)
+  let outcome: Outcome
   try {
     const crypto = loadCrypto(bls)
     if (crypto.fallbackReason) log.warn(crypto.fallbackReason)
     const all = await awaitStart(await start({ crypto, log, version: packageVersion, failed }))
     const reason = await ended
-    return reason instanceof MusigError ? abort(all, reason, log) : await stopAll(all, reason, log)
+    outcome = reason instanceof MusigError ? abort(all, reason, log) : await stopAll(all, reason, log)
   } finally {
+    out.flush()
     process
       .off('SIGTERM', onSignal)
       .off('SIGINT', onSignal)
       .off('uncaughtException', onBug)
       .off('unhandledRejection', onBug)
   }
+  return outcome === 'hangs' ? forceExit() : outcome
 }
 
 /** Waits until all nodes have started. If one fails to start, stops all of them and throws. */
@@ -116,7 +119,7 @@ async function awaitStart(all: NodeSupervisor[]): Promise<NodeSupervisor[]> {
   throw failure.reason
 }
 
-async function stopAll(all: readonly NodeSupervisor[], signal: NodeJS.Signals, log: Logger): Promise<number> {
+async function stopAll(all: readonly NodeSupervisor[], signal: NodeJS.Signals, log: Logger): Promise<Outcome> {
   log.info({ signal }, 'stopping')
   const stopped = Promise.all(all.map((supervisor) => supervisor.end())).then(
     () => true,
@@ -127,16 +130,16 @@ async function stopAll(all: readonly NodeSupervisor[], signal: NodeJS.Signals, l
   )
   if (await within(stopped, STOP_TIMEOUT_MS)) return 0
   log.error(`did not stop within ${STOP_TIMEOUT_MS} ms; forcing the process to exit`)
-  return forceExit()
+  return 'hangs'
 }
 
 /**
  * Ends the process without a clean stop, because nothing may be written or sent after a failed
  * append.
  */
-function abort(all: readonly NodeSupervisor[], reason: MusigError, log: Logger): number {
+function abort(all: readonly NodeSupervisor[], reason: MusigError, log: Logger): Outcome {
   log.fatal({ code: reason.code }, reason.message)
-  if (isHanging(reason)) return forceExit()
+  if (isHanging(reason)) return 'hangs'
   for (const supervisor of all) supervisor.abort()
   return reason.exitCode
 }
