@@ -75,3 +75,11 @@ class Forwarder(BaseHTTPRequestHandler):
                 self.wfile.write(changed.encode())
 
     do_POST = do_GET
+
+    def do_OPTIONS(self):
+        signer = HTTPConnection(self.server.target.removeprefix('http://'))
+        signer.request('OPTIONS', '*', headers={'Expect': self.headers['Expect']})
+        with signer.getresponse() as response:
+            self.send_response_only(response.status)
+            self.send_header('Musig-Proof', response.headers['musig-proof'])
+            self.end_headers()

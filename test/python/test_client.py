@@ -1,9 +1,12 @@
 """The installed client against honest signers, and against one that lies."""
 import json
 import re
+import shutil
 import threading
 import unittest
 from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import musig_paxos
 from helpers import FOLDER, KEY, PATIENT, SETTINGS, Liar, addresses, connect, genesis, opening, payment
@@ -56,6 +59,20 @@ class Online(unittest.TestCase):
         """Returns a client whose first signer lies."""
         first, *others = addresses()
         return connect([Liar(self, first, *lie).url, *others], **options)
+
+    def test_a_listener_at_the_port_of_a_folder_gets_no_request(self):
+        cluster = json.loads((FOLDER / 'cluster.json').read_text())
+        # A relay gets a true proof from the signer, but for another connection.
+        relay = Liar(self, addresses()[0])
+        for signer in cluster['signers']: signer['url'] = relay.url
+        with TemporaryDirectory() as folder:
+            for name in ('manifest.json', 'token'): shutil.copy(FOLDER / name, folder)
+            Path(folder, 'cluster.json').write_text(json.dumps(cluster))
+            for token in (None, 'another-token'):
+                with self.assertRaisesRegex(VerificationFailed, 'does not know the token') as caught:
+                    Client.from_folder(folder, token, timeout=PATIENT).submit(opening(self.client, 'eve'))
+                self.assertTrue(caught.exception.definite)
+        self.assertEqual(relay.requests, 0)
 
     def test_submit_and_read(self):
         for name in ('cy', 'dee'): self.trusting.submit(opening(self.client, name))

@@ -57,18 +57,24 @@ class Client:
 
     @classmethod
     def from_folder(cls, folder: str | os.PathLike[str], token: str | None = None, **options: Any) -> Client:
-        """Reads the folder that `musig cluster up` or `musig cluster connect` has written, once."""
+        """Reads the folder that `musig cluster up` or `musig cluster connect` has written, once.
+
+        A signer of a local cluster gets no request until it has proved that it knows the folder's token."""
         path = Path(folder).expanduser()
         try:
             cluster = read_json(path / 'cluster.json')
             urls = {bytes.fromhex(signer['publicKey']): signer['url'] for signer in cluster['signers']}
             manifest_file = path / [cluster, *cluster.get('epochs', [])][-1]['manifest']
             token_file = path / cluster.get('tokenFile', 'token')
-            if token is None and os.access(token_file, os.R_OK): token = token_file.read_text('utf-8')
+            folder_token = token_file.read_text('utf-8').strip() if os.access(token_file, os.R_OK) else None
         except (OSError, *MALFORMED) as error:
             raise BadInput(f'cannot read the cluster in {path}: {reason_of(error)}') from error
         manifest = Manifest.load(manifest_file)
-        return cls([urls[key] for key in manifest.keys if key in urls], manifest, token, **options)
+        addresses = [urls[key] for key in manifest.keys if key in urls]
+        client = cls(addresses, manifest, folder_token if token is None else token, **options)
+        if all(address.startswith('http:') for address in addresses):
+            for signer in client._failover.signers: signer.local_token = folder_token
+        return client
 
     @property
     def manifest(self) -> Manifest:

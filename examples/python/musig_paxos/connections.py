@@ -9,6 +9,7 @@ import time
 from typing import Any, Callable
 from urllib.parse import urlencode, urlsplit
 
+from .connection_proof import Challenge
 from .credentials import Token
 from .encoding import canonical_json, parse_json
 from .errors import (BadInput, CursorLost, MusigError, NotFound, Rejected, Unauthorized, Unavailable, Unsupported,
@@ -92,6 +93,8 @@ class Signer:
         self.identity: object = self.address
         self._is_tls, self._token, self._manifest, self._tls = url.scheme == 'https', token, manifest, tls
         self._listed_key = listed_key
+        # If this is set, the server must prove that it knows this token before it gets a request.
+        self.local_token: str | None = None
 
     def call(self, path: str, parameters: dict[str, Any], deadline: float, body: Any = None) -> Any:
         """Returns the JSON document of a successful response."""
@@ -108,12 +111,11 @@ class Signer:
         connected = self._connect(deadline)
         connection = Connection(connected, deadline)
         try:
+            if self.local_token: require_token_proof(connected, deadline, self.local_token)
             if self._token: lines.append(f'Authorization: Bearer {self._token.shown_to(self._recipient(connected))}')
             try:
                 connection.sendall('\r\n'.join([*lines, '', '']).encode() + content)
-                sock: Any = connection
-                response = http.client.HTTPResponse(sock, method=method)
-                response.begin()
+                response = begin_response(connection, method)
             except (OSError, http.client.HTTPException) as error:
                 raise lost(error) from error
             if response.status >= 300: raise self._error_of(response)
@@ -174,6 +176,28 @@ class Signer:
         sock = socket.create_connection((self._host, self._port), seconds_until(deadline))
         if tls is None: return sock
         with sock: return tls.wrap_socket(sock, server_hostname=server_name)
+
+
+def begin_response(connection: Any, method: str) -> http.client.HTTPResponse:
+    """Reads the head of a response."""
+    response = http.client.HTTPResponse(connection, method=method)
+    response.begin()
+    return response
+
+
+def require_token_proof(sock: socket.socket, deadline: float, token: str) -> None:
+    """Challenges the server of a new connection, and leaves the connection open for a request."""
+    try:
+        challenge = Challenge(token, sock.getsockname(), sock.getpeername())
+        # Closing a response closes its socket, so the exchange uses a duplicate.
+        with Connection(sock.dup(), deadline) as connection:
+            connection.sendall(challenge.request)
+            with begin_response(connection, 'OPTIONS') as response: proof = response.getheader('musig-proof')
+    except (OSError, http.client.HTTPException) as error:
+        raise ConnectFailed(f'cannot connect: {printable(error)}') from error
+    if not challenge.is_met_by(proof):
+        raise WrongServer('the program at this port does not know the token in the cluster’s folder, so it got no request; '
+                          'stop that program, or create the client again if you have changed the token')
 
 
 def link_key_of(sock: Any) -> bytes | None:
