@@ -89,11 +89,33 @@ export async function linearizableRead(
   return { path, value, ageMs: 0, verified: false }
 }
 
-/** Adds the way out to the error of a linearizable read that too few signers have served. */
-export function withStaleReadAdvice(error: unknown): unknown {
+/**
+ * After the `error` of a read, returns the error that no signer can be reached, if that is so. Advice
+ * to ask for fewer signers would then not help.
+ */
+export async function findTotalOutage(
+  nodes: NodeConnections,
+  error: unknown,
+  timeoutMs: number,
+): Promise<MusigError | undefined> {
+  const isUnreachable = (one: unknown): one is MusigError => one instanceof MusigError && one.code === 'UNREACHABLE'
+  if (!isUnreachable(error) || error instanceof LacksCredential) return undefined
+  const request = { method: 'GET', path: '/healthz', timeoutMs, order: nodes.order() } as const
+  const failure = await nodes.request(request).catch((reason: unknown) => reason)
+  return isUnreachable(failure) ? failure : undefined
+}
+
+/**
+ * Adds the way out to the error of a linearizable read that too few signers have served. A client
+ * that verifies needs more than half of the signers even for an old value.
+ */
+export function withStaleReadAdvice(error: unknown, isVerifying: boolean): unknown {
   if (!(error instanceof MusigError) || error instanceof LacksCredential) return error
   if (!(error instanceof TooFewAddresses) && !OUTAGE_CODES.includes(error.code)) return error
-  const advice = 'to accept a value that may be out of date, use --no-fresh or the read option fresh: false'
+  const stale = 'to accept a value that may be out of date, use --no-fresh or the read option fresh: false'
+  const unverified =
+    'if half of the signers or more are down, you must also trust one node, with --no-verify or the client option verify: false'
+  const advice = isVerifying ? `${stale}; ${unverified}` : stale
   const message = `cannot confirm that the value is current (${error.message}); ${advice}`
   return new MusigError(error.code, message, { cause: error, isMaybe: !error.definite, afterMs: error.afterMs })
 }
