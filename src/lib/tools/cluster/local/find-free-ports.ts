@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { createServer } from 'node:net'
 import { MusigError } from '../../../base/errors.js'
+import { systemCode } from '../../../system/private-files.js'
 
 /**
  * The range that is searched. It is below the ports that systems use for outgoing connections (from
@@ -11,14 +12,31 @@ import { MusigError } from '../../../base/errors.js'
 const FIRST = 12_000
 const LAST = 32_700
 const HIGHEST = 65_535
+const HOST = '127.0.0.1'
 
-/** Whether the port is free now. */
+const LISTEN_PROBLEMS = new Map([
+  [
+    'EADDRNOTAVAIL',
+    `this machine lacks that loopback address, which a local cluster needs; as root, run: ip address add ${HOST}/8 dev lo && ip link set lo up`,
+  ],
+  ['EACCES', 'this user may not use that port; choose a --base-port above 1023, or leave it out'],
+])
+
+/** Whether the port is free now. Throws `BAD_INPUT` if something other than a listener prevents its use. */
 export function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
     const server = createServer()
-    server.once('error', () => resolve(false))
-    server.listen({ host: '127.0.0.1', port, exclusive: true }, () => server.close(() => resolve(true)))
+    server.once('error', (error) =>
+      systemCode(error) === 'EADDRINUSE' ? resolve(false) : reject(listenFailure(port, error)),
+    )
+    server.listen({ host: HOST, port, exclusive: true }, () => server.close(() => resolve(true)))
   })
+}
+
+function listenFailure(port: number, cause: Error): MusigError {
+  const code = systemCode(cause) ?? cause.message
+  const problem = LISTEN_PROBLEMS.get(code) ?? code
+  return new MusigError('BAD_INPUT', `cannot listen on port ${port} of ${HOST}: ${problem}`, { cause })
 }
 
 /**
