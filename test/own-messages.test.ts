@@ -13,7 +13,7 @@ import { type ESTree, parseSync, Visitor } from 'vite'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
-/** Receipts and nodes of 0.10.0 have no codes, so this one file may search their sentences. */
+/** Receipts and some answers of nodes have no codes, so this one file may search their sentences. */
 const PARSER = 'parsed-messages.ts'
 
 /** The other searches that depend on no wording of ours, by the start of `FILE: PATTERN`. */

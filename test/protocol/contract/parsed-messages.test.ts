@@ -1,4 +1,4 @@
-/** What our nodes write is still what clients of 0.10.0 search for, and agrees with its detail. */
+/** What our nodes write is still what clients of the previous release search for, and agrees with its detail. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../src/lib/base/errors.js'
@@ -6,7 +6,7 @@ import { errorIn } from '../../../src/lib/client/platform/http-response.js'
 import { explainUnknownOutcome } from '../../../src/lib/client/submitting/unknown-outcome.js'
 import { errorResponse } from '../../../src/lib/node/api/error-response.js'
 import { unknownOutcomeAdvice } from '../../../src/lib/node/api/writes/await-transaction-execution.js'
-import { expiryDetailIn, fatalDetailOf, PRUNED_WARNING } from '../../../src/lib/protocol/contract/parsed-messages.js'
+import { expiryDetailIn, PRUNED_WARNING } from '../../../src/lib/protocol/contract/parsed-messages.js'
 import { Rejection } from '../../../src/lib/protocol/contract/rejection.js'
 import { refusalOf } from '../../../src/lib/protocol/core/batching/check-submission.js'
 import type { SignerContext } from '../../../src/lib/protocol/core/shared-signer-state.js'
@@ -42,15 +42,6 @@ test('the warning about a pruned transaction arrives once, even if the node leav
   const silent = { error: { code: 'REJECTED', message: 'the transaction was rejected: old', rejection: 'pruned' } }
   for (const document of [silent, errorResponse(new Rejection('pruned', 'old')).document])
     assert.is(errorIn(document)?.message, `the transaction was rejected: old${PRUNED_WARNING}`)
-})
-
-test('a fatal transaction has its detail, or else the one that the words of 0.10.0 give', () => {
-  const reasons = ['the upgrade to sha256:12 failed: why', 'the repair lists the transaction 34', 'it has exited']
-  assert.equal(
-    reasons.map((reason) => fatalDetailOf({ txId: '', reason })),
-    ['upgrade-failed', 'repair-lists-executed', undefined],
-  )
-  assert.is(fatalDetailOf({ txId: '', reason: 'other words', detail: 'upgrade-failed' }), 'upgrade-failed')
 })
 
 test.run()

@@ -70,7 +70,13 @@ test('a restart is not advised for a signer to which the others have a link', ()
 
 test('after an obsolete repair, a restart is advised only if the others go on', () => {
   const { status } = sampleOverview(4)
-  const fatal = [{ txId: 'ab'.repeat(32), reason: 'the repair lists the transaction cd, which this node has executed' }]
+  const fatal = [
+    {
+      txId: 'ab'.repeat(32),
+      reason: 'the repair lists the transaction cd, which this node has executed',
+      detail: 'repair-lists-executed' as const,
+    },
+  ]
   const adviceFor = (halted: number) => {
     const signers = status.signers.map((one) =>
       one.index < halted ? { ...one, machine: { fatal } as MachineStatus } : one,

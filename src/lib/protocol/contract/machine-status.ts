@@ -113,7 +113,7 @@ export interface FatalTransaction {
   reason: string
   /**
    * `upgrade-failed` if the new state machine of an upgrade has failed, and `repair-lists-executed` if
-   * a repair lists a transaction that this node has executed. Absent otherwise, and in 0.10.0.
+   * a repair lists a transaction that this node has executed. Absent otherwise.
    */
   detail?: 'upgrade-failed' | 'repair-lists-executed'
 }

@@ -1,10 +1,9 @@
 /**
  * The only place that searches musig's own sentences. Each one comes from a receipt, or from a node
- * of 0.10.0, which sends no code for it. Clients and nodes of 0.10.0 search the same sentences, so
+ * that sends no code for it. Clients and nodes of the previous release search the same sentences, so
  * none of them may be reworded.
  */
 import type { ExpiryDetail } from '../../base/errors.js'
-import type { FatalTransaction } from './machine-status.js'
 
 export const REJECTION_PREFIX = 'the transaction was rejected: '
 export const PRUNED_WARNING =
@@ -38,13 +37,6 @@ export function unknownOutcomeIn(
 /** Replaces the time limit that an error states. A node knows only the limit of one attempt. */
 export function restateTimeout(message: string, timeoutMs: number): string {
   return message.replace(/\bwithin \d+ ms/g, `within ${Math.round(timeoutMs)} ms`)
-}
-
-/** Returns the detail of a fatal transaction in a node's status. */
-export function fatalDetailOf({ detail, reason }: FatalTransaction): FatalTransaction['detail'] {
-  if (detail !== undefined) return detail
-  if (reason.startsWith('the upgrade to ')) return 'upgrade-failed'
-  return reason.startsWith('the repair lists the transaction') ? 'repair-lists-executed' : undefined
 }
 
 /** Returns the epoch of the eviction that a signer gives as its reason for refusing a link (EPOCH-60). */

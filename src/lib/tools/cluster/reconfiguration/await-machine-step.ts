@@ -9,7 +9,6 @@ import { toHex } from '../../../base/bytes.js'
 import { getOrAdd } from '../../../base/collections.js'
 import { MusigError } from '../../../base/errors.js'
 import type { FatalTransaction } from '../../../protocol/contract/machine-status.js'
-import { fatalDetailOf } from '../../../protocol/contract/parsed-messages.js'
 import type { Manifest } from '../../../protocol/model/manifest.js'
 import { confirmedFatalTransactions } from './check-machine-step.js'
 import { type ClusterAccess, isVoting, type Report, surveyCluster } from './probe-signers.js'
@@ -90,7 +89,7 @@ function requireAgreement({ signers, machine: name }: Manifest, reports: readonl
 /** Returns the error for a step after which the signers have halted. */
 export function haltedAgain([first, ...more]: readonly FatalTransaction[], repairCommand: string): MusigError {
   const others = more.length === 0 ? '' : ` and ${more.length} more`
-  const isUpgrade = first && fatalDetailOf(first) === 'upgrade-failed'
+  const isUpgrade = first?.detail === 'upgrade-failed'
   const cancel = isUpgrade ? ' To cancel the upgrade, see musig cluster status.' : ''
   return new MusigError(
     'MACHINE_FAILED',

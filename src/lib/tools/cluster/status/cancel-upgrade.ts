@@ -3,7 +3,6 @@
 import { shellWord } from '../../../base/errors.js'
 import { findMachineFile } from '../../../node/execution/machine-files.js'
 import type { MachineStatus } from '../../../protocol/contract/machine-status.js'
-import { fatalDetailOf } from '../../../protocol/contract/parsed-messages.js'
 import { activeSigners, type ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 
@@ -15,7 +14,7 @@ export async function findCancelCommands(
 ): Promise<string[]> {
   const reports = signers.flatMap(({ machine, seat }) => (machine && seat !== null ? [machine] : []))
   const running = reports
-    .filter(({ fatal }) => fatal?.some((one) => fatalDetailOf(one) === 'upgrade-failed'))
+    .filter(({ fatal }) => fatal?.some((one) => one.detail === 'upgrade-failed'))
     .map(({ name }) => name)
   const digest = running.find((name) => 2 * running.filter((other) => other === name).length > reports.length)
   // The operator pastes these commands into a shell, so they must not contain any other text of a signer.

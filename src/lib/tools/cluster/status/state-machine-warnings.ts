@@ -7,7 +7,6 @@ import { reasonOnOneLine } from '../../../base/sanitize-output.js'
 import { SLOW_APPLY_MS } from '../../../node/execution/state-machine-monitor.js'
 import { DIVERGENCE_FILE, describeDifference } from '../../../node/replica/results/divergence-state.js'
 import type { MachineCall, MachineStatus } from '../../../protocol/contract/machine-status.js'
-import { fatalDetailOf } from '../../../protocol/contract/parsed-messages.js'
 import { engineIn } from '../../../protocol/machines/state-machine-versions.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
@@ -126,9 +125,7 @@ export function haltWarnings(status: NodeStates): string[] {
  */
 function isObsoleteRepair({ signers }: NodeStates): boolean {
   const current = signers.filter(({ state }) => state !== 'evicted')
-  const halted = current.filter(({ machine }) =>
-    machine?.fatal?.some((one) => fatalDetailOf(one) === 'repair-lists-executed'),
-  )
+  const halted = current.filter(({ machine }) => machine?.fatal?.some((one) => one.detail === 'repair-lists-executed'))
   return halted.length > current.length / 2
 }
 
