@@ -20,6 +20,7 @@ for (const [format, name, transaction] of [
   [9, 'replaced', ['submit', 'later', '--deps', 'tally:later,musig:reader:all']],
   [10, 'guarded', ['open', 'later', '1']],
   [11, 'published', ['submit', 'later', '--deps', 'tally:later,musig:reader:all']],
+  [12, 'salted', ['open', 'later', '1']],
 ] as const)
   test(`a cluster of format ${format} has its digests and values, and executes a new transaction`, () =>
     withCounters(name, async (cluster) => {
