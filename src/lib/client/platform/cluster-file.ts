@@ -63,7 +63,7 @@ function readCluster(file: string): ClusterFile {
 
 /**
  * Returns `token` if the nodes at these addresses prove it on each connection, as those of a local
- * cluster do. Nodes of 0.10.0 cannot, but they do not run a cluster whose manifest has a salt.
+ * cluster do. In a stored cluster whose manifest has no salt, the peers have no token to prove.
  */
 export function localTokenOf(
   addresses: readonly string[],
