@@ -676,7 +676,18 @@ export class Driver {
     this.#cancelTick = this.#clock.setTimer(Math.ceil(due - this.#clock.now()), () => this.#onTimer())
   }
 
+  /**
+   * No timer runs before the earlier frames are handled (GUARD-45). If every signer of a process tried
+   * again in each turn of the event loop, they would leave little time for those frames.
+   */
   #onTimer(): void {
+    const { transport } = this.#options
+    if (transport.afterWaitingFrames && (transport.waitingSince ?? Number.POSITIVE_INFINITY) < this.#timerAt)
+      transport.afterWaitingFrames(() => this.#tickIfDue())
+    else this.#tickIfDue()
+  }
+
+  #tickIfDue(): void {
     this.#cancelTimer()
     const due = this.#options.steppable.wakeAt
     if (due !== undefined && due <= this.#clock.now()) this.tick()

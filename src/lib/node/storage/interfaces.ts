@@ -78,5 +78,7 @@ export interface Transport {
   readonly signersInProcess?: number | undefined
   /** The time on the system clock at which the oldest frame arrived that is not handled yet. */
   readonly waitingSince?: number | undefined
+  /** Calls `then` once the frames that wait now are handled, unless the transport has stopped by then. */
+  afterWaitingFrames?(then: () => void): void
   stop(): Promise<void>
 }
