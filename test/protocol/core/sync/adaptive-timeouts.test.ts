@@ -15,7 +15,11 @@ const { manifest, keys } = new SmallCluster({ n: 7 })
  * Measures for `ms`. `answerAfter` returns the delay of the response to request number `asked`, or
  * undefined if the request or the response is lost. Returns the highest and the final slowness.
  */
-function measured(ms: number, answerAfter: (asked: number) => number | undefined): { most: number; last: number } {
+function measured(
+  ms: number,
+  answerAfter: (asked: number) => number | undefined,
+  backlogMs = 0,
+): { most: number; last: number } {
   const ctx = new SignerContext({
     self: 0,
     manifest,
@@ -31,7 +35,8 @@ function measured(ms: number, answerAfter: (asked: number) => number | undefined
   let most = 1
   for (ctx.now = 0; ctx.now < ms; ctx.now += 10) {
     pace.startProbing()
-    ctx.timers.run(ctx.now)
+    ctx.waitingSince = ctx.now - backlogMs
+    ctx.timers.run(ctx.waitingSince)
     for (const effect of ctx.takeEffects()) {
       if (effect.type !== 'send') continue
       const asked = (questions.get(effect.to) ?? 0) + 1
@@ -52,6 +57,11 @@ test('signers that respond immediately are not considered slow, although every s
 
 test('signers that take three seconds to respond are considered slow, although the request is repeated meanwhile', () => {
   const { last } = measured(60_000, () => 3000)
+  assert.ok(last >= 8, `${last} times as slow`)
+})
+
+test('WAIT-3: a backlog of three seconds lengthens the timeouts, although it also holds up the probes', () => {
+  const { last } = measured(5000, () => 3000, 3000)
   assert.ok(last >= 8, `${last} times as slow`)
 })
 

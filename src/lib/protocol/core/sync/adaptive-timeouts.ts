@@ -161,13 +161,18 @@ export class AdaptiveTimeouts {
    * slow or Byzantine signers therefore cannot extend the timeouts.
    */
   #updateTimeoutFactor(): void {
-    const { connected, now, manifest } = this.ctx
+    const { connected, now, manifest, waitingSince = now } = this.ctx
     const unsorted = [...connected].map((signer) => {
       const { tookMs, firstAt, isOpen } = this.#probes.get(signer) ?? NEVER_PROBED
       return isOpen ? Math.max(tookMs, now - firstAt) : tookMs
     })
     const times = new Float64Array(unsorted).sort()
-    const usualMs = times[Math.max(0, times.length - 1 - manifest.syncByzantineBound)] ?? 0
+    // Every response has to pass this process's backlog. The probes alone would show that too late,
+    // because the timer for each of them waits behind the backlog as well.
+    const usualMs = Math.max(
+      now - waitingSince,
+      times[Math.max(0, times.length - 1 - manifest.syncByzantineBound)] ?? 0,
+    )
     // Probing all signers of a large cluster takes long, so those probed so far stand for all.
     const measured = times.filter((ms) => ms > 0)
     const sampledMs = measured[Math.floor(measured.length * (1 - manifest.syncByzantineBound / times.length)) - 1]
