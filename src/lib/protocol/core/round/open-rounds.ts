@@ -94,7 +94,21 @@ export class OpenRounds {
   closeLater(batchId: Id): void {
     const { timers, now, manifest } = this.ctx
     const { hopTimeoutMs } = manifest.timing
-    timers.set(`round ${batchId}`, (Math.ceil(now / hopTimeoutMs) + 4) * hopTimeoutMs, () => this.#close(batchId))
+    timers.set(`round ${batchId}`, (Math.ceil(now / hopTimeoutMs) + 4) * hopTimeoutMs, () =>
+      this.#closeUnlessNeeded(batchId),
+    )
+  }
+
+  /**
+   * A batch that waits for its root signer's share will be admitted, and the late votes need its round
+   * to travel up (PROPOSE-13). Without them, it would hold up its keys until a recovery ballot, and
+   * its root signer would run into debt again.
+   */
+  #closeUnlessNeeded(batchId: Id): void {
+    if (this.admission.gate?.get(batchId)) this.closeLater(batchId)
+    else if (this.ctx.journal.undecided.has(batchId) && !this.#rounds.get(batchId)?.passed)
+      this.#unadmitted.take(batchId)
+    else this.#close(batchId)
   }
 
   /**
