@@ -330,4 +330,21 @@ for (const rule of Object.keys(ALL_RESULT_RULES) as (keyof ResultRules)[])
     assert.equal([succeeds({}), succeeds({ [rule]: false })], [false, true])
   })
 
+test('RESULT-13: a slow signer gets few copies of a request, and one that reconnects gets it at the next try', () => {
+  const cluster = new ResultCluster(4)
+  const tryMs = cluster.signers.manifest.timing.hopTimeoutMs / 4
+  const requestsTo = (signer: number) => cluster.receiversOf('result-request').filter((to) => to === signer).length
+  cluster.intercept = () => undefined
+  cluster.certify(0, cluster.execute(batchWith('a')))
+  cluster.run(8.5 * tryMs)
+  cluster.disconnected.add(2)
+  cluster.run(tryMs)
+  cluster.disconnected.clear()
+  const before = requestsTo(2)
+  cluster.run(tryMs)
+  assert.is(requestsTo(2), before + 1)
+  cluster.run(5 * tryMs)
+  assert.is(requestsTo(1), 5)
+})
+
 test.run()

@@ -13,7 +13,7 @@ import { ResultShareCollector, SignerPreference } from './share-collector.js'
 import { isSameSummary, type Subtree, subjectName } from './subjects.js'
 import { ValueCertificates } from './value-certificates.js'
 
-/** A request is repeated this many times in each `hopTimeoutMs`. */
+/** A request looks for further signers this many times in each `hopTimeoutMs`. */
 const TRIES_PER_HOP_TIMEOUT = 4
 
 /** One caller's wish for a certificate. */
@@ -168,7 +168,8 @@ export class CertificateRequester {
       if (this.#split(request) || (tries >= TRIES_PER_HOP_TIMEOUT && this.#halve(request))) return
       request.isOverdue = true
       this.#scheduleRetry(request, tries + 1)
-      request.collector.retry()
+      // A connected signer is probably just slow, and each copy of the request costs it a signature.
+      request.collector.retry(Number.isInteger(Math.log2(tries)))
       this.#advance(request)
       this.#startRequests()
     })

@@ -47,6 +47,8 @@ export class ResultShareCollector {
   certified: CertifiedResults | undefined
   readonly #groups = new Map<Id, Group>()
   readonly #asked = new Set<number>()
+  /** The signers that were asked too recently to be asked again. */
+  readonly #awaited = new Set<number>()
   /** The signers whose share has arrived, including those whose share was invalid. */
   readonly #responded = new Set<number>()
   /** The signers whose shares need no verification of their own. */
@@ -80,12 +82,18 @@ export class ResultShareCollector {
     this.#ask(this.#missingSigners().slice(0, needed))
   }
 
-  /** Asks all signers that have given no share, including those that were asked before. */
-  retry(): void {
+  /**
+   * Asks all signers that have given no share. Without `isRepeatDue`, it leaves out those that have
+   * stayed connected since they were asked.
+   */
+  retry(isRepeatDue = true): void {
+    const { host, rules } = this.ctx
     if (!this.#hasAskedAll)
       for (const signer of this.#asked) if (!this.#responded.has(signer)) this.preference.demote(signer)
     this.#hasAskedAll = true
-    this.#ask(this.#missingSigners().filter((signer) => this.ctx.rules.asksAllForShares || this.#asked.has(signer)))
+    for (const signer of this.#awaited) if (isRepeatDue || !host.isConnected(signer)) this.#awaited.delete(signer)
+    const missing = this.#missingSigners().filter((signer) => !this.#awaited.has(signer))
+    this.#ask(missing.filter((signer) => rules.asksAllForShares || this.#asked.has(signer)))
   }
 
   stop(): void {
@@ -164,6 +172,7 @@ export class ResultShareCollector {
     const request = { type, epoch: this.ctx.manifest.epoch, subjects: this.subjects } as const
     for (const signer of signers) {
       this.#asked.add(signer)
+      this.#awaited.add(signer)
       this.ctx.host.send(signer, request)
     }
   }
