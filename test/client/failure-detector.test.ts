@@ -8,8 +8,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { FailureDetector } from '../../src/lib/client/connections/failure-detector.js'
+import { until } from '../until.js'
 
 const EVERY_MS = 10
+const HOUR_MS = 3_600_000
 const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 /**
@@ -104,6 +106,32 @@ test('a failover does not wait for the probe of a second silent signer', async (
   await later(5 * EVERY_MS)
   end()
   assert.ok(signal.aborted)
+})
+
+/** Returns whether a caller leaves a signer that misses some probes, if the alternative responds after `otherMs`. */
+async function failsOver({ misses, otherMs, spareMs }: { misses: number; otherMs: number; spareMs: number }) {
+  let probes = 0
+  const detector = new FailureDetector<string>(async (place) => {
+    if (place === 'a') return ++probes > misses
+    if (otherMs > 0) await later(otherMs)
+    return true
+  })
+  const { signal, end } = detector.wait('a', ['b'], EVERY_MS, spareMs)
+  await until('the verdict', () => signal.aborted || probes > misses + 1)
+  end()
+  return signal.aborted
+}
+
+test('a busy signer gets a second chance while the writes and the other signers are slow', async () => {
+  assert.not.ok(await failsOver({ misses: 2, otherMs: 500, spareMs: HOUR_MS }))
+  assert.ok(await failsOver({ misses: Number.POSITIVE_INFINITY, otherMs: 30, spareMs: HOUR_MS }))
+})
+
+test('a signer gets no second chance if the writes are quick, or if another signer responds at once', async () => {
+  assert.ok(await failsOver({ misses: 1, otherMs: 50, spareMs: 0 }))
+  const clock = mock.method(performance, 'now', () => 0)
+  const hasFailedOver = await failsOver({ misses: 1, otherMs: 0, spareMs: HOUR_MS }).finally(() => clock.mock.restore())
+  assert.ok(hasFailedOver)
 })
 
 test('a thousand waiting callers cause as many probes as one, and no callers cause no probes', async () => {
