@@ -45,7 +45,8 @@ const operations = {
   schedule: anyKey(exactly, ({ timeMs }, { id, amount }) => due.set(timeMs + 86_400_000, id, amount)),
   claim: anyKey(exactly, (_, claim) => claims.put(claim)),
   withdraw: anyKey(exactly, (_, { id }) => claims.delete('public', id)),
-  note: anyKey(exactly, (_, { id }) => notes.put({ id, isClaimed: claims.get('public', id) !== undefined })),
+  note: anyKey(exactly, (_, { id }) => notes.put({ id })),
+  review: anyKey(exactly, (_, { id }) => notes.put({ id, isClaimed: claims.get('public', id) !== undefined })),
   pay: anyKey(exactly, (_, payment) => paid.append(payment)),
 }
 export const { apply, onTimer, keysOf, query, migrate, ${migrations.includes('due') ? 'migrateTimer,' : ''} dataVersion } = defineApp({ dataVersion: ${version}, tables: [], operations })`)
@@ -150,7 +151,8 @@ async function changeUnit(): Promise<void> {
   for (const app of [backEnd, current, connect(3)]) assert.equal(await payOnce(app), { ok: true, result: 1 })
   const attempt = async (app: AppClient<App>, operation: string) =>
     codeOf(await app.submit(operation, { id: 'late', amount: 6 }, AS_STAFF))
-  for (const operation of ['pay', 'withdraw']) assert.is(await attempt(backEnd, operation), 'VERSION_MISMATCH')
+  for (const operation of ['pay', 'withdraw', 'review'])
+    assert.is(await attempt(backEnd, operation), 'VERSION_MISMATCH')
   assert.is(await attempt(connect(3), 'note'), 'VERSION_MISMATCH')
   for (const app of [current, connect([1, 2]), connect([2, 3])]) assert.is(await attempt(app, 'claim'), 'ok')
   const unversioned = await current.client.submitJson(

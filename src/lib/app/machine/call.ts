@@ -23,8 +23,6 @@ export interface Call {
   payload?: Uint8Array
   /** Changes the holds of sealed values when the handler has succeeded. */
   sealing?: { finish(): void }
-  /** Fails if the caller was built for an earlier form of the key's table. */
-  beforeWrite?: (key: string) => void
   /** The reason of the first `fail`. */
   reason: string | undefined
 }
@@ -66,7 +64,6 @@ export function read<Value>(key: string): Value | undefined {
 /** Null deletes the key. The node refuses a value that is not JSON. */
 export function write(key: string, value: unknown): void {
   const call = running ?? runningCall()
-  call.beforeWrite?.(key)
   call.usedKeys.push(key)
   call.state.set(key, value as Json)
 }
@@ -101,8 +98,8 @@ export function execute(state: CallState, handler: () => unknown): Receipt {
     setPendingTimers(call)
     return copy
   }
-  // An outdated caller can still fail here, because only the trial shows which tables a timer uses.
-  return call.beforeWrite ? runHandler(call, finish) : { ok: true, result: finish() }
+  // An outdated caller has a state with checks. It can still fail here, because only the trial shows a timer's tables.
+  return call.state === state ? { ok: true, result: finish() } : runHandler(call, finish)
 }
 
 export function writePendingRows({ pendingRows, state }: Call): void {

@@ -7,9 +7,9 @@
  * further field, ignores the nonce. So a client names its versions without first asking which bundle runs, and
  * an upgrade between such a question and the write cannot let an unchecked write through.
  */
-import { fail, runningCall } from './call.js'
+import { type CallState, fail, runningCall } from './call.js'
 import { explainChange, explainOlderData, formsOf, type VersionRange } from './data-forms.js'
-import { collectionOf, isIndexName, LAYOUT_KEY, type Layout } from './keys.js'
+import { collectionOf, LAYOUT_KEY, type Layout, TIMER_PREFIX } from './keys.js'
 import type { Operation } from './operations.js'
 import { layoutOf } from './queries.js'
 import { timerCollectionOf } from './timer-migrations.js'
@@ -46,12 +46,10 @@ export function checkedFor(nonce: Uint8Array, dataVersion: number, operation: Op
     ...operation,
     run(sender, timeMs, input) {
       if (dataVersion < oldest) fail('VERSION_MISMATCH', explainOlderData(oldest, dataVersion))
+      const caller: CallerVersions = { versions: [oldest, newest], hasFixedKeys: nonce[FLAG_AT] === 1 }
       const call = runningCall()
-      const check = writeCheckFor({ versions: [oldest, newest], hasFixedKeys: nonce[FLAG_AT] === 1 }, dataVersion)
-      call.beforeWrite = check
-      const result = operation.run(sender, timeMs, input)
-      for (const key of call.pendingRows?.keys() ?? []) check(key)
-      return result
+      call.state = checkedState(call.state, keyCheckFor(caller, dataVersion, call.state))
+      return operation.run(sender, timeMs, input)
     },
   }
 }
@@ -62,16 +60,48 @@ function versionAt(nonce: Uint8Array, start: number): number {
   return version
 }
 
-/** An index only copies the fields of its table, so a change of the index alone refuses no write. */
-function writeCheckFor({ versions, hasFixedKeys }: CallerVersions, dataVersion: number): (key: string) => void {
+/** The checks wrap the state, so that they cost the operations of a current caller no steps. */
+function checkedState(state: CallState, check: (key: string) => void): CallState {
+  return {
+    get(key) {
+      // The operation could compare an input in euros with a limit in cents, or return cents as euros.
+      check(key)
+      return state.get(key)
+    },
+    set(key, value) {
+      check(key)
+      state.set(key, value)
+    },
+    setTimer(name, timer) {
+      // The handler could store an argument in the caller's old unit.
+      for (const key of timer.deps ?? []) check(key)
+      state.setTimer(name, timer)
+    },
+    deleteTimer(name) {
+      // An argument in an old unit would miss the converted timer. Setting a timer begins with this call too.
+      check(TIMER_PREFIX + name)
+      state.deleteTimer(name)
+    },
+    grant: (...given) => state.grant(...given),
+    revoke: (...given) => state.revoke(...given),
+  }
+}
+
+/** Returns a function that fails the call if the caller was built for an earlier form of a key's table. */
+function keyCheckFor(
+  { versions, hasFixedKeys }: CallerVersions,
+  dataVersion: number,
+  state: CallState,
+): (key: string) => void {
   const checked = new Set<string>()
   return (key) => {
-    const table = collectionOf(key) ?? timerCollectionOf(key)
-    if (table === undefined || isIndexName(table) || checked.has(table)) return
-    checked.add(table)
+    // An index only copies the fields of its table, so it counts as that table.
+    const table = collectionOf(key)?.split('.')[0] ?? timerCollectionOf(key)
+    if (table === undefined || checked.has(table)) return
     // The code may have lost a migration. This read bypasses `usedKeys`, from which timers take their keys.
-    const stored = hasFixedKeys ? undefined : (runningCall().state.get(LAYOUT_KEY) as Layout | undefined)
+    const stored = hasFixedKeys ? undefined : (state.get(LAYOUT_KEY) as Layout | undefined)
     const problem = explainChange(formsOf(layoutOf(dataVersion), stored, false), table, versions)
     if (problem) fail('VERSION_MISMATCH', problem)
+    checked.add(table)
   }
 }

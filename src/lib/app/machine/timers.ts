@@ -2,7 +2,7 @@
 import type { SandboxState, Timer } from '../../protocol/machines/keyed-state-machine.js'
 import type { Receipt } from '../../protocol/machines/state-machine.js'
 import { type Call, runningCall } from './call.js'
-import { appendParts, collectionOf, isIndexName, type KeyPart, TIMER_PREFIX } from './keys.js'
+import { appendParts, collectionOf, isIndexName, type KeyPart } from './keys.js'
 import { checkNewName } from './names.js'
 import type { Synchronous } from './operations.js'
 import { ID_TIMER_KIND } from './payloads.js'
@@ -89,22 +89,17 @@ export function timer<Id extends KeyPart[], Result>(
     set(atMs, ...id) {
       const call = runningCall()
       const name = appendParts(kind, id, 0)
-      call.beforeWrite?.(TIMER_PREFIX + name)
       // The timer is declared at once, but its keys depend on all that the call still writes.
       call.state.deleteTimer(name)
       call.pendingTimers ??= new Map()
       call.pendingTimers.set(name, () => {
         const deps = expectedKeys(call, name, () => handler({ atMs }, ...id))
-        // The handler could store an argument in the caller's old unit. A trial may stop before that write, so reads count too.
-        if (call.beforeWrite) for (const key of deps) call.beforeWrite(key)
         call.state.setTimer(name, { atMs, deps, value: { id, attempts: 0 } satisfies TimerValue })
       })
     },
     cancel(...id) {
       const call = runningCall()
       const name = appendParts(kind, id, 0)
-      // An argument in an old unit would miss the converted timer, which would then fire.
-      call.beforeWrite?.(TIMER_PREFIX + name)
       call.pendingTimers?.delete(name)
       call.state.deleteTimer(name)
     },
