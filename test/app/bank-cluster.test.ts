@@ -92,12 +92,13 @@ test('a back end that is killed, and misses a retention period, books each event
   const books = bench.file('books.txt', '')
   const booked = () => readFileSync(books, 'utf8').split('\n').slice(0, -1)
   const expected: string[] = []
+  const { clusterId } = await service.client.manifest()
   /** Sends 100 operations at once, and returns the id of one of their transactions. */
   async function append(): Promise<string> {
     const sending = payoutsFrom(expected.length, 100).map(async (event) => {
       const outcome = await service.submit('change', { steps: [event] }, AS_STAFF)
       assert.ok(outcome.ok, JSON.stringify(outcome))
-      expected[Number(outcome.result) - 1] = `${outcome.result} ${event.ref}`
+      expected[Number(outcome.result) - 1] = `${clusterId}:${outcome.result} ${event.ref}`
       return outcome.txId
     })
     return String((await Promise.all(sending))[0])
@@ -144,7 +145,11 @@ test('a reader outlasts an outage, ends with its signal or its client, and never
   const second = page.events('payout', ANN, { after: 1, timeoutMs })
   const event = { to: ANN, ref: 'own' } as const
   await service.submit('change', { steps: [event] }, AS_STAFF)
-  assert.equal((await first.next()).value, { number: 1, event })
+  assert.equal((await first.next()).value, {
+    number: 1,
+    cursor: `${(await page.client.manifest()).clusterId}:1`,
+    event,
+  })
   for (const { lies } of proxies) lies.respond = () => Promise.reject(new Error('the signer is down'))
   await service.submit('change', { steps: [event] }, AS_STAFF)
   for (const reader of [first, second]) assert.is((await reader.next()).value?.number, 2)

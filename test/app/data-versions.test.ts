@@ -43,6 +43,7 @@ class StagedClient {
   }
 
   onClose = () => () => {}
+  manifest = async () => ({ clusterId: '11'.repeat(32) })
 
   async read(path: string, { fresh = true } = {}) {
     if (fresh && !this.hasBarrier) throw new MusigError('NO_QUORUM', 'too few signers respond')

@@ -161,19 +161,19 @@ export class AppClient<A extends App> {
   }
 
   /**
-   * Yields the events of a scope that follow the number `after`, in order, and waits for more until the
-   * client is closed. Throws `NOT_FOUND` if the next event is deleted, or `after` is beyond the last one,
-   * and `VERSION_MISMATCH` in place of an event whose form the program does not know.
+   * Yields the events of a scope that follow the cursor `after`, in order, and waits for more until the
+   * client is closed. Throws `NOT_FOUND` if the next event is deleted, or `after` is beyond the last one or from
+   * another cluster, and `VERSION_MISMATCH` in place of an event whose form the program does not know.
    *
    * @example
-   * for await (const { number, event } of app.events('payout', 'bank/alfa', { after: await books.last() }))
-   *   await books.insert(number, event)
+   * for await (const { cursor, event } of app.events('payout', 'bank/alfa', { after: await books.last() }))
+   *   await books.insert(cursor, event)
    */
   events<Name extends EventLogName<A>>(
     name: Name,
     scope: Scope,
     options?: EventOptions,
-  ): AsyncGenerator<{ number: number; event: EventOf<A, Name> }, void> {
+  ): AsyncGenerator<{ number: number; cursor: string; event: EventOf<A, Name> }, void> {
     return followEvents(this[READER], name, scope, options)
   }
 
@@ -184,7 +184,7 @@ export class AppClient<A extends App> {
   handleEvents<Name extends EventLogName<A>>(
     name: Name,
     scope: Scope,
-    handler: (numbered: { number: number; event: EventOf<A, Name> }) => unknown,
+    handler: (delivered: { number: number; cursor: string; event: EventOf<A, Name> }) => unknown,
     options?: EventOptions,
   ): Promise<void> {
     return handleEvents(this[READER], name, scope, handler, options)

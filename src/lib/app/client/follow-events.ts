@@ -4,8 +4,8 @@ import { MusigError } from '../../base/errors.js'
 import type { QueryOptions } from '../../client/client.js'
 import { platform } from '../../client/platform/node.js'
 import type { WatchOptions } from '../../client/watching/watch.js'
+import { clusterProblem, cursorOf, positionOf } from '../machine/event-cursor.js'
 import {
-  checkEventNumber,
   type EventCount,
   type EventRow,
   eventRowKey,
@@ -20,11 +20,16 @@ import type { RowReader } from './row-reader.js'
 
 /** Options of `AppClient.events` and `handleEvents`. */
 export interface EventOptions extends Omit<WatchOptions, 'from'> {
-  /** The number of the last event that the caller has handled. For `events`, it is 0 by default. */
-  after?: number | undefined
+  /**
+   * The `cursor` of the last event that the caller has handled. A number is accepted too, but cannot reveal that the
+   * cluster was restored from an export. For `events`, it is 0 by default.
+   */
+  after?: string | number | undefined
   /** Ends the loop without an error, even while it waits. */
   signal?: AbortSignal | undefined
 }
+
+export type DeliveredEvent<Event> = NumberedEvent<Event> & { cursor: string }
 
 const RETRY_MS = 1_000
 
@@ -34,21 +39,24 @@ export async function* followEvents<Event>(
   scope: Scope,
   { after = 0, signal, ...options }: EventOptions = {},
   onStarted?: () => void,
-): AsyncGenerator<NumberedEvent<Event>, void> {
-  checkEventNumber(after, '“after”')
+): AsyncGenerator<DeliveredEvent<Event>, void> {
+  const start = positionOf(after)
   if (signal?.aborted) return
   const reader = new EventReader<Event>(rows, log, scope, options)
   const end = () => reader.end()
   const removeListener = rows.client.onClose(end)
   signal?.addEventListener('abort', end)
   try {
+    const { clusterId } = await rows.client.manifest({ timeoutMs: options.timeoutMs })
+    const problem = clusterProblem(log, start, clusterId)
+    if (problem) throw new MusigError('NOT_FOUND', problem)
     await reader.start()
     if (!reader.hasEnded) onStarted?.()
-    for (let position = after; !reader.hasEnded; )
+    for (let position = start.number; !reader.hasEnded; )
       for (const numbered of await reader.next(position)) {
         if (reader.hasEnded) return
         position = numbered.number
-        yield numbered
+        yield { ...numbered, cursor: cursorOf(clusterId, position) }
       }
   } catch (error) {
     if (!reader.hasEnded) throw error
@@ -75,6 +83,7 @@ class EventReader<Event> {
   ) {}
 
   async start(): Promise<void> {
+    if (this.hasEnded) return
     const onCount = ({ value }: { value: EventCount | undefined }) => {
       const count = value?.count ?? 0
       // An upgrade has dropped the log.

@@ -3,10 +3,11 @@
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { safeReason } from '../../base/sanitize-output.js'
 import { platform } from '../../client/platform/node.js'
-import { checkEventNumber, type EventCount, type NumberedEvent } from '../machine/event-rows.js'
+import { positionOf } from '../machine/event-cursor.js'
+import type { EventCount } from '../machine/event-rows.js'
 import type { Failure } from '../machine/failures.js'
 import { type Scope, storedKey } from '../machine/keys.js'
-import { type EventOptions, followEvents } from './follow-events.js'
+import { type DeliveredEvent, type EventOptions, followEvents } from './follow-events.js'
 import { VersionMismatch } from './form-check.js'
 import { readIfPresent } from './read-if-present.js'
 import { pauseAfter } from './retries.js'
@@ -16,17 +17,17 @@ export async function handleEvents<Event>(
   rows: RowReader,
   log: string,
   scope: Scope,
-  handler: (numbered: NumberedEvent<Event>) => unknown,
+  handler: (delivered: DeliveredEvent<Event>) => unknown,
   options: EventOptions = {},
 ): Promise<void> {
   const { after, signal, timeoutMs, recovered, warning = ({ message }) => platform.warn(message) } = options
   const { client } = rows
   const countKey = storedKey(log, [scope])
-  let position = after ?? 0
+  let handled = after ?? 0
+  let position = positionOf(handled).number
   let failures = 0
   /** Whether the handler has begun the next event, so that only the end of that event is a recovery. */
   let hasBegun = false
-  checkEventNumber(position, '“after”')
   if (signal?.aborted || client.isClosed) return
   const ended = new AbortController()
 
@@ -39,8 +40,9 @@ export async function handleEvents<Event>(
     return true
   }
 
-  function advanceTo(number: number): void {
-    position = number
+  function advanceTo(last: string | number): void {
+    handled = last
+    position = positionOf(last).number
     hasBegun = false
     reportRecovery()
   }
@@ -53,15 +55,15 @@ export async function handleEvents<Event>(
   /** Throws what is worth another attempt, and returns the error of a log that lacks the position or has another form. */
   async function follow(): Promise<MusigError | undefined> {
     await skipDeleted()
-    const from = { ...options, after: position, signal: ended.signal }
+    const from = { ...options, after: handled, signal: ended.signal }
     const events = followEvents<Event>(rows, log, scope, from, () => hasBegun || reportRecovery())
     let isHandling = false
     try {
-      for await (const numbered of events) {
+      for await (const delivered of events) {
         isHandling = hasBegun = true
-        throwIfFailure(await handler(numbered))
+        throwIfFailure(await handler(delivered))
         isHandling = false
-        advanceTo(numbered.number)
+        advanceTo(delivered.cursor)
       }
     } catch (error) {
       if (!isHandling && error instanceof VersionMismatch) return error

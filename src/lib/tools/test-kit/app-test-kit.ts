@@ -223,7 +223,7 @@ export class TestCaller<A extends App> {
     return { ...page, rows: page.rows.map(asTyped) }
   }
 
-  /** Returns the events that `AppClient.events` would yield before it waits. */
+  /** Returns the events that `AppClient.events` would yield before it waits. The kit has no cluster, and so no cursors. */
   events<Name extends EventLogName<A>>(
     name: Name,
     scope: Scope,

@@ -92,6 +92,8 @@ serve({ fetch: server.fetch, ...address }, () =>
 
 function answerInvoicesFrom(from: string): Promise<void> {
   // If the handler throws, as while the sender's back end is down, it gets the same event again.
+  // `answer` consumes the event, so the cluster itself stores the position. A handler that writes to your own
+  // database must store the event's `cursor`, which names the cluster, and pass it as the option `after`.
   return app.handleEvents(
     'arrival',
     inboxOf({ to: company, from }),
