@@ -2,6 +2,7 @@
 
 import {
   EXPORT_FORMAT,
+  type ExportedCode,
   type ExportHeader,
   type ExportTrailer,
 } from '../../../src/lib/protocol/contract/state-export.js'
@@ -16,6 +17,7 @@ import {
   named,
   object,
   oneOf,
+  optional,
   text,
   untypedComponent,
 } from './schema.js'
@@ -49,6 +51,13 @@ export const exportLine = named<unknown>(
         }),
         'Where the state comes from. No check covers these fields.',
       ],
+      code: optional(
+        object<{ kind: ExportedCode['kind']; bytes: string }>({
+          kind: [oneOf('module', 'program'), 'Whether the file is a JavaScript module or an executable.'],
+          bytes: [text, 'Its content, in base64.'],
+        }),
+        'With the parameter `code`: the file of a custom state machine, whose digest is in `machine`.',
+      ),
     }),
     untypedComponent('ExportEntry', 'One key of a keyed state machine.', {
       key: [text, 'The key.'],

@@ -2,13 +2,15 @@
 import { existsSync } from 'node:fs'
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { CLIENT_KEY_FILE } from '../../lib/tools/cluster/client-key.js'
 import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
 import { previewRemoval, stopCluster } from '../../lib/tools/cluster/local/stop-cluster.js'
 import { describeProcess } from '../../lib/tools/cluster/process-control.js'
 
 export default class ClusterRm extends MusigCommand {
-  static override summary = 'Stop a local cluster and remove its keys, records and logs.'
-  static override description = 'See docs/guide.md.'
+  static override summary = 'Stop a local cluster and remove its signers’ keys, records and logs.'
+  static override description =
+    'The key that signed your transactions is kept, because it owns their accounts in every export. See docs/guide.md.'
   static override examples = ['<%= config.bin %> cluster rm --dry-run', '<%= config.bin %> cluster rm --cluster large']
   static override flags = {
     ...clusterFlag,
@@ -27,11 +29,14 @@ export default class ClusterRm extends MusigCommand {
         )
       if (done.keptKey !== null)
         this.log(`The key that signed your transactions there is kept: musig tx … --as ${done.keptKey}`)
+      else if (done.keptKeyFile !== null)
+        this.log(`The key that signed your transactions is kept for a restore: ${done.keptKeyFile}`)
       return { ...done, dryRun: false }
     }
     const { folder, running, entries } = await previewRemoval(home, flags.cluster)
     for (const { pid, name } of running) this.log(`would stop process ${pid} (${describeProcess(name)})`)
-    for (const entry of entries) this.log(`would remove ${folder}/${entry}`)
+    for (const entry of entries)
+      this.log(`would ${entry === CLIENT_KEY_FILE ? 'keep a copy of' : 'remove'} ${folder}/${entry}`)
     const { passphraseFile } = new ClusterFolder(home, flags.cluster)
     if (existsSync(passphraseFile)) this.log(`would remove ${passphraseFile}`)
     return {

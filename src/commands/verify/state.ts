@@ -7,8 +7,10 @@ import { requireSandbox } from '../../lib/tools/cluster/require-sandbox.js'
 import {
   exportRows,
   lacksConfirmation,
+  missingCodeWarnings,
   unconfirmedWarnings,
 } from '../../lib/tools/cluster/state-export/describe-export.js'
+import { withExportedMachine } from '../../lib/tools/cluster/state-export/exported-machine.js'
 import { verifyExportFile } from '../../lib/tools/cluster/state-export/verify-export.js'
 
 export default class VerifyState extends MusigCommand {
@@ -23,7 +25,7 @@ export default class VerifyState extends MusigCommand {
   static override flags = {
     machine: fileFlag({
       description:
-        'The file of your own state machine. The digest of a whole-state machine is verified only with this flag, which runs the file.',
+        'The file of your own state machine. The digest of a whole-state machine is verified only by running this file, or with --allow-unsandboxed the one in the export.',
     }),
     ...allowUnsandboxedFlag,
     'allow-unconfirmed': Flags.boolean({ description: 'Exit with 0 even if the export is unconfirmed.' }),
@@ -31,18 +33,24 @@ export default class VerifyState extends MusigCommand {
 
   async run(): Promise<object> {
     const { args, flags } = await this.parse(VerifyState)
-    if (flags.machine !== undefined)
-      await requireSandbox(flags.machine, { allowUnsandboxed: flags['allow-unsandboxed'] })
-    const summary = await verifyExportFile(args.file, flags.machine)
+    const { machine: machineFile, 'allow-unsandboxed': allowUnsandboxed } = flags
+    if (machineFile !== undefined) await requireSandbox(machineFile, { allowUnsandboxed })
+    const verify = (file: string | undefined) => verifyExportFile(args.file, file)
+    // Only a snapshot needs its state machine here, and such a machine runs outside the sandbox.
+    const summary = allowUnsandboxed
+      ? await withExportedMachine({ genesisFile: args.file, machineFile, allowUnsandboxed }, verify)
+      : await verify(machineFile)
     this.log(`${args.file} is a complete export.`)
     this.table(['field', 'value'], exportRows(summary))
     if (summary.isConfirmed)
       this.log(
         'The confirmation is the file’s own record, and is not signed. Rely on it only if you exported and kept the file.',
       )
-    for (const line of unconfirmedWarnings(summary)) this.warn(line)
+    for (const line of [...unconfirmedWarnings(summary), ...missingCodeWarnings(summary)]) this.warn(line)
     if (!summary.isDigestVerified)
-      this.warn('only the state machine can verify the digest of its snapshot; give its file with --machine')
+      this.warn(
+        `only the state machine can verify the digest of its snapshot; ${summary.hasCode ? 'if you trust the code in the export, run it with --allow-unsandboxed' : 'give its file with --machine'}`,
+      )
     if (!lacksConfirmation(summary) || flags['allow-unconfirmed']) return summary
     this.markCheckFailed()
     const reason = 'an unconfirmed export does not pass; to accept it, give --allow-unconfirmed'

@@ -70,6 +70,7 @@ function setUp() {
     awaitedBatch: () => undefined,
     storeBytes: () => 0,
     machineFiles: () => [],
+    codeOf: async () => undefined,
     limits: () => [],
     clock: () => ({ timeMs: 0, confirmed: true, skewMs: [] }),
     faults: [],

@@ -32,7 +32,7 @@ async function endlessExports(stallMs: number) {
     const close = async () => void used.open--
     return { header: { machine: `sha256:${ID}/keyed`, digest: ID, source }, type: 'entries', entries: entries(), close }
   }
-  const exports = new StateExports({ authorize: () => {}, capture, stallMs })
+  const exports = new StateExports({ authorize: () => {}, capture, codeOf: async () => undefined, stallMs })
   const server = createServer((request, response) =>
     exports
       .respondTo(request)

@@ -264,7 +264,7 @@ test('an upgraded cluster is exported with its current version, and an imported 
   await run('old', 'machine', 'upgrade', '--allow-unsandboxed', second)
   assert.is((await exportOf('old'))['isDigestVerified'], true)
   const up = ['cluster', 'up', '-n', '2', '--genesis', fileOf('old.jsonl'), '--allow-unsandboxed', '--machine']
-  await bench.refused([...up, first, '--cluster', 'new'], 2, 'BAD_INPUT', /use the state machine that was exported/)
+  await bench.refused([...up, first, '--cluster', 'new'], 2, 'BAD_INPUT', /leave --machine out/)
   await run('new', ...up, second)
   const migration = 'export const migrateSnapshot = (snapshot) => JSON.parse(Buffer.from(snapshot))'
   await run('new', 'machine', 'upgrade', '--allow-unsandboxed', bench.file('v3.mjs', `${KEYED}\n${migration}`))

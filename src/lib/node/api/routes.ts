@@ -158,7 +158,7 @@ export const ROUTES: readonly Route[] = [
     method: 'GET',
     path: '/api/state',
     summary: 'Export the whole state of the state machine.',
-    handler: ({ exports, request }) => exports.respondTo(request),
+    handler: ({ exports, request, url }) => exports.respondTo(request, { withCode: url.searchParams.has('code') }),
     needsHttp: true,
     servesResults: true,
     needsCurrentState: true,

@@ -1,15 +1,17 @@
 /** Reads and writes state exports as files. */
 import { createReadStream } from 'node:fs'
-import { stat } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { invariant, MusigError, reasonOf } from '../../base/errors.js'
 import {
+  type ExportedCode,
   type ExportedState,
   type ExportTrailer,
   encodeExport,
   type OpenState,
 } from '../../protocol/contract/state-export.js'
-import { type ExportListeners, readExport } from '../../protocol/contract/state-export-reader.js'
+import { type ExportListeners, readCodeOfExport, readExport } from '../../protocol/contract/state-export-reader.js'
 import { systemCode, writePrivateFile } from '../../system/private-files.js'
+import { readMachineCode } from './machine-code.js'
 
 /** Receives the share of the file that has been read, from 0 to 1. */
 type OnProgress = (share: number) => void
@@ -29,6 +31,12 @@ export async function openExportFile(
   }
 }
 
+/** Returns the state machine file that an export contains, without reading the state. Throws like `openExportFile`. */
+export function readExportedCode(file: string): Promise<ExportedCode | undefined> {
+  const chunks = chunksOf(file)
+  return readCodeOfExport(chunks, file).finally(() => chunks.return(undefined))
+}
+
 async function* chunksOf(file: string, onProgress?: OnProgress): AsyncGenerator<Uint8Array> {
   try {
     const stats = await stat(file)
@@ -43,6 +51,13 @@ async function* chunksOf(file: string, onProgress?: OnProgress): AsyncGenerator<
     if (systemCode(error) === 'ENOENT') throw new MusigError('NOT_FOUND', `${file} does not exist`)
     throw new MusigError('BAD_INPUT', `cannot read ${file}: ${reasonOf(error)}`, { cause: error })
   }
+}
+
+/** Reads the file of the state machine `name` for an export, if there is one. Throws like `readMachineCode`. */
+export async function codeForExport(name: string, file: string | undefined): Promise<ExportedCode | undefined> {
+  if (file === undefined) return undefined
+  const { kind } = await readMachineCode(name, file)
+  return { kind, content: await readFile(file) }
 }
 
 /**

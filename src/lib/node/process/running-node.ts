@@ -7,7 +7,8 @@ import { rmSync } from 'node:fs'
 import type { Server } from 'node:http'
 import { join } from 'node:path'
 import { reuseResult } from '../../system/reuse-result.js'
-import { listMachineFiles } from '../execution/machine-files.js'
+import { findMachineFile, listMachineFiles } from '../execution/machine-files.js'
+import { codeForExport } from '../execution/state-export-file.js'
 import type { Replica } from '../replica/replica.js'
 import type { Role } from '../replica/role.js'
 import { diskUsageOf } from '../storage/store-folder.js'
@@ -92,6 +93,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
       storeBytes: this.#storeBytes,
       diskWaitMs: () => this.#disk.currentWaitMs,
       machineFiles: () => listMachineFiles(config.store).map(({ digest }) => digest),
+      codeOf: async (machine: string) => codeForExport(machine, await findMachineFile(config.store, machine)),
       limits: () => limits.usage(),
       bls: crypto.bls.name,
       version,

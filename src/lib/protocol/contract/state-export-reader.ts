@@ -3,6 +3,7 @@
  * come from a Byzantine node. The checksum covers each line as the encoder writes it, so it does
  * not depend on line endings, spaces or the text encoding.
  */
+import { createHash } from 'node:crypto'
 import { compareText, type Id, shorten, toHex } from '../../base/bytes.js'
 import { fromJson, object, quoted, rejectValue, text } from '../../base/codec.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
@@ -11,7 +12,7 @@ import { type Line, readLines } from '../../base/text-decoding.js'
 import { keyedBuiltIn } from '../machines/built-in-machines.js'
 import { KeyedStateDigest, valueHash } from '../machines/keyed-state-digest.js'
 import type { StoredEntry } from '../machines/keyed-state-machine.js'
-import { isKeyedMachine } from '../machines/state-machine-versions.js'
+import { isKeyedMachine, parseMachineName, sandboxOf } from '../machines/state-machine-versions.js'
 import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, toStoredText } from '../machines/stored-values.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import {
@@ -19,6 +20,7 @@ import {
   ContentChecksum,
   EXPORT_FORMAT,
   EXPORT_LIMITS,
+  type ExportedCode,
   type ExportedState,
   type ExportHeader,
   type ExportTrailer,
@@ -31,7 +33,7 @@ const ADVICE = 'copy the file again, or make a new export'
 
 /** Functions that see parts of an export as it is read, and reject the export by throwing. */
 export interface ExportListeners {
-  onHeader?: (header: ExportHeader) => void
+  onHeader?: (header: ExportHeader, code: ExportedCode | undefined) => void
   /** Called once the content has been verified. */
   onTrailer?: (trailer: ExportTrailer) => void
 }
@@ -49,11 +51,13 @@ export async function readExport(
   what: string,
   { onHeader, onTrailer }: ExportListeners = {},
 ): Promise<ExportedState> {
-  const groups = readLines(chunks, what, EXPORT_LIMITS.lineLength)
+  const groups = readLines(chunks, what, EXPORT_LIMITS.headerLength)
   const first = await groups.next()
   const [line, ...others] = first.done ? [] : first.value
-  const { content: type, ...header } = parseHeader(line, what)
-  onHeader?.(header)
+  const { content: type, code: encoded, ...header } = parseHeader(line, what)
+  const code = encoded && decodeCode(encoded, header.machine, what)
+  const start = { header, ...(code && { code }) }
+  onHeader?.(header, code)
   async function* remaining() {
     yield others
     yield* groups
@@ -66,11 +70,21 @@ export async function readExport(
       if (type === 'entries') checkDigest(header.digest, toHex(digest.digest()), what)
       onTrailer?.(trailer)
     })
-  if (type === 'entries') return { header, type, entries: content(entryParser(header.machine, checksum, digest)) }
+  if (type === 'entries') return { ...start, type, entries: content(entryParser(header.machine, checksum, digest)) }
   const parts: Uint8Array[] = []
   for await (const group of content(bytesParser(checksum))) parts.push(...group)
   const { buffer, byteOffset, length } = Buffer.concat(parts)
-  return { header, type, snapshot: new Uint8Array(buffer, byteOffset, length) }
+  return { ...start, type, snapshot: new Uint8Array(buffer, byteOffset, length) }
+}
+
+/** Reads only the header of an export, and returns its code. Throws like `readExport`. */
+export async function readCodeOfExport(
+  chunks: AsyncIterable<Uint8Array>,
+  what: string,
+): Promise<ExportedCode | undefined> {
+  const first = await readLines(chunks, what, EXPORT_LIMITS.headerLength).next()
+  const { code, machine } = parseHeader(first.done ? undefined : first.value[0], what)
+  return code && decodeCode(code, machine, what)
 }
 
 function parseHeader(line: Line | undefined, what: string) {
@@ -90,6 +104,20 @@ function parseHeader(line: Line | undefined, what: string) {
   if (isKeyedMachine(header.machine) !== (header.content === 'entries'))
     rejectValue(path, `the content “${header.content}” does not fit the state machine ${header.machine}`)
   return header
+}
+
+function decodeCode(
+  { kind, bytes }: { kind: ExportedCode['kind']; bytes: string },
+  machine: string,
+  what: string,
+): ExportedCode {
+  const content = Buffer.from(bytes, 'base64')
+  if (`sha256:${createHash('sha256').update(content).digest('hex')}` !== parseMachineName(machine).machine)
+    rejectValue(what, `the code in the header is not that of the state machine ${machine}; ${ADVICE}`)
+  // No digest covers the kind, and a false one would make the backup unusable.
+  if (kind === 'program' && sandboxOf(machine))
+    rejectValue(what, `the header calls the code a program, but ${machine} runs in the sandbox; ${ADVICE}`)
+  return { kind, content }
 }
 
 /** Returns the JSON object on a line, or undefined if the line holds anything else. */
@@ -120,6 +148,8 @@ async function* readContent<T>(
     const items: T[] = []
     for (const line of lines) {
       const path = `${what}, line ${line.number}`
+      if (line.text.length > EXPORT_LIMITS.lineLength)
+        throw new MusigError('BAD_INPUT', `${path}, is longer than ${EXPORT_LIMITS.lineLength} characters`)
       if (trailer) rejectValue(path, `text follows the trailer; ${ADVICE}`)
       const fields = objectIn(line) ?? rejectValue(path, `${whyNoObject(line)}; ${ADVICE}`)
       if ('checksum' in fields) trailer = fromJson(trailerCodec, fields, `${path}: trailer`)

@@ -14,8 +14,10 @@ export const EXPORT_FORMAT = { format: 'musig-state', version: 1 } as const
 
 /** The limits of an export. The number of entries has none. */
 export const EXPORT_LIMITS = {
-  /** The longest line, in UTF-16 code units. */
+  /** The longest line after the header, in UTF-16 code units. */
   lineLength: 4 * 1024 * 1024,
+  /** The longest header, which has room for a state machine file of 64 MiB in base64. */
+  headerLength: 86 * 1024 * 1024,
   /** The largest snapshot of a whole-state machine. */
   snapshotBytes: 2 ** 31,
 } as const
@@ -58,9 +60,18 @@ export type StateContent =
   | { type: 'snapshot'; snapshot: Uint8Array }
   | { type: 'entries'; entries: AsyncIterable<readonly StoredEntry[]> }
 
+/** The file of a custom state machine. The state machine's name has the digest of its content. */
+export interface ExportedCode {
+  /** Whether the file is a JavaScript module or an executable. */
+  kind: 'module' | 'program'
+  content: Uint8Array
+}
+
 /** The state of a node at one point of its execution. */
 export type ExportedState = StateContent & {
   header: ExportHeader
+  /** The file of the state machine, if the export contains it. */
+  code?: ExportedCode | undefined
   /** The node's claim of which batches the state includes, as a subscription's cursor. */
   cursor?: string | undefined
 }
@@ -95,9 +106,14 @@ const fileFields = {
   history: object({ head: nullable(text(160, 1)) }),
 }
 
+/** The code is in the header, so that the content and its checksum depend on the state alone. */
+const codeField = {
+  code: object({ kind: oneOf(['module', 'program']), bytes: text(EXPORT_LIMITS.headerLength) }),
+}
+
 /** Returns the codec of a header without the fields of `EXPORT_FORMAT`. */
 export function headerCodecOf(header: object) {
-  return objectWith(headerFields, fileFields, header)
+  return objectWith(headerFields, { ...fileFields, ...codeField }, header)
 }
 
 /** The codec of a trailer. */
@@ -134,7 +150,13 @@ export async function* encodeExport(
   state: ExportedState,
   onEnd?: (trailer: ExportTrailer) => void,
 ): AsyncGenerator<string> {
-  const header = toJson(headerCodecOf(state.header), { ...state.header, content: state.type }) as object
+  const { code } = state
+  const fields = {
+    ...state.header,
+    content: state.type,
+    ...(code && { code: { kind: code.kind, bytes: Buffer.from(code.content).toString('base64') } }),
+  }
+  const header = toJson(headerCodecOf(fields), fields) as object
   yield `${JSON.stringify({ ...EXPORT_FORMAT, ...header })}\n`
   const checksum = new ContentChecksum()
   let chunk = ''

@@ -5,8 +5,9 @@ import { access, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { Id } from '../../base/bytes.js'
 import { MusigError, present, reasonOf } from '../../base/errors.js'
+import { findMachineFile } from '../../node/execution/machine-files.js'
 import { captureCommittedState } from '../../node/execution/state-capture.js'
-import { writeExportFile } from '../../node/execution/state-export-file.js'
+import { codeForExport, writeExportFile } from '../../node/execution/state-export-file.js'
 import type { Replica } from '../../node/replica/replica.js'
 import { syncFolder } from '../../system/fsync-folder.js'
 import { settingsOf } from '../cluster/state-export/cluster-settings.js'
@@ -35,7 +36,7 @@ export class PendingExport {
   }
 
   /** Writes the replica's state. `head` is the trusted head that the history has to reach. */
-  async capture({ executor, journal }: Replica, head: string | undefined): Promise<void> {
+  async capture({ executor, journal, options }: Replica, head: string | undefined): Promise<void> {
     const state = await captureCommittedState(executor, journal.manifest, false, () => undefined)
     const header = {
       ...state.header,
@@ -43,7 +44,12 @@ export class PendingExport {
       settings: settingsOf(journal.manifest),
       history: { head: head ?? null },
     }
-    await writeExportFile(this.#draft, { ...state, header }).finally(() => state.close())
+    try {
+      const code = await codeForExport(header.machine, await findMachineFile(options.config.store, header.machine))
+      await writeExportFile(this.#draft, { ...state, header, code })
+    } finally {
+      await state.close()
+    }
     this.#digest = header.digest
   }
 

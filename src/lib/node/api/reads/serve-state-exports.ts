@@ -7,7 +7,12 @@ import type { ServerResponse } from 'node:http'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { MusigError } from '../../../base/errors.js'
 import { CURSOR_HEADER } from '../../../protocol/contract/api-constants.js'
-import { encodeExport, type OpenState } from '../../../protocol/contract/state-export.js'
+import {
+  type ExportedCode,
+  type ExportedState,
+  encodeExport,
+  type OpenState,
+} from '../../../protocol/contract/state-export.js'
 import type { RequestHead } from '../request-validation.js'
 import { API_LIMITS, PARTS_TYPE } from '../request-validation.js'
 
@@ -20,6 +25,8 @@ interface StateExportsOptions {
   /** Throws if a request may not export the state. */
   authorize: (request: RequestHead) => void
   capture: () => Promise<OpenState>
+  /** Returns the file of a state machine, or undefined for a built-in one. */
+  codeOf: (machine: string) => Promise<ExportedCode | undefined>
   /** How long a client may accept no data, in milliseconds. */
   stallMs: number
 }
@@ -31,10 +38,10 @@ export class StateExports {
 
   constructor(private readonly options: StateExportsOptions) {}
 
-  respondTo(request: RequestHead): ExportResponse {
+  respondTo(request: RequestHead, { withCode = false } = {}): ExportResponse {
     this.options.authorize(request)
     if (request.method === 'HEAD') return { send: async (response) => void response.writeHead(200, HEADERS).end() }
-    return { send: (response) => this.#send(response) }
+    return { send: (response) => this.#send(response, withCode) }
   }
 
   /** Disconnects the clients of all running exports. */
@@ -42,7 +49,7 @@ export class StateExports {
     for (const response of this.#responses) response.destroy()
   }
 
-  async #send(response: ServerResponse): Promise<void> {
+  async #send(response: ServerResponse, withCode: boolean): Promise<void> {
     if (this.#responses.size >= API_LIMITS.exports)
       throw new MusigError(
         'BUSY',
@@ -52,7 +59,8 @@ export class StateExports {
     try {
       const state = await this.options.capture()
       try {
-        await this.#stream(state, response)
+        const code = withCode ? await this.options.codeOf(state.header.machine) : undefined
+        await this.#stream({ ...state, code }, response)
       } finally {
         await state.close()
       }
@@ -61,7 +69,7 @@ export class StateExports {
     }
   }
 
-  async #stream(state: OpenState, response: ServerResponse): Promise<void> {
+  async #stream(state: ExportedState, response: ServerResponse): Promise<void> {
     // The client may have lost its access during the capture, and got an error already.
     if (response.headersSent) return
     if (state.cursor && state.cursor.length <= API_LIMITS.reachedBytes) response.setHeader(CURSOR_HEADER, state.cursor)

@@ -5,6 +5,7 @@
 
 import type { Id } from '../../../base/bytes.js'
 import { OWN_CAPABILITIES } from '../../../protocol/contract/capabilities.js'
+import type { ExportedCode } from '../../../protocol/contract/state-export.js'
 import type { Brief, LimitUsage, LinkProblem, NodeStatus, Suspicion } from '../../../protocol/contract/status.js'
 import type { NodeResults } from '../../replica/results/node-results.js'
 import type { NodeState } from '../reads/response-builders.js'
@@ -15,6 +16,7 @@ export interface NodeStatusSource extends NodeState {
   storeBytes: () => number
   diskWaitMs?: () => number
   machineFiles: () => string[]
+  codeOf: (machine: string) => Promise<ExportedCode | undefined>
   head?: () => string | null
   fullHead?: () => string | null
   limits: () => LimitUsage[]

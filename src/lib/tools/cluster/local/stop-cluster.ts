@@ -5,14 +5,14 @@
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemCode } from '../../../system/private-files.js'
-import { saveClientKeyToKeyring } from '../client-key.js'
+import { type KeptKey, keepClientKey } from '../client-key.js'
 import { ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
 import { type ClusterProcess, processesOf, stopProcesses } from '../process-control.js'
 import { isRemoteCluster, requireLocalCluster } from '../remote-cluster.js'
 
 /** The result of `cluster down` or `cluster rm`. */
-export interface Removal {
+export interface Removal extends KeptKey {
   cluster: string
   folder: string
   /** The number of stopped processes. */
@@ -20,11 +20,6 @@ export interface Removal {
   removed: boolean
   /** Whether the cluster is remote. Its signers then keep running. */
   elsewhere: boolean
-  /**
-   * The name under which the cluster's default client key was saved in the keyring; null if no key
-   * was saved.
-   */
-  keptKey: string | null
 }
 
 /**
@@ -43,10 +38,10 @@ export async function stopCluster(
   const end = async () => {
     const running = await processesOf(folder)
     await stopProcesses(folder, running, onProgress)
-    const keptKey = (isRemote && (await saveClientKeyToKeyring(home, folder))) || null
+    const kept = purge ? await keepClientKey(home, folder, isRemote) : { keptKey: null, keptKeyFile: null }
     if (purge) await remove(folder)
     else await clearPids(folder)
-    return { cluster: name, folder: folder.path, stopped: running.length, removed: purge, elsewhere: isRemote, keptKey }
+    return { cluster: name, folder: folder.path, stopped: running.length, removed: purge, elsewhere: isRemote, ...kept }
   }
   return withLock(home, folder, end, { onFullDisk: true })
 }

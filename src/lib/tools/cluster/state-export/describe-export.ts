@@ -1,5 +1,5 @@
 /** Describes a state export for a terminal. */
-import { displayName } from '../../../protocol/machines/state-machine-versions.js'
+import { displayName, isMachineFile } from '../../../protocol/machines/state-machine-versions.js'
 import type { ExportSummary } from './verify-export.js'
 
 /** Returns the rows of a table with the columns `field` and `value`. */
@@ -7,7 +7,7 @@ export function exportRows(summary: ExportSummary) {
   const { machine, source, entries, digest, checksum, isDigestVerified } = summary
   return [
     ['from', `“${source.cluster}”, after ${source.transactions} transactions in ${source.batches} batches`],
-    ['state machine', displayName(machine)],
+    ['state machine', `${displayName(machine)}${summary.hasCode ? ', with its code' : ''}`],
     ['content', entries === null ? 'a snapshot' : `${entries} ${entries === 1 ? 'entry' : 'entries'}`],
     [isDigestVerified ? 'digest' : 'digest (not verified)', digest],
     ['checksum', checksum],
@@ -22,6 +22,14 @@ export function unconfirmedWarnings(summary: ExportSummary): string[] {
     return ['the export is UNCONFIRMED, because its history was verified without a head; export it again with --head']
   return [
     `the export is UNCONFIRMED, so the node that sent it may have forged it (${confirmationText(summary)}); use it only if you trust that node, or compare its checksum with exports from other nodes`,
+  ]
+}
+
+/** Returns the warning about an export that is not enough to start a cluster, or none. */
+export function missingCodeWarnings({ machine, hasCode }: ExportSummary): string[] {
+  if (hasCode || !isMachineFile(machine)) return []
+  return [
+    `the export does not contain its application, ${displayName(machine)}; keep exactly that file, because a new cluster needs it as --machine`,
   ]
 }
 

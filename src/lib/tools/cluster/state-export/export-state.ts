@@ -8,10 +8,10 @@ import { MusigError } from '../../../base/errors.js'
 import type { NodeRef } from '../../../client/client.js'
 import { queryAll, RESPONSE_TIMEOUT_MS } from '../../../client/query-all-nodes.js'
 import { findMachineFile } from '../../../node/execution/machine-files.js'
-import { writeExportFile } from '../../../node/execution/state-export-file.js'
+import { codeForExport, writeExportFile } from '../../../node/execution/state-export-file.js'
 import { machineFileName } from '../../../node/execution/state-machine-loader.js'
-import type { ExportedState } from '../../../protocol/contract/state-export.js'
-import { parseMachineName } from '../../../protocol/machines/state-machine-versions.js'
+import type { ExportedCode, ExportedState } from '../../../protocol/contract/state-export.js'
+import { isMachineFile, parseMachineName } from '../../../protocol/machines/state-machine-versions.js'
 import { systemCode } from '../../../system/private-files.js'
 import { activeSigners, type ClusterFolder } from '../cluster-folder.js'
 import { pollCluster } from '../find-current-manifest.js'
@@ -78,7 +78,7 @@ async function exportFromAny(connection: ClusterConnection, options: ExportOptio
     const from = sources.shift()
     const download = new AbortController()
     try {
-      const state = await client.exportState({ from, signal: download.signal })
+      const state = await client.exportState({ from, signal: download.signal, withCode: true })
       const testimony = await witnesses.examine(state)
       const isConfirmed = testimony.confirming.length >= needed
       if (!isConfirmed && options.verify && testimony.contradicting.length > 0) throw contradiction(testimony, needed)
@@ -123,22 +123,27 @@ async function save(
   state: ExportedState,
   { confirming: signers, isCurrent }: Testimony,
   needed: number,
-  { folder, manifest }: ClusterConnection,
+  connection: ClusterConnection,
   { file, replace, verify, signal }: ExportOptions,
 ): Promise<ExportSummary> {
+  const { folder, manifest } = connection
   const { machine, digest, source } = state.header
   if (source.clusterId !== manifest.clusterId)
     throw new MusigError(
       'CHECK_FAILED',
       `the node that responded belongs to another cluster, with the id ${source.clusterId}; check the addresses with: musig cluster status`,
     )
-  const isDigestVerified = await verifyDigest(state, await clusterMachineFile(folder, machine), 'the node’s export')
+  // Only the cluster's own copy is run. A node could name any state machine, and send its code.
+  const machineFile = await clusterMachineFile(folder, machine)
+  const isDigestVerified = await verifyDigest(state, machineFile, 'the node’s export')
   // The signers confirm only the digest, so the node could have sent any content with it.
   if (!isDigestVerified && verify)
     throw new MusigError(
       'CHECK_FAILED',
       'only the state machine can compare its snapshot with the confirmed digest, and its file is not here, so nothing was written; export to a new file with --no-verify, and check that with: musig verify state FILE --machine MACHINE',
     )
+  const code =
+    (await codeForExport(machine, machineFile)) ?? state.code ?? (await fetchCode(connection, machine, signal))
   signal.throwIfAborted()
   const header = {
     machine,
@@ -151,8 +156,33 @@ async function save(
     settings: settingsOf(manifest),
     confirmation: { signers, needed },
   }
-  const recorded = { ...state, header }
+  const recorded = { ...state, header, code }
   return summarizeExport(recorded, await writeExportFile(file, recorded, replace), isDigestVerified)
+}
+
+/** Asks the signers for the code that the exporting node has not sent, because it is Byzantine or of the previous release. */
+async function fetchCode(
+  { client, folder }: ClusterConnection,
+  machine: string,
+  signal: AbortSignal,
+): Promise<ExportedCode | undefined> {
+  if (!isMachineFile(machine)) return undefined
+  for (const { index: from } of activeSigners(folder.read())) {
+    const download = new AbortController()
+    try {
+      const { header, code } = await client.exportState({
+        from,
+        signal: AbortSignal.any([signal, download.signal]),
+        withCode: true,
+      })
+      if (code && header.machine === machine) return code
+    } catch (error) {
+      if (!(error instanceof MusigError) || signal.aborted) throw error
+    } finally {
+      download.abort()
+    }
+  }
+  return undefined
 }
 
 function checkTarget(file: string, replace: boolean): void {

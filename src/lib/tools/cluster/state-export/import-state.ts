@@ -8,7 +8,7 @@ import { isBuiltInVersion, isMachineFile, parseMachineName } from '../../../prot
 import { timerIn } from '../../../protocol/machines/timers.js'
 import type { Manifest } from '../../../protocol/model/manifest.js'
 import { copyPrivateFile } from '../../../system/private-files.js'
-import { CLIENT_KEY_FILE } from '../client-key.js'
+import { CLIENT_KEY_FILE, keptKeyFile, readableIdOf } from '../client-key.js'
 import { type ClusterFolder, clusterFlagSuffix, clustersOf } from '../cluster-folder.js'
 import { countOfTimers, describeMissingHandler } from '../describe-timers.js'
 import { settingDifferences } from './cluster-settings.js'
@@ -41,7 +41,7 @@ export async function prepareGenesis(file: string, chosen: ChosenMachine): Promi
   const summary = await verifyExportFile(
     file,
     machineFile,
-    ({ machine }) => checkChoice(chosen, machine, file),
+    ({ machine }, hasCode) => checkChoice(chosen, machine, hasCode, file),
     (group) => {
       count += group.filter((entry) => timerIn(...entry)).length
     },
@@ -51,12 +51,12 @@ export async function prepareGenesis(file: string, chosen: ChosenMachine): Promi
   return { ...summary, file, timers: { count, hasHandler } }
 }
 
-function checkChoice({ machine, machineFile }: ChosenMachine, exported: string, file: string): void {
+function checkChoice({ machine, machineFile }: ChosenMachine, exported: string, hasCode: boolean, file: string): void {
   const { machine: base, version } = parseMachineName(exported)
   if (machine !== undefined && machine !== (isBuiltInVersion(machine) ? `${base}/${version}` : base))
     throw new MusigError(
       'BAD_INPUT',
-      `${file} holds a state of the state machine ${isMachineFile(base) ? base : `${base}/${version}`}, not of ${machine}; ${isMachineFile(base) ? 'give its file with --machine FILE' : 'leave --machine out'}, and upgrade the new cluster afterwards`,
+      `${file} holds a state of the state machine ${isMachineFile(base) ? base : `${base}/${version}`}, not of ${machine}; ${isMachineFile(base) && !hasCode ? 'give its file with --machine FILE' : 'leave --machine out'}, and upgrade the new cluster afterwards`,
     )
   if (isMachineFile(exported) && machineFile === undefined)
     throw new MusigError(
@@ -98,22 +98,14 @@ export async function checkSameGenesis(file: string, { name, genesisState }: Man
 }
 
 /**
- * Gives a new local cluster the default client key of the exported cluster, if that cluster is in
+ * Gives a new local cluster the default client key of the exported cluster, if that cluster is or was in
  * the same home folder, because this key may own accounts in the state.
  */
 export async function inheritClientKey(home: string, source: Id, folder: ClusterFolder): Promise<void> {
   const key = clustersOf(home)
-    .filter((other) => idOf(other) === source)
+    .filter((other) => readableIdOf(other) === source)
     .map((other) => other.resolve(CLIENT_KEY_FILE))
+    .concat(keptKeyFile(folder, source))
     .find((file) => existsSync(file))
   if (key !== undefined) await copyPrivateFile(key, folder.resolve(CLIENT_KEY_FILE))
-}
-
-function idOf(folder: ClusterFolder): Id | undefined {
-  try {
-    return folder.read().id
-  } catch {
-    // The damaged file of another cluster must not prevent this start.
-    return undefined
-  }
 }

@@ -13,6 +13,8 @@ export interface ExportSummary extends ExportHeader {
   checksum: Id
   /** The number of entries of a keyed state machine; null for a snapshot. */
   entries: number | null
+  /** Whether the export contains the file of its state machine. A built-in one has none. */
+  hasCode: boolean
   /** False for the snapshot of a custom state machine whose file was not available. */
   isDigestVerified: boolean
   /** Whether the content has the digest, and the header records enough confirmations or a head. */
@@ -21,14 +23,21 @@ export interface ExportSummary extends ExportHeader {
 
 /** Combines what is known about an export once it has been read to its end. */
 export function summarizeExport(
-  { header, type }: ExportedState,
+  { header, type, code }: ExportedState,
   { checksum, lines }: ExportTrailer,
   isDigestVerified: boolean,
 ): ExportSummary {
   const { signers = [], needed = 1 } = header.confirmation ?? {}
   const isConfirmed =
     isDigestVerified && (Boolean(header.history?.head) || new Set(signers).size >= Math.max(1, needed))
-  return { ...header, checksum, entries: type === 'entries' ? lines : null, isDigestVerified, isConfirmed }
+  return {
+    ...header,
+    checksum,
+    entries: type === 'entries' ? lines : null,
+    hasCode: code !== undefined,
+    isDigestVerified,
+    isConfirmed,
+  }
 }
 
 /**
@@ -39,18 +48,18 @@ export function summarizeExport(
 export async function verifyExportFile(
   file: string,
   machineFile: string | undefined,
-  onHeader?: (header: ExportHeader) => void,
+  onHeader?: (header: ExportHeader, hasCode: boolean) => void,
   onEntries?: (group: readonly StoredEntry[]) => void,
 ): Promise<ExportSummary> {
   const code = machineFile === undefined ? undefined : await machineFileName(machineFile)
   let trailer: ExportTrailer | undefined
   const state = await openExportFile(file, {
-    onHeader(header) {
-      onHeader?.(header)
+    onHeader(header, contained) {
+      onHeader?.(header, contained !== undefined)
       if (code !== undefined && code !== parseMachineName(header.machine).machine)
         throw new MusigError(
           'BAD_INPUT',
-          `${file} holds a state of the state machine ${displayName(header.machine)}, but ${machineFile} is ${code}; use the state machine that was exported, and upgrade the new cluster afterwards`,
+          `${file} holds a state of the state machine ${displayName(header.machine)}, but ${machineFile} is ${code}; ${contained ? 'leave --machine out, because the export contains its own' : 'use the state machine that was exported'}, and upgrade the new cluster afterwards`,
         )
     },
     onTrailer(found) {
