@@ -7,7 +7,17 @@ import { createRequire } from 'node:module'
 
 // `import` would also load the lazy parts of these modules.
 const require = createRequire(import.meta.url)
-const { accessSync, constants, readFileSync, renameSync, rmSync, writeFileSync } = require('node:fs')
+const {
+  accessSync,
+  constants,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} = require('node:fs')
+const { dirname, join } = require('node:path')
 const { fileURLToPath } = require('node:url')
 const { Script } = require('node:vm')
 const { crc32 } = require('node:zlib')
@@ -16,6 +26,8 @@ const { crc32 } = require('node:zlib')
 const WRITE_AFTER_MS = 15_000
 /** Where the header of a cache has the hash of V8's flags. V8 rejects a cache with another hash than its own. */
 const FLAGS_OFFSET = 12
+/** How long the caches of a Node at another path are kept. It may be in use too, or may have been uninstalled. */
+const KEEP_OTHERS_MS = 30 * 86_400_000
 
 /** The build inserts the bundle's digest, because V8 compares only the length of the source. */
 const digest = 'BUNDLE_DIGEST'
@@ -24,8 +36,25 @@ const flagsAtStart = new Script('').createCachedData().subarray(FLAGS_OFFSET, FL
 /** A cache holds the functions that one run has used, so frequent commands have their own. */
 const FREQUENT = /^(tx (submit|list)|query|cluster (up|status)|(inspect|verify)(?= \w)|(signer|peer) start)\b/
 const command = FREQUENT.exec(process.argv.slice(2, 4).join(' '))?.[0] ?? 'other'
-const variant = [digest, process.version, process.arch, flagsAtStart.toString('hex'), ...command.split(' ')]
+const nodePath = crc32(process.execPath).toString(16)
+const nodeBuild = identifyBuild()
+const variant = [digest, `node@${nodePath}@${nodeBuild}`, flagsAtStart.toString('hex'), ...command.split(' ')]
 const cacheFile = `${filename}.${variant.join('-')}.cache`
+
+/**
+ * Identifies the running executable. Distributions patch Node without changing its version, and V8
+ * then accepts the cache of the unpatched build, and crashes. Some give all their files the same
+ * modification time, so the inode and its change time count too. Returns undefined if the file is gone.
+ */
+function identifyBuild() {
+  try {
+    // The path may already lead to an update that was installed after this process started.
+    const { size, ino, mtimeMs, ctimeMs } = statSync(process.platform === 'linux' ? '/proc/self/exe' : process.execPath)
+    return crc32([process.version, process.versions.v8, process.arch, size, ino, mtimeMs, ctimeMs].join()).toString(16)
+  } catch {
+    return undefined
+  }
+}
 
 /**
  * The four bytes with which a cache file ends. V8 crashes on a damaged cache.
@@ -47,10 +76,21 @@ function readCache() {
   }
 }
 
+/** Removes the caches of replaced executables, and those that name no executable. */
+function removeOldCaches() {
+  const folder = dirname(filename)
+  for (const name of readdirSync(folder).filter((one) => one.endsWith('.cache'))) {
+    const file = join(folder, name)
+    const [, path = nodePath, build] = /-node@(\w+)@(\w+)-/.exec(name) ?? []
+    const writtenMs = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0
+    if (path === nodePath ? build !== nodeBuild : Date.now() - writtenMs > KEEP_OTHERS_MS) rmSync(file, { force: true })
+  }
+}
+
 function writeCache() {
   // The signers of a cluster start together, and one of them may have written it already.
   if (!script.cachedDataRejected && readCache()) return
-  const temporary = `${filename}.${process.pid}.cache`
+  const temporary = `${cacheFile}.${process.pid}.cache`
   try {
     accessSync(filename, constants.W_OK)
     try {
@@ -63,6 +103,7 @@ function writeCache() {
     } finally {
       rmSync(temporary, { force: true })
     }
+    removeOldCaches()
   } catch {
     // The installation is read-only, or its disk is full.
   }
@@ -75,7 +116,7 @@ function compile() {
 
 const script = compile()
 const isCached = script.cachedDataRejected === false
-if (!isCached && !process.argv.includes('--help') && !process.argv.includes('-h')) {
+if (!isCached && nodeBuild !== undefined && !process.argv.includes('--help') && !process.argv.includes('-h')) {
   process.once('exit', (code) => code === 0 && writeCache())
   setTimeout(writeCache, WRITE_AFTER_MS).unref()
 }

@@ -1,7 +1,18 @@
 /** The loader of the commands and nodes uses an intact code cache, and works without one. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
@@ -63,6 +74,35 @@ test('processes that start with different flags keep a cache each', () => {
   assert.is(inodes.length, 2)
   runBoth()
   assert.equal(caches().map(inodeOf), inodes)
+})
+
+test('a Node that was replaced under the same version, size and date does not use the old cache, and removes it', () => {
+  const { loader, caches } = install()
+  const node = join(parent, 'node')
+  const runNewBuild = () => {
+    rmSync(node, { force: true })
+    copyFileSync(process.execPath, node)
+    utimesSync(node, 1, 1)
+    execFileSync(node, [loader])
+    return caches()
+  }
+  const [before, after] = [runNewBuild(), runNewBuild()]
+  assert.equal([before.length, after.length], [1, 1])
+  assert.is.not(after[0], before[0])
+})
+
+test('the cache of a Node at another path is kept for a month, and one that names no executable is removed', () => {
+  const { run, caches } = install()
+  run()
+  const [own = ''] = caches()
+  const [recent = '', old = '', unnamed = ''] = ['node@1@1', 'node@2@2', 'v20.19.2-x64'].map((node) =>
+    own.replace(/node@\w+@\w+/, node),
+  )
+  for (const file of [recent, old, unnamed]) writeFileSync(file, '')
+  utimesSync(old, 1, 1)
+  rmSync(own)
+  run()
+  assert.equal([own, recent, old, unnamed].map(existsSync), [true, true, false, false])
 })
 
 test('a process that never exits cleanly writes the cache while it runs', async () => {
