@@ -340,13 +340,7 @@ test('HEAD responds like GET without the body, and other methods get the list of
 
 test('foreign hosts and foreign origins are rejected, also for reads', async () => {
   const { port, host } = new URL(signer.url)
-  for (const name of [
-    'evil.example',
-    `evil.example:${port}`,
-    '127.0.0.1',
-    '127.0.0.1:1',
-    `127.0.0.1.evil.example:${port}`,
-  ]) {
+  for (const name of ['evil.example', `evil.example:${port}`, 'evil.example:1', `127.0.0.1.evil.example:${port}`]) {
     assert.is((await ask(signer.url, '/api/status', { headers: { host: name } })).status, 403, name)
   }
   for (const origin of ['http://evil.example', 'null', 'https://127.0.0.1', `http://localhost:${port}`]) {

@@ -14,20 +14,21 @@ function isTaken(localPort: number, host: string, origin?: string): boolean {
   }
 }
 
-test('clients may omit the default port: 80, or 443 behind a TLS terminator', () => {
+test('the Host header must have a loopback name, with any port, because a tunnel has its own', () => {
   for (const host of ['localhost', 'LOCALHOST', '127.0.0.1', '[::1]']) {
-    for (const port of [80, 443]) {
+    for (const port of [80, 443, 7100]) {
       assert.ok(isTaken(port, host), `${host} ${port}`)
       assert.ok(isTaken(port, `${host}:${port}`), `${host}:${port}`)
-      assert.not(isTaken(port, `${host}:7100`))
+      assert.ok(isTaken(port, `${host}:8001`), `${host}:8001 for ${port}`)
     }
-    assert.not(isTaken(7100, host))
   }
   for (const host of [
     '',
     ':80',
     'evil.example',
     'evil.example:80',
+    'evil.example:8001',
+    'localhost:8001@evil.example',
     'localhost.evil.example',
     'localhost:',
     'localhost:080',
@@ -43,6 +44,14 @@ test('only pages from the origin of the API are accepted', () => {
   assert.not(isTaken(443, 'localhost', 'http://localhost'))
   assert.not(isTaken(80, 'localhost', 'http://localhost:3000'))
   assert.not(isTaken(80, 'localhost', 'http://evil.example'))
+})
+
+test('through a tunnel, only the page at the tunnel’s own address is accepted', () => {
+  for (const port of [443, 7100]) {
+    assert.ok(isTaken(port, 'localhost:8001', 'http://localhost:8001'))
+    for (const other of [port, 3000]) assert.not(isTaken(port, 'localhost:8001', `http://localhost:${other}`))
+    assert.not(isTaken(port, 'evil.example:8001', 'http://evil.example:8001'))
+  }
 })
 
 test('a page of another site cannot load a URL without an origin, but a link to it works', () => {
