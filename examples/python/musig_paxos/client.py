@@ -45,8 +45,8 @@ class Client:
         token = token and token.strip()
         urls = list(addresses)
         secret = Token(token, all(str(url).startswith('http:') for url in urls)) if token else None
-        if not 0 < timeout <= MAX_TIMEOUT_SECONDS:
-            raise BadInput(f'the timeout is {timeout}, but must be above 0 and at most {MAX_TIMEOUT_SECONDS} seconds')
+        if not isinstance(timeout, (int, float)) or not 0 < timeout <= MAX_TIMEOUT_SECONDS:
+            raise BadInput(f'the timeout is {timeout!r}, but must be above 0 and at most {MAX_TIMEOUT_SECONDS} seconds')
         verifier = self._verifier = Verifier(manifest, verify)
         has_all = len(urls) == len(manifest.link_keys)
         signers = [Signer(url, secret, lambda: verifier.manifest, tls, manifest.link_keys[i] if has_all else None)

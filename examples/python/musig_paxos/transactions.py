@@ -76,8 +76,8 @@ class Transaction:
             raise BadInput(f'a transaction needs 1 to {MAX_KEYS} keys, not {len(deps)}; without a key, a retry could execute it twice')
         if expires_in is None and manifest.retention_seconds is not None:
             expires_in = min(3600, max(30, manifest.retention_seconds // 2))
-        if expires_in is not None and not 0 <= expires_in <= MAX_EXPIRES_IN_SECONDS:
-            raise BadInput(f'expires_in is {expires_in}, not from 0 to {MAX_EXPIRES_IN_SECONDS} seconds')
+        if expires_in is not None and not (isinstance(expires_in, (int, float)) and 0 <= expires_in <= MAX_EXPIRES_IN_SECONDS):
+            raise BadInput(f'expires_in is {expires_in!r}, not from 0 to {MAX_EXPIRES_IN_SECONDS} seconds')
         unsigned = cls.from_json(manifest, {
             'deps': deps, 'payload': data.hex(), 'client': key.public_key.hex() if key else None,
             'nonce': os.urandom(16).hex(), 'expiry': None if expires_in is None else int(time.time() + expires_in)})
