@@ -16,7 +16,11 @@ const TRANSACTION = { deps: ['k'], payload: BYTES, client: null, nonce: BYTES, e
 const sleep = (delayMs: number) => new Promise((resolve) => setTimeout(resolve, delayMs))
 
 /** Runs a script with a client whose requests all go to `send`, and returns what stays open. */
-async function run(send: Platform['send'], script: (client: Client) => Promise<void>): Promise<string[]> {
+async function run(
+  send: Platform['send'],
+  script: (client: Client) => Promise<void>,
+  limitMs = 60_000,
+): Promise<string[]> {
   const [time, program] = [new VirtualTime(), new Program(platform)]
   const cleanUps = [
     virtualizeGlobals(time, new Dice('calls')),
@@ -26,7 +30,7 @@ async function run(send: Platform['send'], script: (client: Client) => Promise<v
   try {
     await time.run(
       program.run(() => script(new Client({ addresses: ['http://127.0.0.1:1'], verify: false }))),
-      60_000,
+      limitMs,
     )
     return [...program.handles].map(({ description }) => description)
   } finally {
@@ -48,6 +52,39 @@ for (const [name, call] of Object.entries(CALLS))
       assert.ok(error instanceof MusigError && error.code === 'TIMED_OUT' && !error.definite)
       assert.match(error.message, 'within 500 ms')
     })
+  })
+
+const HOUR_MS = 3_600_000
+
+/** Like a node without a quorum, it waits as long as a request asks, but at most five minutes. */
+const waitInVain: Platform['send'] = async ({ url }) => {
+  const askedMs = url.searchParams.get('timeoutMs')
+  if (askedMs === null) return { status: 'ready' }
+  await sleep(Math.min(Number(askedMs), 300_000))
+  throw new MusigError('TIMED_OUT', 'not executed within 300000 ms', { isMaybe: true })
+}
+
+const WAITING_CALLS: typeof CALLS = {
+  submit: (client, timeoutMs) => client.submit(TRANSACTION, { timeoutMs }),
+  submitAll: async (client, timeoutMs) => (await client.submitAll([TRANSACTION], { timeoutMs }))[0],
+  read: (client, timeoutMs) => client.read('k', { timeoutMs }),
+  wait: (client, timeoutMs) => client.wait('ab'.repeat(32), { timeoutMs }),
+  queryAs: (client, timeoutMs) => client.queryAs('ab'.repeat(32), 'k', { timeoutMs }),
+  dryRun: (client, timeoutMs) => client.dryRun(TRANSACTION, { timeoutMs }),
+}
+
+for (const [name, call] of Object.entries(WAITING_CALLS))
+  test(`${name} waits for its whole timeout, although a node waits for only five minutes`, async () => {
+    const script = async (client: Client) => {
+      const startedAt = performance.now()
+      const endless = call(client, Number.POSITIVE_INFINITY).catch((thrown: unknown) => thrown)
+      const error = await call(client, HOUR_MS / 3).catch((thrown: unknown) => thrown)
+      assert.ok(error instanceof MusigError && error.code === 'TIMED_OUT' && !error.definite, String(error))
+      assert.is(Math.round((performance.now() - startedAt) / 60_000), 20)
+      assert.is(await Promise.race([endless, sleep(HOUR_MS / 3).then(() => 'waiting')]), 'waiting')
+      client.close()
+    }
+    await run(waitInVain, script, HOUR_MS)
   })
 
 test('a closed client neither sends a transaction again nor probes the signer', async () => {

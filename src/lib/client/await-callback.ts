@@ -6,8 +6,6 @@ import type { CallOptions } from './platform/platform.js'
 
 /** After this long, the client gives up a call for a ticket or a credential, and may make another. */
 export const CALLBACK_TIMEOUT_MS = 30_000
-/** A timer with a longer delay fires at once. */
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 /**
  * Throws a definite `TIMED_OUT`, whose message starts with `failure`. A wait in the background does
@@ -23,8 +21,7 @@ export function awaitCallback<T>(
     const timeOut = () =>
       reject(new MusigError('TIMED_OUT', `${failure} within ${Math.round(timeoutMs)} ms`, { isMaybe: false }))
     const abort = () => reject(new ConnectionFailed(NO_RESPONSE, false))
-    const delayMs = Math.min(timeoutMs, MAX_TIMER_MS)
-    const timer = isBackground ? platform.setBackgroundTimeout(timeOut, delayMs) : setTimeout(timeOut, delayMs)
+    const timer = isBackground ? platform.setBackgroundTimeout(timeOut, timeoutMs) : setTimeout(timeOut, timeoutMs)
     if (signal?.aborted) abort()
     signal?.addEventListener('abort', abort)
     cleanUp = () => {

@@ -3,6 +3,7 @@
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { safeReason } from '../../base/sanitize-output.js'
 import { platform } from '../../client/platform/node.js'
+import { timeoutOf } from '../../client/timeouts.js'
 import { positionOf } from '../machine/event-cursor.js'
 import type { EventCount } from '../machine/event-rows.js'
 import type { Failure } from '../machine/failures.js'
@@ -20,7 +21,8 @@ export async function handleEvents<Event>(
   handler: (delivered: DeliveredEvent<Event>) => unknown,
   options: EventOptions = {},
 ): Promise<void> {
-  const { after, signal, timeoutMs, recovered, warning = ({ message }) => platform.warn(message) } = options
+  const { after, signal, recovered, warning = ({ message }) => platform.warn(message) } = options
+  const timeoutMs = timeoutOf(options)
   const { client } = rows
   const countKey = storedKey(log, [scope])
   let handled = after ?? 0

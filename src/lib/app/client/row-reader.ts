@@ -2,8 +2,8 @@
 
 import { MusigError, present } from '../../base/errors.js'
 import type { Client, NodeRef, QueryOptions, ReadOptions } from '../../client/client.js'
-import { DEFAULT_TIMEOUT_MS } from '../../client/client-options.js'
 import { NothingAt } from '../../client/reading/state-queries.js'
+import { timeoutOf } from '../../client/timeouts.js'
 import type { WatchOptions } from '../../client/watching/watch.js'
 import type { WatchedValue } from '../../client/watching/watched-values.js'
 import type { VersionRange } from '../machine/data-forms.js'
@@ -156,8 +156,8 @@ function typedPage<Row>(answer: Page<Row> | undefined): Page<Row> {
 }
 
 function subjectOf(name: string, scope: Scope, options: QueryOptions): Subject {
-  const { timeoutMs = DEFAULT_TIMEOUT_MS, verifyAge, fresh = verifyAge ? false : undefined } = options
-  const deadline = performance.now() + timeoutMs
+  const { verifyAge, fresh = verifyAge ? false : undefined } = options
+  const deadline = performance.now() + timeoutOf(options)
   return { name, scope, fresh, leftMs: () => Math.max(1, Math.round(deadline - performance.now())) }
 }
 

@@ -12,8 +12,6 @@ export const OVERDUE_MS = 1_250
  * response may have arrived long ago, and is read in this time.
  */
 export const LAST_WAIT_MS = 250
-/** A timer with a longer delay fires at once. */
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 export function overdueError(timeoutMs: number, isMaybe = true): MusigError {
   const message = `the nodes did not respond within ${Math.round(timeoutMs)} ms; try again, or raise the timeout`
@@ -27,7 +25,7 @@ export function withDeadline<T>(timeoutMs: number, read: Promise<T>): Promise<T>
     const onOverdue = () => {
       timer = setTimeout(() => reject(overdueError(timeoutMs)), LAST_WAIT_MS)
     }
-    let timer = setTimeout(onOverdue, Math.min(MAX_TIMER_MS, timeoutMs + OVERDUE_MS))
+    let timer = setTimeout(onOverdue, timeoutMs + OVERDUE_MS)
     const onError = (error: unknown) => reject(withWholeTimeout(error, timeoutMs, startedAt))
     void read.then(resolve, onError).then(() => clearTimeout(timer))
   })

@@ -7,8 +7,9 @@ import type { ReconfigurationsResponse } from '../../protocol/contract/signer-se
 import { certificateCodec } from '../../protocol/model/certificate.js'
 import { isReconfiguration } from '../../protocol/model/dependency-keys.js'
 import { ORDER_FILE_LIMITS, type OrderFile } from '../../protocol/model/order-file.js'
-import { DEFAULT_TIMEOUT_MS, type ReadOptions } from '../client-options.js'
+import type { ReadOptions } from '../client-options.js'
 import type { NodeConnections } from '../connections/node-connections.js'
+import { timeoutOf } from '../timeouts.js'
 
 /** A range of executed batches. An end is the id of a batch or transaction, or a prefix of it. */
 export interface BatchRange {
@@ -28,8 +29,9 @@ export interface ExportedOrder {
 export async function fetchOrderFile(
   nodes: NodeConnections,
   { first, last, batches }: BatchRange,
-  { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
+  { from, ...options }: ReadOptions,
 ): Promise<ExportedOrder> {
+  const timeoutMs = timeoutOf(options)
   const query = Object.entries({ first, last, limit: batches }).flatMap(([name, value]) =>
     value === undefined ? [] : `${name}=${encodeURIComponent(value)}`,
   )

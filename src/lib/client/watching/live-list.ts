@@ -4,10 +4,11 @@
  */
 import { getOrAdd } from '../../base/collections.js'
 import { type MusigError, unreachable } from '../../base/errors.js'
-import { DEFAULT_TIMEOUT_MS } from '../client-options.js'
+import { API_LIMITS } from '../../protocol/contract/api-constants.js'
 import type { Endpoint } from '../connections/endpoints.js'
 import { clientClosedError, ignoreFailure } from '../connections/retry-policy.js'
 import type { Timer } from '../platform/platform.js'
+import { timeoutOf } from '../timeouts.js'
 import { LatestCalls } from './latest-calls.js'
 import type { ListEffect, ListEvent, SignerView } from './list-events.js'
 import { ListMachine, type ListSettings } from './list-machine.js'
@@ -41,13 +42,14 @@ export class LiveList {
     private readonly context: WatchContext,
     private readonly options: LiveListOptions,
   ) {
+    const patienceMs = Math.min(timeoutOf(options), API_LIMITS.waitMs) / 2
     const now = performance.now()
     this.started = new Promise((resolve, reject) => {
       this.#starting = { at: now, resolve, reject }
     })
     const choose = () => ({ offset: Math.random(), spread: Math.random() })
     this.#choices = getOrAdd(choicesByClient, context.multiplexers, choose)
-    const startHintsAt = now + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS) / 2
+    const startHintsAt = now + patienceMs
     this.#machine = new ListMachine({ ...options, startHintsAt, spread: this.#choices.spread })
     this.#perform({ type: 'wake', at: startHintsAt })
     void Promise.resolve(context.verifier?.signers.find()).then(this.#wake, this.#wake)
@@ -136,7 +138,8 @@ export class LiveList {
   }
 
   #startHints(warning: MusigError | undefined): void {
-    const { path, read, timeoutMs = DEFAULT_TIMEOUT_MS } = this.options
+    const { path, read } = this.options
+    const timeoutMs = timeoutOf(this.options)
     const elapsedMs = () => (this.#starting ? performance.now() - this.#starting.at : 0)
     const readInTime = () => read(Math.max(1, Math.round(timeoutMs - elapsedMs())))
     const query = new WatchedQuery(readInTime, (value) => this.#step({ type: 'read', value }), {

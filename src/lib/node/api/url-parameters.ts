@@ -37,6 +37,7 @@ export function unescaped(part: string): string {
 export function wholeNumber(url: URL, name: string, fallback: number, max: number): number {
   const given = url.searchParams.get(name)
   if (given === null) return fallback
-  if (!/^\d{1,9}$/.test(given)) throw new MusigError('BAD_INPUT', `${name}=${excerpt(given)} is not a whole number`)
+  if (!/^\d{1,9}$/.test(given))
+    throw new MusigError('BAD_INPUT', `${name}=${excerpt(given)} is not a whole number of at most nine digits`)
   return Math.min(Number(given), max)
 }
