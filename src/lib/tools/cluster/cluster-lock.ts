@@ -7,6 +7,7 @@ import { findLockHolder, takeLock } from '../../system/lock-file.js'
 import { systemCode } from '../../system/private-files.js'
 import { ClusterFolder, type ClusterRecord, makeClustersFolder } from './cluster-folder.js'
 import { requireLocalCluster } from './remote-cluster.js'
+import { refuseUnseenNodes } from './unseen-nodes.js'
 
 /**
  * Runs `work` while holding the cluster's lock. With `onFullDisk`, the work also runs without the
@@ -37,7 +38,7 @@ export async function withLock<T>(
 
 /**
  * Runs `work` on an existing local cluster while holding its lock. Throws `NOT_FOUND` if there is
- * no such cluster, and the errors of `withLock`.
+ * no such cluster, and the errors of `withLock` and `refuseUnseenNodes`.
  */
 export function withLockedCluster<T>(
   home: string,
@@ -48,5 +49,8 @@ export function withLockedCluster<T>(
   // The record is read before locking, to check that the cluster exists, and again under the lock,
   // because another command may have modified it.
   requireLocalCluster(folder.read())
-  return withLock(home, folder, () => work(folder, folder.read()))
+  return withLock(home, folder, async () => {
+    await refuseUnseenNodes(folder)
+    return work(folder, folder.read())
+  })
 }

@@ -4,7 +4,7 @@
  * never used, because the system reuses ids. A stale id therefore does no harm, and unrecorded
  * processes are found.
  */
-import { closeSync, existsSync, fstatSync, openSync, readdirSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { mkdir, readdir, readFile, readlink, realpath } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -71,9 +71,22 @@ export async function clusterProcesses({
     return [{ pid, name, folder: (await folderOfLog(pid)) ?? folderArgument }]
   })
   const all = (await Promise.all(found)).flat()
-  return {
-    own: all.filter(({ folder }) => paths.includes(folder)),
-    others: all.filter(({ folder }) => !paths.includes(folder)),
+  const own = all.filter(({ pid, folder }) => paths.includes(folder) && !hasOtherFolderAt(pid, folder))
+  return { own, others: all.filter((one) => !own.includes(one)) }
+}
+
+/**
+ * Whether a path leads to another folder for this process than for us. A host sees the processes of its
+ * containers, whose clusters may have the same paths as its own, and must not stop those.
+ */
+function hasOtherFolderAt(pid: number, path: string): boolean {
+  try {
+    const theirs = statSync(`/proc/${pid}/root${path}`)
+    const ours = statSync(path, { throwIfNoEntry: false })
+    return theirs.dev !== ours?.dev || theirs.ino !== ours.ino
+  } catch {
+    // The folder was deleted, or the system does not show it.
+    return false
   }
 }
 

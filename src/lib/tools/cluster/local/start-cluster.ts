@@ -33,6 +33,7 @@ import { requireLocalCluster } from '../remote-cluster.js'
 import { requireSandbox } from '../require-sandbox.js'
 import { inheritRules } from '../state-export/cluster-settings.js'
 import { checkSameGenesis, genesisWarnings, inheritClientKey, prepareGenesis } from '../state-export/import-state.js'
+import { refuseUnseenNodes } from '../unseen-nodes.js'
 import { awaitReady } from './await-ready.js'
 import { checkImmutableSettings, checkSameMachine } from './check-immutable-settings.js'
 import { checkOpenFileLimit } from './check-open-file-limit.js'
@@ -122,7 +123,10 @@ export async function startCluster(
   show: (steps: readonly UpStep[]) => Promise<void>,
 ): Promise<UpResult> {
   const folder = new ClusterFolder(options.home, options.name)
-  return withLock(options.home, folder, () => new ClusterStarter(options, folder).run(show))
+  return withLock(options.home, folder, async () => {
+    await refuseUnseenNodes(folder)
+    return new ClusterStarter(options, folder).run(show)
+  })
 }
 
 class ClusterStarter {

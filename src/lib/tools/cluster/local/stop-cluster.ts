@@ -2,6 +2,7 @@
  * Stops or removes a cluster. Finds the processes by scanning the system, so it also works if the
  * cluster is down or its cluster.json is damaged.
  */
+
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemCode } from '../../../system/private-files.js'
@@ -10,6 +11,7 @@ import { ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster
 import { withLock } from '../cluster-lock.js'
 import { type ClusterProcess, processesOf, stopProcesses } from '../process-control.js'
 import { isRemoteCluster, requireLocalCluster } from '../remote-cluster.js'
+import { refuseUnseenNodes } from '../unseen-nodes.js'
 
 /** The result of `cluster down` or `cluster rm`. */
 export interface Removal extends KeptKey {
@@ -36,6 +38,7 @@ export async function stopCluster(
   if (!purge || folder.leftoverFolders().length === 0) await checkExists(folder)
   const isRemote = checkRemote(folder, purge)
   const end = async () => {
+    await refuseUnseenNodes(folder)
     const running = await processesOf(folder)
     await stopProcesses(folder, running, onProgress)
     const kept = purge ? await keepClientKey(home, folder, isRemote) : { keptKey: null, keptKeyFile: null }
@@ -64,7 +67,7 @@ function checkRemote(folder: ClusterFolder, purge: boolean): boolean {
 
 /**
  * Lists the running processes and the top-level folder entries that `cluster rm` would remove.
- * Throws `NOT_FOUND` if there is no such cluster.
+ * Throws `NOT_FOUND` if there is no such cluster, and `BUSY` if it has unseen nodes.
  */
 export async function previewRemoval(
   home: string,
@@ -72,6 +75,7 @@ export async function previewRemoval(
 ): Promise<{ folder: string; running: ClusterProcess[]; entries: string[] }> {
   const folder = new ClusterFolder(home, name)
   await checkExists(folder)
+  await refuseUnseenNodes(folder)
   const entries = folder.exists() ? await readdir(folder.path) : []
   return { folder: folder.path, running: await processesOf(folder), entries: entries.sort() }
 }

@@ -39,6 +39,7 @@ import { STATUS_TIMEOUT_MS } from '../local/launch-signers.js'
 import { type OrderMode, orderModeOf } from '../order-mode.js'
 import { isPaused, processesOf } from '../process-control.js'
 import { isRemoteCluster } from '../remote-cluster.js'
+import { findUnseenNodes } from '../unseen-nodes.js'
 import { readHealth, readMachineHistory, readSignerStatus } from '../validate-status-responses.js'
 import { readAccessDigest } from './access-differences.js'
 import { findCancelCommands } from './cancel-upgrade.js'
@@ -237,10 +238,14 @@ async function collectStatus(
   record: ClusterRecord,
   { digests = 'all', onReport }: StatusOptions,
 ): Promise<ClusterStatus> {
-  const running = new Map((await processesOf(folder)).map(({ name, pid }) => [name, pid]))
+  const seen = await processesOf(folder)
+  const unseen = await findUnseenNodes(folder, seen)
+  const running = new Map(seen.map(({ name, pid }) => [name, pid]))
   const isRemote = isRemoteCluster(record)
   const peerResponses = Promise.all(
-    record.peers.map((peer) => statusOfPeer(client, record, peer, running.get(peerProcessName(peer)) ?? null)),
+    record.peers.map((peer) =>
+      statusOfPeer(client, record, peer, running.get(peerProcessName(peer)) ?? null, unseen.peers.includes(peer.index)),
+    ),
   )
   const clocks: { epoch: number; clock: ClockStatus }[] = []
   const roundTrips: RoundTripReport[] = []
@@ -249,7 +254,7 @@ async function collectStatus(
     record.signers.map(async (signer): Promise<Omit<SignerStatus, 'seat' | 'clockSkewMs'>> => {
       const pid = running.get(processName(signer.index, record)) ?? null
       const paused = pid !== null && (await isPaused(pid))
-      const runs = pid !== null || isRemote
+      const runs = pid !== null || isRemote || unseen.signers.includes(signer.index)
       const { status, health, unreachable = null } = !runs || paused ? {} : await querySigner(client, signer)
       if (status) onReport?.(signer.index, status)
       if (status)
@@ -432,18 +437,20 @@ async function statusOfPeer(
   record: ClusterRecord,
   peer: PeerRecord,
   pid: number | null,
+  isUnseen: boolean,
 ): Promise<PeerStatus> {
+  const runs = pid !== null || isUnseen
   const { index, name, url, confirm } = peer
   const paused = pid !== null && (await isPaused(pid))
   let unreachable: string | null = null
   const failed = (error: unknown) => {
     unreachable = reasonOfFailure(error)
   }
-  const status = pid === null || paused ? undefined : await peerStatusOf(client, record, peer, failed)
+  const status = !runs || paused ? undefined : await peerStatusOf(client, record, peer, failed)
   return {
     ...{ index, name, url, pid, confirm },
     key: status?.key ?? null,
-    state: pid === null ? 'down' : paused ? 'paused' : (status?.health ?? 'silent'),
+    state: !runs ? 'down' : paused ? 'paused' : (status?.health ?? 'silent'),
     ...softwareOf(status),
     executed: status?.executed ?? null,
     behind: status?.behind ?? null,

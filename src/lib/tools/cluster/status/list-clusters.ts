@@ -1,8 +1,10 @@
 /** Lists the clusters in a state folder, from their files and the running processes. */
+
 import { activeSigners, clustersOf } from '../cluster-folder.js'
 import { processGroups } from '../local/launch-signers.js'
 import { isPeer, processesOf } from '../process-control.js'
 import { isRemoteCluster } from '../remote-cluster.js'
+import { findUnseenNodes } from '../unseen-nodes.js'
 
 /** A line of `cluster list`. */
 export interface ClusterSummary {
@@ -21,12 +23,14 @@ export interface ClusterSummary {
 export async function listClusters(home: string): Promise<ClusterSummary[]> {
   return Promise.all(
     clustersOf(home).map(async (folder) => {
-      const names = new Set((await processesOf(folder)).flatMap(({ name }) => (isPeer(name) ? [] : [name])))
+      const seen = await processesOf(folder)
+      const unseen = (await findUnseenNodes(folder, seen)).signers.length
+      const names = new Set(seen.flatMap(({ name }) => (isPeer(name) ? [] : [name])))
       const blank = {
         cluster: folder.name,
         id: null,
         n: null,
-        running: names.size,
+        running: names.size + unseen,
         elsewhere: false,
         createdAt: null,
         folder: folder.path,
@@ -35,7 +39,7 @@ export async function listClusters(home: string): Promise<ClusterSummary[]> {
         const record = folder.read()
         const running = [...processGroups(record)].reduce(
           (sum, [name, signers]) => sum + (names.has(name) ? signers.length : 0),
-          0,
+          unseen,
         )
         const isRemote = isRemoteCluster(record)
         return {
