@@ -215,7 +215,7 @@ export default class Bench extends MusigCommand {
     if (flags.workload !== undefined) await importWorkload(flags.workload)
     const values = await initialValuesOf(
       flags['initial-values'],
-      publicKeyFinder(() => this.home(flags)),
+      publicKeyFinder(() => this.homePath(flags)),
     )
     const result = await this.interruptible((signal) => {
       const measure = (home: string, cluster: string) =>

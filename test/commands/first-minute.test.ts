@@ -35,7 +35,7 @@ else
       if (!hasAsked && output.includes('Passphrase')) child.stdin.write('\r')
     })
     assert.equal(await once(child, 'close'), [0, null], output)
-    assert.is(readdirSync(join(bench.home, 'passphrases')).length, 1)
+    assert.is(readdirSync(join(bench.home, 'passphrases')).filter((name) => name !== '.gitignore').length, 1)
     assert.match(readFileSync(join(bench.home, 'keys', 'signer-0.json'), 'utf8'), '"kdf"')
     assert.is((await bench.here(['sign', 'hello', '--key', 'signer-0'])).code, 0)
   })

@@ -91,7 +91,9 @@ function patterns(): RegExp[] {
 
 longTest('every file in the home folder of a running cluster is documented', () => {
   const known = patterns()
-  const files = readdirSync(cluster.home, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+  const files = readdirSync(cluster.home, { recursive: true, withFileTypes: true }).filter(
+    (entry) => entry.isFile() && entry.name !== '.gitignore',
+  )
   assert.ok(files.length > 20)
   for (const entry of files) {
     const path = relative(cluster.home, join(entry.parentPath, entry.name))

@@ -1,6 +1,5 @@
 /** `musig inspect faults`: lists faulty signers, and separates proven faults from suspicions. */
 
-import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Flags } from '@oclif/core'
@@ -12,6 +11,7 @@ import { FaultCollector } from '../../lib/inspect/faults/fault-collector.js'
 import { faultsText } from '../../lib/inspect/faults/format-fault-report.js'
 import type { FaultsData } from '../../lib/inspect/faults/merge-fault-reports.js'
 import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { makeFolders } from '../../lib/system/file-owner.js'
 import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
 import { folderFlag } from '../../lib/tools/cli/path-flags.js'
 import { printNote } from '../../lib/tools/cli/terminal-output.js'
@@ -134,7 +134,7 @@ export default class InspectFaults extends MusigCommand {
 /** Writes each proof to a file in `folder`. Throws `BAD_INPUT` if the folder is not writable. */
 async function exportTo(folder: string, { evidence }: FaultsData, faults: FaultSource): Promise<void> {
   try {
-    mkdirSync(folder, { recursive: true })
+    makeFolders(folder)
   } catch (error) {
     throw new MusigError('BAD_INPUT', `cannot create the folder ${folder}: ${reasonOf(error)}`, { cause: error })
   }

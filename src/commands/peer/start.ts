@@ -5,8 +5,10 @@ import { runPeer } from '../../lib/node/peer/run-peer-until-shutdown.js'
 import { LOG_LEVELS } from '../../lib/node/process/process-lifecycle.js'
 import { SIGNER_SETTINGS } from '../../lib/node/replica/signer-settings.js'
 import { checkSinks } from '../../lib/node/replica/sinks/sink-flag-parser.js'
+import { databasePath } from '../../lib/node/storage/store-folder.js'
 import { LIMITS } from '../../lib/protocol/model/protocol-limits.js'
 import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { becomeOwnerOf } from '../../lib/tools/cli/become-owner.js'
 import { flagsOf, settingsFromFlags } from '../../lib/tools/cli/flags-from-table.js'
 import { signersFlag } from '../../lib/tools/cli/parse-node-names.js'
 import { fileFlag, folderFlag } from '../../lib/tools/cli/path-flags.js'
@@ -100,6 +102,7 @@ export default class PeerStart extends MusigCommand {
     process.umask(0o077)
     const { manifest, addresses, store, api, confirm, follow = null, sink: sinks = [] } = flags
     const { 'from-snapshot': fromSnapshot, archive, genesis = null } = flags
+    becomeOwnerOf(databasePath(store))
     await checkSinks(sinks)
     const peer = {
       manifest,

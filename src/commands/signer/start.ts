@@ -8,7 +8,9 @@ import { SIGNER_SETTINGS } from '../../lib/node/replica/signer-settings.js'
 import { checkSinks } from '../../lib/node/replica/sinks/sink-flag-parser.js'
 import { runSigners } from '../../lib/node/signer/run-signers-until-shutdown.js'
 import { readConfigs, type SignerConfig } from '../../lib/node/signer/signer-config.js'
+import { databasePath } from '../../lib/node/storage/store-folder.js'
 import { MusigCommand } from '../../lib/tools/cli/base-command.js'
+import { becomeOwnerOf } from '../../lib/tools/cli/become-owner.js'
 import { flagsOf, settingsFromFlags } from '../../lib/tools/cli/flags-from-table.js'
 import { NO_VALUE, withOptionalValue } from '../../lib/tools/cli/flags-with-optional-values.js'
 import { fileFlag } from '../../lib/tools/cli/path-flags.js'
@@ -58,6 +60,7 @@ export default class SignerStart extends MusigCommand {
     await checkSinks(settings.sinks ?? [])
     const single = { ...settings, acceptLostHistory: loss === NO_VALUE }
     const configs = flags.pack === undefined ? [requireComplete(single, flags)] : await readConfigs(flags.pack)
+    for (const { store } of configs) becomeOwnerOf(databasePath(store))
     const risk = settings.acceptForkRisk ? { acceptForkRisk: true } : {}
     const signers = configs.map((config) => ({ ...config, ...named, ...risk }))
     process.exit(await runSigners({ signers, logLevel: flags['log-level'], bls: flags.bls }))

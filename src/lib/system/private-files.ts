@@ -3,13 +3,13 @@
  * permissions (0600, in folders with 0700) and writes them atomically (temporary file, fsync, then
  * link or rename).
  */
+
 import { randomBytes } from 'node:crypto'
 import { createReadStream, type Stats } from 'node:fs'
 import {
-  chown,
   type FileHandle,
+  lchown,
   link,
-  mkdir,
   open,
   readdir,
   realpath,
@@ -21,6 +21,7 @@ import {
 import { basename, dirname, join, resolve } from 'node:path'
 import { MusigError, reasonOf, shellWord } from '../base/errors.js'
 import { readText } from '../base/text-decoding.js'
+import { giveToOwnerOfFolder, isRoot, makeFolders } from './file-owner.js'
 import { syncFolder } from './fsync-folder.js'
 import { readLimited } from './size-limited-read.js'
 
@@ -65,7 +66,7 @@ function throwLoosePermissions(path: string, mode: number, wanted: string): neve
  */
 export async function makePrivateFolder(folder: string): Promise<void> {
   try {
-    await mkdir(folder, { recursive: true, mode: 0o700 })
+    makeFolders(folder, 0o700)
   } catch (error) {
     throw new MusigError('BAD_INPUT', `cannot create the folder ${folder}: ${reasonOf(error)}`, {
       cause: error,
@@ -147,6 +148,7 @@ export async function writePrivateFile(path: string, text: FileContent, { replac
   const temporary = join(folder, `.${basename(target)}.${randomBytes(6).toString('hex')}${TEMPORARY_SUFFIX}`)
   try {
     await writeDurably(temporary, text)
+    giveToOwnerOfFolder(temporary)
     if (replace) {
       await keepOwner(target, temporary)
       await rename(temporary, target)
@@ -208,8 +210,8 @@ async function writeDurably(path: string, text: FileContent): Promise<void> {
 
 /** Preserves the owner of a file that root replaces, so that a service user can still read it. */
 async function keepOwner(path: string, temporary: string): Promise<void> {
-  const status = process.getuid?.() === 0 ? await stat(path).catch(() => undefined) : undefined
-  if (status) await chown(temporary, status.uid, status.gid)
+  const status = isRoot() ? await stat(path).catch(() => undefined) : undefined
+  if (status) await lchown(temporary, status.uid, status.gid)
 }
 
 /**

@@ -3,11 +3,13 @@
  * `<home>/passphrases/`, apart from the keys, so that a copy of a key's folder reveals no secret. A
  * keystore names its passphrase's file in its description.
  */
+
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { MusigError } from '../../base/errors.js'
-import { makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
+import { writePrivateFile } from '../../system/private-files.js'
+import { makeSecretFolder } from '../../system/secret-folder.js'
 import { type KeyFile, readKeyFile } from './keystore.js'
 
 /** Anybody can write a keystore, so its description can name no file but one of these. */
@@ -21,7 +23,7 @@ export function passphrasePath(home: string, name = randomBytes(8).toString('hex
 /** Writes a new random passphrase to `path`, and returns it. Throws `ALREADY_EXISTS` or `BAD_INPUT`. */
 export async function generatePassphrase(path: string): Promise<string> {
   const passphrase = randomBytes(32).toString('hex')
-  await makePrivateFolder(dirname(path))
+  await makeSecretFolder(dirname(path))
   await writePrivateFile(path, `${passphrase}\n`)
   return passphrase
 }

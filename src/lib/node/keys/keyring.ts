@@ -4,6 +4,7 @@
  * exported without a passphrase. This file is responsible for key names, key lookup and the format
  * of the public files.
  */
+
 import { readdir, unlink } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { Crypto } from '../../base/bls/backend.js'
@@ -15,13 +16,8 @@ import { bareHex, hexDigits, listOf, trimPasted } from '../../base/normalize-use
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
 import { readJsonText } from '../../base/text-decoding.js'
 import { linkDigest, proofDigest, signerEntry } from '../../protocol/model/manifest.js'
-import {
-  checkPrivateFolder,
-  makePrivateFolder,
-  readPrivateFile,
-  systemCode,
-  writePrivateFile,
-} from '../../system/private-files.js'
+import { checkPrivateFolder, readPrivateFile, systemCode, writePrivateFile } from '../../system/private-files.js'
+import { makeSecretFolder } from '../../system/secret-folder.js'
 import { NotAKeyFileError } from './eip-2335-parser.js'
 import { type KeyFile, type KeyKind, keyFileText, type OpenKey, readKeyFile, unlockKey } from './keystore.js'
 
@@ -280,7 +276,7 @@ export class Keyring {
    * disk error.
    */
   async add(keys: readonly { file: KeyFile; half: PublicKeyFile }[]): Promise<void> {
-    await makePrivateFolder(this.folder)
+    await makeSecretFolder(this.folder)
     const written: string[] = []
     try {
       for (const { file, half: publicFile } of keys) {

@@ -11,7 +11,7 @@ import type { Manifest } from '../../protocol/model/manifest.js'
 import { LIMITS } from '../../protocol/model/protocol-limits.js'
 import { apiUrl } from '../../system/address-validation.js'
 import type { LoadedCrypto } from '../../system/crypto/load-crypto.js'
-import { makePrivateFolder } from '../../system/private-files.js'
+import { makeSecretFolder } from '../../system/secret-folder.js'
 import { genesisFileOf } from '../execution/genesis-state.js'
 import { installStartupFiles } from '../execution/machine-files.js'
 import { loadOrCreatePeerKey, type PeerKey, readPeerKey } from '../keys/peer-key.js'
@@ -169,7 +169,7 @@ export async function loadPeer(
   const url = apiUrl(config.api, 'the API address')
   const remoteApi = await loadRemoteApi(url, config, warn)
   const sinks = await readSinks(config.sinks)
-  await makePrivateFolder(config.store)
+  await makeSecretFolder(config.store)
   const key = await (config.key === undefined
     ? loadOrCreatePeerKey(config.store, crypto.ed25519)
     : readPeerKey(config.key, crypto.ed25519))

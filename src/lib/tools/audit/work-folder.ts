@@ -1,11 +1,13 @@
 /** The folder in which the verifier keeps the store of its peer. */
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { readdir, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { utf8 } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { sha256Id } from '../../base/hash.js'
 import { formatFullHead, type HistoryHead } from '../../node/replica/history/history-head.js'
 import type { Manifest } from '../../protocol/model/manifest.js'
+import { giveAllToOwnerOfFolder, makeFolders } from '../../system/file-owner.js'
 import { makeTemporaryFolder } from '../../system/temporary-folder.js'
 
 const STORE_PREFIX = 'verifier-'
@@ -19,7 +21,10 @@ export async function withStore<T>(
 ): Promise<T> {
   // A store follows from its starting head, so it must never serve a run with another one.
   const start = from ? `-${sha256Id(utf8(String(formatFullHead(from))))}` : ''
-  if (folder !== undefined) return work(await makeStore(folder, STORE_PREFIX + clusterId.slice(0, 16) + start))
+  if (folder !== undefined) {
+    const kept = await makeStore(folder, STORE_PREFIX + clusterId.slice(0, 16) + start)
+    return work(kept).finally(() => existsSync(kept) && giveAllToOwnerOfFolder(kept))
+  }
   const store = makeTemporaryFolder('musig-history-')
   return work(store).finally(() => rm(store, { recursive: true, force: true }))
 }
@@ -30,12 +35,12 @@ export async function withStore<T>(
  */
 async function makeStore(folder: string, name: string): Promise<string> {
   try {
-    await mkdir(folder, { recursive: true, mode: 0o700 })
+    makeFolders(folder, 0o700)
     const other = (await readdir(folder)).find(
       (found) => !found.startsWith(STORE_PREFIX) && !/^\.|^lost\+found$/.test(found),
     )
     if (other !== undefined) throw new Error(`it contains ${other}`)
-    await mkdir(join(folder, name), { recursive: true, mode: 0o700 })
+    makeFolders(join(folder, name), 0o700)
     return resolve(folder, name)
   } catch (error) {
     throw new MusigError(

@@ -6,12 +6,14 @@
  * With `--json`, stdout has exactly one document: the result of `run()` with `schema: 1` at the
  * beginning, or `{schema: 1, error: {code, message}}`.
  */
+import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { Command, Errors, Flags } from '@oclif/core'
 import { type ErrorCode, MusigError } from '../../base/errors.js'
 import { rememberHome } from '../../base/home-flag-for-suggested-commands.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { jsonText, type Painted, paint, plain, type TextOptions, trimmed } from '../../base/sanitize-output.js'
+import { becomeOwnerOf } from './become-owner.js'
 import { carriageReturnIn, dashIn } from './detect-typographic-dashes.js'
 import { folderFlag, pathOf } from './path-flags.js'
 import { runSteps, type Step } from './progress-display.js'
@@ -160,11 +162,13 @@ export abstract class MusigCommand extends Command {
   }
 
   /**
-   * Returns the state folder, and creates it if it is missing. Throws `BAD_INPUT` if the folder is
-   * unusable.
+   * Returns the state folder, and creates it if it is missing. In another user's folder, root continues
+   * as that user, so call this before you create any file. Throws `BAD_INPUT` if the folder is unusable.
    */
   protected home(flags: { home?: string | undefined }): string {
-    return privateFolder(this.homePath(flags))
+    const home = this.homePath(flags)
+    becomeOwnerOf(join(home, 'clusters'))
+    return privateFolder(home)
   }
 
   /** Returns the path of the state folder, for a command that also works without that folder. */

@@ -2,9 +2,12 @@
  * Locates and creates the state folder, which holds a user's keys and clusters, and checks that
  * other users cannot read it.
  */
-import { mkdirSync, statSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
+
+import { existsSync, statSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { MusigError, reasonOf, shellWord } from '../../base/errors.js'
+import { makeFolders } from '../../system/file-owner.js'
+import { hideFromGit } from '../../system/secret-folder.js'
 
 /**
  * Returns the absolute path of the state folder: `--home`, `MUSIG_HOME` or oclif's data folder.
@@ -19,29 +22,15 @@ export function homePath(home: string | undefined, dataDir: string): string {
  * users can read it or the path is not a folder.
  */
 export function privateFolder(path: string): string {
+  const isNew = !existsSync(path)
   try {
-    makeFolder(path)
+    makeFolders(path, 0o700)
   } catch (error) {
     throw new MusigError('BAD_INPUT', `cannot make the folder ${path}: ${reasonOf(error)}`, { cause: error })
   }
   requirePrivateMode(path, 'folder')
+  if (isNew) hideFromGit(path)
   return path
-}
-
-/**
- * Replaces Node's recursive `mkdir`, which never returns in file systems that refuse new folders,
- * such as /proc.
- */
-function makeFolder(path: string): void {
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return
-  const parent = dirname(path)
-  if (parent !== path) makeFolder(parent)
-  try {
-    mkdirSync(path, { mode: 0o700 })
-  } catch (error) {
-    // Another command may have just created the folder.
-    if (!statSync(path, { throwIfNoEntry: false })?.isDirectory()) throw error
-  }
 }
 
 /**

@@ -1,6 +1,8 @@
 /** Writes the diagrams and documents of commands to a file or to stdout. */
+
 import { accessSync, chmodSync, constants, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { MusigError, reasonOf } from '../../base/errors.js'
+import { giveToOwnerOfFolder } from '../../system/file-owner.js'
 import { printDocument } from './terminal-output.js'
 
 /**
@@ -38,6 +40,7 @@ function replaceFile(file: string, content: string): void {
   try {
     writeFileSync(draft, content, { mode: before?.mode })
     if (before) chmodSync(draft, before.mode)
+    giveToOwnerOfFolder(draft)
     renameSync(draft, target)
   } catch (error) {
     rmSync(draft, { force: true })

@@ -1,9 +1,12 @@
 /** Saves the sealed files of a valid proof, for `musig verify proof --save`. */
-import { mkdir, readFile } from 'node:fs/promises'
+
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { equalBytes, utf8Length } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
+import { makeFolders } from '../../system/file-owner.js'
 import { writePrivateFile } from '../../system/private-files.js'
+import { hideFromGit } from '../../system/secret-folder.js'
 
 /** A file system admits 255 bytes, including the digits before the name and the suffix of the temporary file. */
 const MAX_NAME_BYTES = 200
@@ -23,9 +26,12 @@ export async function saveDisclosedFile(
   while (utf8Length(characters.join('')) > MAX_NAME_BYTES) characters.shift()
   const digest = reference.slice(reference.lastIndexOf('#') + 1)
   const path = join(folder, `${digest.slice(0, DIGITS)}-${characters.join('')}`)
-  await mkdir(folder, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
+  try {
+    makeFolders(folder, 0o700)
+  } catch (cause) {
     throw new MusigError('BAD_INPUT', `cannot create the folder ${folder}: ${reasonOf(cause)}`, { cause })
-  })
+  }
+  hideFromGit(folder)
   const existing = await readFile(path).catch(() => undefined)
   if (!existing || !equalBytes(existing, content)) await writePrivateFile(path, once(content))
   return path

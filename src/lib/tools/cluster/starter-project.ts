@@ -2,6 +2,7 @@
  * Creates a project for a custom state machine from a template: validates the name, fills in the
  * placeholders, and writes either all files or none. Never overwrites an existing file.
  */
+
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
@@ -10,6 +11,7 @@ import { dirname, join, relative, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
+import { giveAllToOwnerOfFolder } from '../../system/file-owner.js'
 import { systemCode } from '../../system/private-files.js'
 
 /** Languages that have a template. */
@@ -104,6 +106,7 @@ export async function writeMachineProject({
     const archive = packsMusig ? await packInto(draft, musig) : undefined
     const filled = { name, musig: archive === undefined ? specOf(musig, folder) : `file:${archive}` }
     const files = await fill(await sourcesOf(templates, template === 'plain' ? language : template), draft, filled)
+    giveAllToOwnerOfFolder(draft)
     await rename(draft, folder)
     return { folder, files: [...files, ...(archive === undefined ? [] : [archive])].sort() }
   } catch (error) {

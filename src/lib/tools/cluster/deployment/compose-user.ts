@@ -1,14 +1,21 @@
 /** Chooses the user of Compose services, who must own the files that are mounted into them. */
+
 import { lchown, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isRoot, otherOwnerOf } from '../../../system/file-owner.js'
 
 /** The user and group of the image. */
 const NOBODY = 65_534
 /** The folders from which files are mounted. */
 const MOUNTED = /^(config|keys|secrets|certificate|data)(\/|$)/
 
-/** Returns `UID:GID`: the operator, unless that is root, as whom no container should run. */
-export function composeUser(): string {
+/**
+ * Returns `UID:GID`: the operator. No container should run as root, so root chooses the user in whose
+ * folder it writes the draft, or else the image's.
+ */
+export function composeUser(draft: string): string {
+  const owner = isRoot() ? otherOwnerOf(draft) : undefined
+  if (owner) return `${owner.uid}:${owner.gid}`
   const uid = process.getuid?.()
   return uid ? `${uid}:${process.getgid?.()}` : `${NOBODY}:${NOBODY}`
 }

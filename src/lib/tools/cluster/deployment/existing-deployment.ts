@@ -15,6 +15,7 @@ import { readAddressBook, readJsonFile } from '../../../node/process/config-file
 import { loadManifest, type Manifest } from '../../../protocol/model/manifest.js'
 import { linkUrl } from '../../../system/address-validation.js'
 import { makePrivateFolder, readPrivateFile } from '../../../system/private-files.js'
+import { GITIGNORE, makeSecretFolder } from '../../../system/secret-folder.js'
 
 export interface ExistingDeployment {
   folder: string
@@ -34,7 +35,7 @@ export const ANNOUNCED_ADDRESSES = 'announced-addresses.json'
 /** A file that only the folders of one target have. */
 const MARKS = { compose: 'compose.yaml', kubernetes: 'pods.sh' }
 /** The files that belong to the operator once they exist. */
-const KEPT = [join('config', 'access.json'), 'alerts.yml']
+const KEPT = [join('config', 'access.json'), 'alerts.yml', GITIGNORE]
 
 /** Throws `BAD_INPUT` unless the folder is a deployment of this cluster for this target. */
 export async function readExistingDeployment(
@@ -100,7 +101,7 @@ export async function writeThroughDraft(
   write: (draft: string) => Promise<void>,
 ): Promise<void> {
   const draft = join(leavers ? folder : dirname(folder), `.${randomBytes(6).toString('hex')}.new`)
-  await makePrivateFolder(draft)
+  await makeSecretFolder(draft)
   try {
     await write(draft)
     await (leavers ? applyDraft(draft, folder, leavers) : rename(draft, folder))

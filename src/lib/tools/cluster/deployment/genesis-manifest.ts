@@ -4,7 +4,6 @@
  */
 
 import { existsSync } from 'node:fs'
-import { mkdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { toHex } from '../../../base/bytes.js'
 import { MusigError, reasonOf } from '../../../base/errors.js'
@@ -14,9 +13,11 @@ import { checkMachineFile } from '../../../node/execution/state-machine-loader.j
 import { newestName } from '../../../protocol/machines/state-machine-versions.js'
 import { type Fanout, treeFields } from '../../../protocol/model/fanout.js'
 import { type Manifest, makeManifest, manifestToJson, parseTolerance } from '../../../protocol/model/manifest.js'
+import { makeFolders } from '../../../system/file-owner.js'
 import { withFileLock } from '../../../system/lock-file.js'
 import { copyPrivateFile } from '../../../system/private-files.js'
 import { fileIdentity } from '../../../system/same-file.js'
+import { hideFromGit } from '../../../system/secret-folder.js'
 import { writeJson } from '../cluster-folder.js'
 import { deploymentTiming, WINDOW } from '../default-timeouts.js'
 import { consensusSettings, newSalt } from '../new-cluster-defaults.js'
@@ -120,9 +121,13 @@ export async function writeGenesisFiles(
   const genesis = join(folder, GENESIS_FILE)
   const needsCopy =
     genesisFile !== undefined && (await fileIdentity(resolve(genesisFile))) !== (await fileIdentity(genesis))
-  await mkdir(folder, { recursive: true }).catch((error: unknown) => {
+  try {
+    makeFolders(folder)
+  } catch (error) {
     throw new MusigError('BAD_INPUT', `cannot make the folder ${folder}: ${reasonOf(error)}`, { cause: error })
-  })
+  }
+  // The token for customers may follow. The other files are public.
+  hideFromGit(folder, '*.token')
   await withFileLock(files.manifest, async () => {
     const existing = [...Object.values(files), ...(needsCopy ? [genesis] : [])].find((file) => existsSync(file))
     if (existing !== undefined)

@@ -45,7 +45,7 @@ export function peerApiOf(engine: 'compose' | 'kubernetes', name: string, namesp
 
 export async function writePeerService(work: PeerContainer, command: readonly string[]): Promise<void> {
   const { name, image, draft, manifest, allSigners } = work
-  const values = { name, image, user: composeUser(), member: name, apiPort: PUBLISHED_PORT }
+  const values = { name, image, user: composeUser(draft), member: name, apiPort: PUBLISHED_PORT }
   const document = present((await fill(work, COMPOSE_FILE, values))[0], 'the Compose file')
   const set = (setting: string, value: unknown) =>
     document.setIn(['services', name, setting], document.createNode(value))

@@ -14,7 +14,8 @@ import { SHARED_SETTINGS } from '../../../node/replica/signer-settings.js'
 import { loadManifest, type Manifest, manifestToJson } from '../../../protocol/model/manifest.js'
 import { apiUrl } from '../../../system/address-validation.js'
 import { withFileLock } from '../../../system/lock-file.js'
-import { makePrivateFolder, writePrivateFile } from '../../../system/private-files.js'
+import { writePrivateFile } from '../../../system/private-files.js'
+import { makeSecretFolder } from '../../../system/secret-folder.js'
 import { ClusterFolder, type ClusterRecord, clusterFlagSuffix, writeJson } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
 import { leavingKeysOf, type Proposal } from '../reconfiguration/proposal-file.js'
@@ -140,7 +141,7 @@ function saveRemoteCluster(
         'ALREADY_EXISTS',
         `a cluster “${name}” already exists; choose another name, or remove it with: musig cluster rm${clusterFlagSuffix(name)}`,
       )
-    await makePrivateFolder(folder.path)
+    await makeSecretFolder(folder.path)
     const record = isKnown ? known : newRecord(name, manifest)
     if (!isKnown) await writeJson(folder.resolve(record.manifest), manifestToJson(manifest))
     else await recordEpoch(folder, record, manifest)

@@ -2,6 +2,7 @@
  * Creates the key of a signer that replaces another one under the same name. The new key waits in
  * `successors` until its proposal is written, so that a refused proposal leaves the keyring as it was.
  */
+
 import { existsSync } from 'node:fs'
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -14,6 +15,7 @@ import { Keyring, publicKeyFile } from '../../../node/keys/keyring.js'
 import { insecureKey, openSecret } from '../../../node/keys/keystore.js'
 import type { SignerEntry } from '../../../protocol/model/manifest.js'
 import { makePrivateFolder } from '../../../system/private-files.js'
+import { makeSecretFolder } from '../../../system/secret-folder.js'
 
 export interface SuccessorKey {
   /** The path of the new key's public file. */
@@ -61,7 +63,7 @@ export async function prepareSuccessorKey(
 }
 
 async function moveKey(from: Keyring, name: string, to: Keyring, newName: string): Promise<void> {
-  await makePrivateFolder(to.folder)
+  await makeSecretFolder(to.folder)
   if (existsSync(from.publicPath(name))) await rename(from.publicPath(name), to.publicPath(newName))
   await rename(from.secretPath(name), to.secretPath(newName))
 }

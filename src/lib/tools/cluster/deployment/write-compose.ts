@@ -26,7 +26,7 @@ export async function writeCompose(work: DeploymentContext): Promise<void> {
   const apis = numbers.map((_, index) => `https://127.0.0.1:${apiPortOf(index)}`)
   const secrets = await writeContainerFiles(work, addresses, apis)
   for (const signer of deployed) await mkdir(join(draft, 'data', signer.name), { recursive: true, mode: 0o700 })
-  const user = composeUser()
+  const user = composeUser(draft)
   const template = await readFile(join(work.templates, 'deploy', FILE), 'utf8')
   const services = deployed.flatMap(({ name: member, index }) => {
     const documents = fillTemplate(template, { name, image, user, member, apiPort: apiPortOf(index) })

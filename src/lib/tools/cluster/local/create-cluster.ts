@@ -3,6 +3,7 @@
  * same seed gives the same keys and salt, and so the same clusterId and trees. Only the API token is
  * always random, because no protocol decision depends on it.
  */
+
 import { randomBytes } from 'node:crypto'
 import { chmod, copyFile, rename, rm, stat } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
@@ -36,6 +37,7 @@ import {
 } from '../../../protocol/model/manifest.js'
 import { withFileLock } from '../../../system/lock-file.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../../system/private-files.js'
+import { makeSecretFolder } from '../../../system/secret-folder.js'
 import type { ClusterFolder, ClusterRecord, SignerRecord } from '../cluster-folder.js'
 import { clusterFlagSuffix, writeJson } from '../cluster-folder.js'
 import { timingFor, WINDOW } from '../default-timeouts.js'
@@ -301,7 +303,8 @@ async function writeAll(
   signal: AbortSignal,
 ): Promise<void> {
   const at = (path: string) => join(draft, path)
-  for (const path of ['', 'logs', basename(folder.processesFolder), 'signers']) await makePrivateFolder(at(path))
+  await makeSecretFolder(at(''))
+  for (const path of ['logs', basename(folder.processesFolder), 'signers']) await makePrivateFolder(at(path))
   const addresses = addressList(record)
   await writeJson(at(record.manifest), manifestToJson(manifest))
   await writeJson(at(record.addresses), addresses)
