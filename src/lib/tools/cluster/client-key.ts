@@ -3,6 +3,7 @@
  * cluster's default client key. The default key is generated on first use, so that a local cluster
  * needs no setup.
  */
+
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
@@ -15,6 +16,7 @@ import { insecureKey, type OpenKey, openKeyFile, openSecret, writeKeyFile } from
 import { blst } from '../../system/crypto/blst-backend.js'
 import { nodeEd25519 } from '../../system/crypto/ed25519.js'
 import { copyPrivateFile, makePrivateFolder } from '../../system/private-files.js'
+import { makeSecretFolder } from '../../system/secret-folder.js'
 import type { ClusterFolder } from './cluster-folder.js'
 
 type ClientKey = OpenKey & { kind: 'client' }
@@ -115,7 +117,7 @@ async function copyToKeptKeys(path: string, folder: ClusterFolder): Promise<stri
   if (id === undefined) return null
   const file = keptKeyFile(folder, id)
   if (existsSync(file)) return equalBytes(await readFile(file), await readFile(path)) ? file : null
-  await makePrivateFolder(dirname(file))
+  await makeSecretFolder(dirname(file))
   await copyPrivateFile(path, file)
   return file
 }
