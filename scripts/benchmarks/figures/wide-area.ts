@@ -50,7 +50,7 @@ async function timeWrites(s: Scenario, writes: number): Promise<number[]> {
 
 export async function measureWideArea(n: number, fanout?: Fanout, writes = WRITES): Promise<WideAreaFigures> {
   const tolerance = parseTolerance(TOLERANCE)
-  const { tree, treeBytes } = treeFields('random', fanout ?? defaultFanout(tolerance))
+  const { tree, treeBytes } = treeFields('random', fanout ?? defaultFanout(tolerance), n)
   const settings = { n, tolerance: TOLERANCE, fanout: tree.fanout, treeBytes, timing: deploymentTiming(DELAY_MS) }
   const figures: WideAreaFigures = { healthy: [], withheld: [], messages: { ordering: 0, results: 0 } }
   await scenario({ ...settings, lateShare: 1, retentionSeconds: 0 }, async (s) => {

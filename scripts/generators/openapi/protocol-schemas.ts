@@ -145,6 +145,7 @@ export const manifest = untypedComponent(
       count,
       'Present if [a tree’s width](spec/protocol/batches.md#the-tree) follows the size of its batch.',
     ),
+    flatTreeSigners: optional(count, 'Every tree is flat while the cluster has at most this many signers.'),
     salt: optional(text, 'Gives clusters with the same keys and settings different ids.'),
     genesisState: optional(
       untypedObject({ digest: [id, 'The digest of the state.'], checksum: [id, 'The checksum of its export.'] }),

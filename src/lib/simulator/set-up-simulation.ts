@@ -169,13 +169,14 @@ export function startRun(settings: Scenario, options: RunOptions = {}): Run {
 
 function signersFor(scenario: Scenario, { crypto, timing, treeBytes }: RunOptions): Signers {
   const { n, tolerance, deltaMs, topology, regions, tree, wideArea } = scenario
-  const chosen = treeFields(tree, readFanout(scenario.fanout))
+  const chosen = treeFields(tree, readFanout(scenario.fanout), n)
   return getSigners(crypto ?? FAKE, {
     n,
     tolerance,
     deltaMs,
     fanout: topology === 'star' ? Math.max(2, n - 1) : chosen.tree.fanout,
     treeBytes: treeBytes ?? chosen.treeBytes,
+    flatTreeSigners: chosen.flatTreeSigners,
     regions: regions > 1 ? Array.from({ length: regions }, (_, i) => `region-${i}`) : [],
     tree,
     timing: { ...(wideArea ? WIDE_AREA_TIMING : {}), ...timing },

@@ -44,6 +44,19 @@ test('auto is part of the cluster’s id, and survives a file and an epoch chang
     assert.throws(() => readManifest({ ...manifestToJson(manifest), treeBytes }), /treeBytes/)
 })
 
+test('with auto, a new cluster has flat trees until it grows past ten signers, and a stored one keeps its trees', async () => {
+  const [small, ten, large] = await Promise.all([deployed(7, '1/3'), deployed(10, '1/3'), deployed(11, '1/3')])
+  const depthOf = (manifest: Manifest): number =>
+    buildTree(readManifest(manifestToJson(manifest)), ID, 0, 500_000).depth
+  const resized = ({ signers }: Manifest): Manifest => nextEpochManifest(small, signers)
+  assert.equal([small, ten, resized(ten), resized(large), large].map(depthOf), [1, 1, 1, 3, 3])
+  // The previous release can read only a manifest without the field.
+  assert.is(large.flatTreeSigners, undefined)
+  assert.is(depthOf({ ...small, flatTreeSigners: undefined }), 2)
+  for (const flatTreeSigners of [0, -1, 1.5, 'ten', null, 4097])
+    assert.throws(() => readManifest({ ...manifestToJson(small), flatTreeSigners }), /flatTreeSigners/)
+})
+
 test('the flag takes a number or auto', () => {
   assert.equal(['6', 'auto', 'AUTO'].map(readFanout), [6, 'auto', 'auto'])
   for (const typed of ['', '0', '-2', '2.5', '1e3', '4097', 'flat']) assert.throws(() => readFanout(typed), /or auto/)
@@ -51,7 +64,7 @@ test('the flag takes a number or auto', () => {
 
 test('with auto, a tree is as shallow as the batch’s size and the cap allow, and no wider than needed', () => {
   const shapeOf = (n: number, batchBytes?: number) => {
-    const parameters = { clusterId: ID, n, signers: [], ...treeFields('random', 'auto') }
+    const parameters = { clusterId: ID, n, signers: [], ...treeFields('random', 'auto', n) }
     const { nodes, depth } = buildTree(parameters, ID, 0, batchBytes)
     return `${nodes[0]?.children.length} × ${depth}`
   }

@@ -6,11 +6,17 @@ import { retentionText } from '../../base/retention-period.js'
 import { timeBoundText } from '../../base/time.js'
 import { describeBudgets } from '../../protocol/machines/sandbox-budgets.js'
 import { displayName, engineIn, isMachineFile, sandboxOf } from '../../protocol/machines/state-machine-versions.js'
+import { isAlwaysFlat } from '../../protocol/model/aggregation-tree.js'
 import type { Manifest } from '../../protocol/model/manifest.js'
 import { boundsText } from './format-fault-bounds.js'
 
 /** States what fair order means for a cluster's transactions. */
 export const FAIR_ORDER_LINE = 'Fair order: transactions are ordered by when a majority of the signers received them'
+
+function treeShapeLines(manifest: Manifest): string[] {
+  if (isAlwaysFlat(manifest)) return [`Every tree is flat while there are at most ${manifest.flatTreeSigners} signers`]
+  return manifest.treeBytes ? ['The larger a batch is, the narrower and deeper is its tree'] : []
+}
 
 /** Summarizes a manifest: its identity, signer count, fault bounds, state machine and timing. */
 export function manifestLines(manifest: Manifest): string[] {
@@ -21,7 +27,7 @@ export function manifestLines(manifest: Manifest): string[] {
     `${n} ${n === 1 ? 'signer' : 'signers'}, ${quorum} are a quorum`,
     boundsText(manifest),
     `They run the state machine ${displayName(machine)}, in ${trees} with up to ${tree.fanout} children`,
-    ...(manifest.treeBytes ? ['The larger a batch is, the narrower and deeper is its tree'] : []),
+    ...treeShapeLines(manifest),
     ...sandboxLines('Its code', machine),
     ...(genesisState
       ? [`They start from the genesis state with digest ${genesisState.digest} and checksum ${genesisState.checksum}`]

@@ -158,9 +158,9 @@ export function countVotes(votes: readonly Vote[], bounds: Bounds): VoteCount {
 /**
  * Returns the tree along which a batch travels from its root signer, and the order in which
  * coordinators take over if the root signer fails. Only the manifest's `clusterId`, `epoch`, `n`,
- * `tree`, `treeBytes`, `priority` and signer regions are used. In a cluster with `--fanout auto`,
- * also pass the `batchBytes` of the batch's description (`Client.description`). Throws `BAD_INPUT`
- * if that size is missing, the batch id is malformed or `root` is not a signer index.
+ * `tree`, `treeBytes`, `flatTreeSigners`, `priority` and signer regions are used. In a cluster with
+ * `--fanout auto`, also pass the `batchBytes` of the batch's description (`Client.description`). Throws
+ * `BAD_INPUT` if that size is missing, the batch id is malformed or `root` is not a signer index.
  *
  * @example
  * drawTreeSvg(buildTree(manifest, batchId, 0))

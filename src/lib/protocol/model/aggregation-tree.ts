@@ -16,7 +16,10 @@ import type { Manifest } from './manifest.js'
  * The manifest fields that determine a batch's tree and its coordinators. Only the regions of
  * `signers` matter, and `epoch` and `priority` matter only for the coordinators.
  */
-export type TreeParameters = Pick<Manifest, 'clusterId' | 'n' | 'tree' | 'treeBytes' | 'priority'> & {
+export type TreeParameters = Pick<
+  Manifest,
+  'clusterId' | 'n' | 'tree' | 'treeBytes' | 'flatTreeSigners' | 'priority'
+> & {
   epoch?: number
   signers: readonly { region: string }[]
 }
@@ -149,13 +152,20 @@ export function treeOf(batchId: Id, root: number, parameters: TreeParameters, ba
  * Returns the fanout of a batch's tree (TREE-4). Of the trees with the fewest levels that the
  * manifest allows, it chooses the narrowest, because a wider one would only cost bandwidth.
  */
-export function fanoutOf({ n, tree, treeBytes }: TreeParameters, batchBytes: number): number {
+export function fanoutOf(parameters: TreeParameters, batchBytes: number): number {
+  const { n, tree, treeBytes } = parameters
+  if (isAlwaysFlat(parameters)) return Math.max(2, n - 1)
   if (treeBytes === undefined) return tree.fanout
   const widest = Math.max(2, Math.min(tree.fanout, Math.floor(treeBytes / batchBytes)))
   const depth = depthWith(widest, n)
   let fanout = 2
   while (depthWith(fanout, n) > depth) fanout++
   return fanout
+}
+
+/** Whether the cluster has so few signers at present that its manifest makes every tree flat. */
+export function isAlwaysFlat({ n, flatTreeSigners = 0 }: TreeParameters): boolean {
+  return n <= flatTreeSigners
 }
 
 /** Returns the depth of a tree of n signers. */

@@ -7,7 +7,7 @@ import { LIMITS } from './protocol-limits.js'
 /** The number of children of a signer, or `auto` if it follows the size of each batch. */
 export type Fanout = number | 'auto'
 
-type TreeFields = Pick<Manifest, 'tree' | 'treeBytes'>
+type TreeFields = Pick<Manifest, 'tree' | 'treeBytes' | 'flatTreeSigners'>
 
 /** The binary tree of the original design. */
 export const DEFAULT_FANOUT = 2
@@ -32,16 +32,19 @@ export function readFanout(typed: string): Fanout {
 
 /** The description of `--fanout` in the commands that create a cluster. */
 export const FANOUT_HELP =
-  'The number of children of a signer in an aggregation tree. With auto, small batches get flat trees and large ones deep trees (default: auto with the tolerance 1/3, and otherwise 2).'
+  'The number of children of a signer in an aggregation tree. With auto, trees are flat up to ten signers, and beyond that only for small batches (default: auto with the tolerance 1/3, and otherwise 2).'
 
 /** Returns the default of a new cluster. */
 export function defaultFanout(tolerance: Tolerance): Fanout {
   return isOneThird(tolerance) ? 'auto' : DEFAULT_FANOUT
 }
 
-export function treeFields(strategy: Manifest['tree']['strategy'], fanout: Fanout): TreeFields {
+/** Returns the tree fields of a new cluster of n signers. */
+export function treeFields(strategy: Manifest['tree']['strategy'], fanout: Fanout, n: number): TreeFields {
   if (fanout !== 'auto') return { tree: { strategy, fanout } }
-  return { tree: { strategy, fanout: MAX_AUTO_FANOUT }, treeBytes: AUTO_TREE_BYTES }
+  const bySize = { tree: { strategy, fanout: MAX_AUTO_FANOUT }, treeBytes: AUTO_TREE_BYTES }
+  // In a flat tree, no signer can hold back the signature of another one.
+  return n <= MAX_SIGNERS_IN_FLAT_TREE ? { ...bySize, flatTreeSigners: MAX_SIGNERS_IN_FLAT_TREE } : bySize
 }
 
 export function chosenFanout({ tree, treeBytes }: TreeFields): Fanout {

@@ -170,6 +170,11 @@ const optionalFields = {
    */
   treeBytes: uint(MAX_TREE_BYTES),
   /**
+   * Makes every tree flat in the epochs with at most this many signers (protocol/batches.md, *The
+   * tree*). Without this field, `tree` and `treeBytes` apply to any number of signers.
+   */
+  flatTreeSigners: uint(LIMITS.signers),
+  /**
    * The state from which the cluster starts (protocol/execution.md, *Genesis state*): its digest,
    * and the checksum of its export. Without this field, the cluster starts from the empty state.
    */
@@ -221,6 +226,7 @@ export type ManifestContent = Decoded<typeof requiredFieldsCodec> & {
   order?: 'fair' | undefined
   priority?: 'epoch' | undefined
   treeBytes?: number | undefined
+  flatTreeSigners?: number | undefined
   genesisState?: { digest: Id; checksum: Id } | undefined
   salt?: string | undefined
   succeeds?: { clusterId: Id; manifest: Id } | undefined
@@ -424,6 +430,7 @@ function deriveManifest(content: ManifestContent): Manifest {
   checkOptionalCount('retentionSeconds', content.retentionSeconds, MAX_RETENTION_SECONDS)
   checkOptionalCount('timeBoundMs', content.timeBoundMs, MAX_TIME_BOUND_MS)
   checkOptionalCount('treeBytes', content.treeBytes, MAX_TREE_BYTES)
+  checkOptionalCount('flatTreeSigners', content.flatTreeSigners, LIMITS.signers)
   checkFairOrder(content)
   if (isOneThird(content.tolerance) && content.deltaMs > 0)
     throw new MusigError(

@@ -89,7 +89,7 @@ export async function makeGenesisManifest(
     ...orderField(rules, timeFields),
     priority: 'epoch',
     test: false,
-    ...treeFields(tree, fanout),
+    ...treeFields(tree, fanout, signers.length),
     window: WINDOW,
     ...(retentionSeconds > 0 && { retentionSeconds }),
     timing: deploymentTiming(distanceMs),

@@ -227,7 +227,7 @@ function manifestOf(
     priority: 'epoch',
     // Keys that are all on one machine protect nothing, so the cluster is marked as a test cluster.
     test: true,
-    ...treeFields(tree, fanout),
+    ...treeFields(tree, fanout, n),
     window: WINDOW,
     ...(settings.retentionSeconds > 0 && { retentionSeconds: settings.retentionSeconds }),
     timing: timingFor(n, distanceMs),
