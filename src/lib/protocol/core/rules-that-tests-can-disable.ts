@@ -45,6 +45,8 @@ export const ALL_RULES = {
   missingVotesExcused: true,
   /** A root signer does not wait for the vote of a signer that has failed to vote in time. */
   absentVotersSkipped: true,
+  /** A parent in a deep tree does not wait for a child that is late again and again. */
+  lateChildrenSkipped: true,
   /** During a stall, the signers ignore one another in turn. That hides other faults of liveness. */
   backstop: true,
   /**
@@ -251,6 +253,8 @@ export const ALL_RULES = {
   majorityTime: true,
   /** A signer turns away new batches of a root signer that prolongs a chain of dependencies. */
   chainsLimited: true,
+  /** A signer turns away a batch while too many lower numbers of its root signer are undecided or missing. */
+  missingNumbersCounted: true,
   /** Timeouts grow with the measured response times of other signers. */
   measuredWaits: true,
   /** A slow child is bypassed, and a blocking batch recovered, long before the fixed timeouts. */

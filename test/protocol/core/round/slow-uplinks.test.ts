@@ -15,6 +15,15 @@ for (const n of [13, 21])
     assert.is(cluster.sentOf('propose').length, n - 1)
   })
 
+test('a root signer does not suspect the children of a flat tree whose copies wait for its uplink', () => {
+  const cluster = new SmallCluster({ n: 10, tolerance: '1/3', fanout: 9 })
+  // An uplink of 10 Mbit/s needs 200 ms for each copy.
+  cluster.delay = ({ to, message }) => (message.type === 'propose' ? 200 * to : HOP_MS)
+  cluster.submit(0, { ...cluster.transaction(['k']), payload: new Uint8Array(250_000) })
+  cluster.run(5000)
+  assert.equal([cluster.orderAt(9).length, cluster.suspicions], [1, []])
+})
+
 /** Submits a large batch with a deep tree, whose copies take this long, and then a small one. */
 function withLargeThenSmall(copyMs: number | undefined): SmallCluster {
   const cluster = new SmallCluster({ n: 7, tolerance: '1/3', fanout: 6, treeBytes: 1024 * 1024 })

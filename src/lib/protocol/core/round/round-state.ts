@@ -113,6 +113,11 @@ export class Round {
     return phase === 'vote' || (this.valueIn(phase) !== undefined && !(phase === 'endorse' && this.lock))
   }
 
+  /** Whether the next phase has begun, so that the round no longer waits for this one. */
+  isSuperseded(phase: Phase): boolean {
+    return (phase === 'vote' && this.order !== undefined) || (phase === 'endorse' && this.lock !== undefined)
+  }
+
   /** Returns the message that requests a phase's signatures: PROPOSE, ORDER or LOCK. */
   requestFor(phase: Phase): Message {
     if (phase === 'accept' && this.lock) return { type: 'lock', batchId: this.batch.id, lock: this.lock }

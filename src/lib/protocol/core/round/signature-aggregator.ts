@@ -33,6 +33,8 @@ export class SignatureAggregator {
   asksDirectly = false
   /** The requested signers that have not responded, each with the time at which it is slow. */
   readonly dueAt = new Map<number, number>()
+  /** In a deep tree, the time from which the wait for each requested signer is not measured yet. */
+  readonly unmeasuredSince = new Map<number, number>()
   /** Whether the phase takes so long that the awaited signers are asked whether they run. */
   isLate = false
   /** The signers that have not responded to that question, each with the time at which it left. */

@@ -9,9 +9,11 @@ import { invariant } from '../../../base/errors.js'
 import { isTimestampChecked } from '../../model/batch-time.js'
 import { isFence } from '../../model/dependency-keys.js'
 import type { Message } from '../../model/message.js'
+import { LIMITS } from '../../model/protocol-limits.js'
 import { addedSignerOf, decodeReconfiguration, signerIndexOf } from '../../model/reconfiguration.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { HangDetector } from './find-hanging-signers.js'
+import { LateChildren } from './late-children.js'
 import type { Phase, Round } from './round-state.js'
 import type { ShareCollector } from './share-collector.js'
 import { SlowSigners } from './slow-signers.js'
@@ -19,11 +21,13 @@ import { SlowSigners } from './slow-signers.js'
 export class SubtreeRequests {
   readonly hangs: HangDetector
   readonly #unresponsive = new SlowSigners()
+  readonly #late: LateChildren
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly shares: Pick<ShareCollector, 'sendUp'>,
   ) {
+    this.#late = new LateChildren(ctx)
     this.hangs = new HangDetector(ctx, (round, phase, signer) => {
       this.#onHang(round, phase, signer)
       // The ORDER can overtake the long wait of a conflict, and the same signer would cost a second one.
@@ -66,16 +70,17 @@ export class SubtreeRequests {
       const isConnected = this.ctx.connected.has(signer)
       const levels = round.tree.depthBelow(signer) + 1
       aggregator.dueAt.set(signer, dueAfter(levels))
-      // A provably faulty or unresponsive signer still gets the request, but is not waited for: its
-      // children are contacted directly.
-      if (!isConnected || this.ctx.faultySigners.has(signer) || this.#unresponsive.has(signer)) {
+      this.#late.onRequested(round, phase, signer, now + delayMs)
+      // A provably faulty, unresponsive or late signer still gets the request, but is not waited for:
+      // its children are contacted directly.
+      if (!isConnected || this.ctx.faultySigners.has(signer) || this.#isSlow(signer)) {
         this.#bypassSigner(round, phase, signer)
         if (isConnected) this.#sendDown(signer, message, isOwn)
         continue
       }
       aggregator.awaiting.add(signer)
       this.#sendDown(signer, message, isOwn)
-      const lateAt = now + delayMs + levels * hopTimeoutMs
+      const lateAt = now + delayMs + levels * this.#patienceMs(round)
       const name = `${phase} ${round.batch.id} ${signer}`
       timers.clear(name)
       this.#setGrowingTimer(
@@ -94,6 +99,19 @@ export class SubtreeRequests {
         () => dueAfter(below),
         () => this.shares.sendUp(round, phase, true),
       )
+  }
+
+  /**
+   * Returns for how long, for each level, a child may be silent without being suspected (VOTE-5). The
+   * copies of a large batch in a flat tree could otherwise still be waiting for this signer's own uplink.
+   */
+  #patienceMs({ batch, tree }: Round): number {
+    const copiesBytes = tree.childrenOf(this.ctx.self).length * batch.bytes.length
+    return this.ctx.manifest.timing.hopTimeoutMs * Math.max(1, copiesBytes / LIMITS.batchBytes)
+  }
+
+  #isSlow(signer: number): boolean {
+    return this.#unresponsive.has(signer) || this.#late.has(signer)
   }
 
   /** Like `Timers.setIfEarlier`, but the timer runs on if its due time has grown in the meantime. */
@@ -136,8 +154,8 @@ export class SubtreeRequests {
     invariant(round.passed, 'only a round that has ended forwards a certificate')
     for (const signer of signers) {
       const isConnected = this.ctx.connected.has(signer)
-      // An unresponsive signer would forward the certificate late, so also send it to its children.
-      if (!isConnected || this.#unresponsive.has(signer)) this.forwardCertificate(round, round.tree.childrenOf(signer))
+      // A slow signer would forward the certificate late, so also send it to its children.
+      if (!isConnected || this.#isSlow(signer)) this.forwardCertificate(round, round.tree.childrenOf(signer))
       if (isConnected) {
         const { targets, message, isOwn } = round.passed
         targets.add(signer)
@@ -157,6 +175,8 @@ export class SubtreeRequests {
 
   markResponded(round: Round, phase: Phase, from: number): void {
     const { awaiting, dueAt } = round.aggregatorOf(phase)
+    if (dueAt.has(from)) this.#late.onResponse(round, phase, from)
+    else if (!round.passed && !round.isSuperseded(phase)) this.#late.onLateShares(round, phase, from)
     if (this.ctx.now <= (dueAt.get(from) ?? Number.NEGATIVE_INFINITY)) this.#unresponsive.onTimelyResponse(from)
     dueAt.delete(from)
     awaiting.delete(from)
@@ -202,6 +222,7 @@ export class SubtreeRequests {
   #onDue(round: Round, phase: Phase, signer: number, lateAt: number): void {
     const { awaiting, dueAt } = round.aggregatorOf(phase)
     if (round.passed || !(awaiting.has(signer) || this.#lacksSharesBelow(round, phase, signer))) return
+    if (!awaiting.has(signer)) this.#late.onLateShares(round, phase, signer)
     this.#onHang(round, phase, signer)
     this.ctx.timers.set(`${phase} ${round.batch.id} ${signer}`, lateAt, () => {
       if (!dueAt.has(signer) || this.ctx.now < this.ctx.delaysExcusedUntil || !this.#isAnswerable(round, phase)) return
@@ -221,7 +242,7 @@ export class SubtreeRequests {
 
   /** Whether the round still needs a share that a connected signer below this one should give. */
   #lacksSharesBelow(round: Round, phase: Phase, signer: number): boolean {
-    if ((phase === 'vote' && round.order) || (phase === 'endorse' && round.lock)) return false
+    if (round.isSuperseded(phase)) return false
     const { gathered } = round.aggregatorOf(phase)
     const given = phase === 'vote' ? unionOf(gathered, round.postponed) : gathered
     const isMissing = (below: number) => below !== signer && !hasBit(given, below) && this.ctx.connected.has(below)
