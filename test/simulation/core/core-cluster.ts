@@ -328,7 +328,7 @@ export function simulateStaying(scenario: Scenario, options: RunOptions, plan: S
   return simulateCourse(play, { ...stayingVariationOf(scenario.seed, plan), scenario }, options)
 }
 
-function simulateCourse(play: typeof course, variation: Variation, options: RunOptions): SweptRun {
+export function simulateCourse(play: typeof course, variation: Variation, options: RunOptions): SweptRun {
   const { scenario } = variation
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)

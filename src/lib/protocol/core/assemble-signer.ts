@@ -144,7 +144,10 @@ export function createComponents(
       if (!ctx.journal.fences.includes(batchId)) ballots.onBlocking(batchId)
     },
     onUncontestedOrder: (batchId) => proposer.onUncontestedOrder(batchId),
-    onCertificateSeen: (certificate) => detectLossFromCertificate(ctx, certificate),
+    onCertificateSeen(certificate) {
+      detectLossFromCertificate(ctx, certificate)
+      admission.gate?.onCertificateSeen(certificate.batchId)
+    },
     onBatchCommitted(batch, certificate, from, isOld) {
       const { id } = batch
       ballots.onBatchCommitted(id)

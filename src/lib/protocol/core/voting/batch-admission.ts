@@ -36,7 +36,7 @@ export class BatchAdmission {
     const { rootShares } = ctx.options
     this.gate =
       rootShares &&
-      new RootShareGate(ctx, rootShares, limiter, (batch) => this.#admitValid(batch, batch.initiator, true))
+      new RootShareGate(ctx, rootShares, limiter, (batch) => this.#admitValid(batch, batch.initiator, true, true))
   }
 
   /** Marks a batch, such as one of another epoch, so that it is neither admitted nor fetched. */
@@ -68,10 +68,11 @@ export class BatchAdmission {
     // The signature is the root signer's claim to hold the batch. It could otherwise keep a stock
     // of batches just short of being needed, and release them one by one.
     if (isHeld && this.ctx.manifest.hasLockRound) this.limiter.addHolder(batch.id, batch.initiator)
-    this.#admitValid(batch, from, isHeld)
+    this.#admitValid(batch, from, isHeld, this.gate?.get(batch.id) !== undefined)
   }
 
-  #admitValid(batch: Batch, from: number, isHeld: boolean): void {
+  /** `hasWaited` means that the gate has held the batch, so its wait for lower numbers is over. */
+  #admitValid(batch: Batch, from: number, isHeld: boolean, hasWaited: boolean): void {
     const { journal } = this.ctx
     if (isVersion1Reconfiguration(batch.keys) && this.#exceedsReconfigurationLimits(isHeld ? 15 / 16 : 3 / 4)) {
       // Postpone the reconfiguration, but do not mark its batch as invalid. Whether it
@@ -94,6 +95,7 @@ export class BatchAdmission {
     const outOfSequence = early ? early.size - Number(early.has(batch.id)) : 0
     if (this.limiter.refuses(batch, { from, isHeld, isExcess, outOfSequence }))
       return this.ctx.upcalls.rounds.onVotePostponed(batch.id)
+    if (hasWaited) return this.#admitNow(batch)
     // While it waited, its vote could outgrow the limits that were checked above (PROPOSE-7).
     if (isVersion1Reconfiguration(batch.keys)) return this.#admitNow(batch)
     // While this fence waited, each further one would pass as the first too (PROPOSE-7).

@@ -1,6 +1,6 @@
 /**
- * Holds back the batches that do not fit their root signer's share (protocol/shares.md). To the
- * protocol, a batch that waits here is a delayed message, and a dropped one is a lost message.
+ * Holds back the batches that do not fit their root signer's share or window (protocol/shares.md). To
+ * the protocol, a batch that waits here is a delayed message, and a dropped one is a lost message.
  */
 import type { Id } from '../../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../../base/collections.js'
@@ -11,6 +11,7 @@ import { type Batch, sizeOf } from '../../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { RootShares } from '../shares/root-shares.js'
 import type { ChainLimiter } from './chain-limiter.js'
+import { SequenceWindow } from './sequence-window.js'
 
 /** Twice the default window. Further batches are fetched again when they time out (PROPOSE-13). */
 const MAX_WAITING_PER_ROOT = 8
@@ -27,13 +28,16 @@ export class RootShareGate {
   readonly #waiting = new Map<number, Map<Id, Batch>>()
   /** By root signer, the batches for which there was no place among those. */
   readonly #dropped = new Map<number, Set<Id>>()
+  readonly #window: SequenceWindow
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly shares: RootShares,
     private readonly limiter: ChainLimiter,
     private readonly admit: (batch: Batch) => void,
-  ) {}
+  ) {
+    this.#window = new SequenceWindow(ctx)
+  }
 
   get isHolding(): boolean {
     return this.#waiting.size > 0
@@ -46,7 +50,11 @@ export class RootShareGate {
 
   /** Returns whether a valid batch may be admitted now. Otherwise it is offered again later. */
   passes(batch: Batch): boolean {
-    if (this.#fits(batch)) return true
+    if (this.#isExempt(batch)) return true
+    if (this.#fits(batch)) {
+      this.#window.onAllowed(batch)
+      return true
+    }
     const waiting = getOrAdd(this.#waiting, batch.initiator, () => new Map())
     if (waiting.size >= MAX_WAITING_PER_ROOT)
       dropOldest(getOrAdd(this.#dropped, batch.initiator, () => new Set()).add(batch.id), MAX_DROPPED_PER_ROOT)
@@ -103,11 +111,19 @@ export class RootShareGate {
       )
   }
 
+  onCertificateSeen(batchId: Id): void {
+    const { journal, timers, now } = this.ctx
+    const known = journal.undecided.has(batchId) && journal.get(batchId)
+    if (!known) return
+    this.#window.onCertified(known.batch)
+    if (this.#waiting.has(known.batch.initiator)) timers.setIfEarlier('shares', now, () => this.recheck())
+  }
+
   /** Offers the waiting batches that fit by now. */
   recheck(): void {
     for (const waiting of [...this.#waiting.values()])
       for (const batch of [...waiting.values()].sort((a, b) => a.sequence - b.sequence))
-        if (this.#fits(batch) && this.#remove(batch)) this.admit(batch)
+        if ((this.#isExempt(batch) || this.#fits(batch)) && this.#remove(batch)) this.admit(batch)
     this.#recheckLater()
   }
 
@@ -124,14 +140,18 @@ export class RootShareGate {
     return true
   }
 
+  /** A needed batch has passed the gate of some honest signer, and other batches may wait for it. */
+  #isExempt({ id, keys }: Batch): boolean {
+    return isReconfiguration(keys) || this.limiter.isNeeded(id)
+  }
+
   #fits(batch: Batch): boolean {
     const { journal, manifest, now, timeMs } = this.ctx
-    // A needed batch has passed the gate of some honest signer, and other batches may wait for it.
-    if (isReconfiguration(batch.keys) || this.limiter.isNeeded(batch.id)) return true
     // An old batch will execute nothing, so it needs no room for its transactions. That does not
     // hold for a batch with a timestamp in the future, which can still become timely.
     const isOld = timeMs - timestampMsOf(batch) > IDLE_AGE * (manifest.timeBoundMs ?? 0)
-    return this.shares.hasRoomFor(journal, batch, now, isOld && isTimestampChecked(manifest, batch.keys))
+    const isIdle = isOld && isTimestampChecked(manifest, batch.keys)
+    return this.shares.hasRoomFor(journal, batch, now, isIdle) && this.#window.allows(batch)
   }
 }
 

@@ -1,0 +1,165 @@
+// runs in CI
+/** Missing numbers count against a root signer's window, and hold up no honest signer (protocol/shares.md). */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { mergeMultiSignatures, singleSignature } from '../../../../src/lib/base/bls/multi-signature.js'
+import { toHex } from '../../../../src/lib/base/bytes.js'
+import { present } from '../../../../src/lib/base/errors.js'
+import { decodeSnapshot, encodeSnapshot } from '../../../../src/lib/protocol/core/journal/snapshot.js'
+import { RootShares } from '../../../../src/lib/protocol/core/shares/root-shares.js'
+import { maxUnexecutedPerRoot } from '../../../../src/lib/protocol/model/cluster-size-limits.js'
+import { voteDigest } from '../../../../src/lib/protocol/model/signed-statement-digests.js'
+import { type Batch, makeBatch } from '../../../../src/lib/protocol/model/transaction.js'
+import { voteSetOf } from '../../../../src/lib/protocol/model/vote-set.js'
+import { FAKE, HOP_MS, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
+
+const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i)
+
+function withShares(n: number, options: Partial<SmallClusterOptions> = {}): SmallCluster {
+  const rootShares = range(0, n).map(() => new RootShares())
+  return new SmallCluster({ n, tolerance: '1/3', fanout: n - 1, rootShares, ...options })
+}
+
+/** Returns a cluster whose signers pass on nothing, so that every batch stays private. */
+function isolated(n: number, options: Partial<SmallClusterOptions> = {}) {
+  const cluster = withShares(n, options)
+  const { manifest, keys } = cluster
+  // Unanswered probes would lengthen the wait for lower numbers.
+  cluster.delay = ({ message }) => (message.type === 'heads-request' || message.type === 'heads' ? HOP_MS : undefined)
+  const forge = (initiator: number, sequence: number, key = `${initiator} ${sequence}`): Batch =>
+    makeBatch(FAKE.ed25519, manifest.clusterId, present(keys[initiator], 'keys').link, {
+      ...{ epoch: 0, initiator, sequence, time: 0 },
+      transactions: [cluster.transaction([key])],
+    })
+  /** Returns whether the signer admits the batch. */
+  const offer = (batch: Batch, to = 0): boolean => {
+    cluster.inject(batch.initiator, to, { type: 'have', batch, certificate: null })
+    if (!cluster.signers[to]?.journal.hasArrived(batch.id)) cluster.run(manifest.timing.sequenceWaitMs)
+    return cluster.signers[to]?.journal.hasArrived(batch.id) === true
+  }
+  /** Gives signer 0 a fast certificate that agrees with its own vote. */
+  const certify = ({ id: batchId }: Batch): void => {
+    const { view } = present(cluster.signers[0]?.journal.get(batchId)?.vote, 'a vote')
+    const digest = voteDigest(manifest, batchId, view)
+    const signatures = keys.map(({ bls }, signer) => singleSignature(n, signer, digest, FAKE.bls.sign(bls, digest)))
+    const merged = present(mergeMultiSignatures(FAKE.bls, signatures), 'the votes')
+    const votes = voteSetOf(merged, new Map([[toHex(digest), view]]))
+    cluster.inject(1, 0, { type: 'certificate', certificate: { type: 'fast', epoch: 0, batchId, votes } })
+  }
+  const admitted = (root: number, numbers: readonly number[]): number[] =>
+    numbers.filter((sequence) => offer(forge(root, sequence)))
+  return { cluster, forge, offer, certify, admitted }
+}
+
+for (const [missingNumbersCounted, stock] of [
+  [true, 12],
+  [false, 60],
+] as const)
+  test(`SHARE-10: a root signer deals ${stock} of 60 batches ${missingNumbersCounted ? 'with' : 'without'} the window`, () => {
+    const { forge, offer } = isolated(7, { rules: { missingNumbersCounted } })
+    // The window holds eight, and each of the four signers makes one exception.
+    assert.is(range(0, 60).filter((sequence) => offer(forge(6, sequence), sequence % 4)).length, stock)
+  })
+
+test('SHARE-10: neither descending nor repeated numbers widen the window', () => {
+  const { admitted } = isolated(7)
+  assert.equal(admitted(6, range(0, 20).reverse()), [19, ...range(0, 8).reverse()])
+  assert.is(admitted(5, Array(20).fill(0)).length, 8)
+})
+
+test('SHARE-10: committed batches leave room for the missing ones', () => {
+  const { cluster, forge, offer, certify } = isolated(31)
+  assert.ok(offer(forge(30, 0, 'k')))
+  for (const sequence of range(4, maxUnexecutedPerRoot(cluster.manifest) + 4)) {
+    const batch = forge(30, sequence, 'k')
+    if (offer(batch)) certify(batch)
+  }
+  assert.ok(range(1, 3).every((sequence) => offer(forge(30, sequence))))
+})
+
+test('SHARE-11: all root signers share one exception, until its batch is executed', () => {
+  const { cluster, forge, offer, certify } = isolated(7)
+  const [first, second] = [forge(6, 2 ** 40), forge(5, 2 ** 40)]
+  assert.equal([offer(first), offer(second)], [true, false])
+  certify(first)
+  cluster.run(250)
+  assert.ok(cluster.signers[0]?.journal.hasArrived(second.id))
+})
+
+for (const skipped of [4, 2 ** 40 + 12_345])
+  test(`SHARE-12: a root signer that has skipped ${skipped} numbers gets its whole window back, also after a restart`, () => {
+    const { cluster, forge, offer, certify, admitted } = isolated(4)
+    const first = forge(3, skipped)
+    assert.ok(offer(first))
+    certify(first)
+    assert.is(admitted(3, range(skipped + 1, skipped + 5)).length, 4)
+    cluster.crash(0)
+    cluster.restart(0)
+    assert.is(admitted(3, range(skipped + 5, skipped + 20)).length, 4)
+  })
+
+test('SHARE-12: a second skip stops counting only after ten minutes', () => {
+  const { cluster, forge, offer, certify, admitted } = isolated(7)
+  const commit = (sequence: number): void => {
+    const batch = forge(6, sequence)
+    assert.ok(offer(batch))
+    certify(batch)
+  }
+  commit(7)
+  commit(15)
+  commit(100)
+  // This one takes the exception.
+  assert.equal(admitted(5, [100]), [100])
+  const next = forge(6, 101)
+  assert.not.ok(offer(next))
+  cluster.now += 600_000
+  assert.ok(offer(next))
+  certify(next)
+  assert.equal(admitted(6, [102, 103, 104]), [102, 103, 104])
+})
+
+/** Returns the virtual time of some writes whose quorum needs a signer that has just come back. */
+function writesAfterReturn(
+  missingNumbersCounted: boolean,
+  missed: number,
+  bringBack: (cluster: SmallCluster) => void,
+): number[] {
+  const cluster = withShares(4, { rules: { missingNumbersCounted } })
+  const write = (root: number): number => {
+    const start = cluster.now
+    const txId = cluster.submit(root, cluster.transaction([`${root} ${start}`]))
+    assert.ok(cluster.runUntil(() => cluster.signers[root]?.journal.hasExecuted(txId) === true))
+    return cluster.now - start
+  }
+  cluster.crash(3)
+  for (let i = 0; i < missed; i++) for (const root of [0, 1]) write(root)
+  cluster.run(10 * HOP_MS)
+  bringBack(cluster)
+  cluster.crash(2)
+  const times = [0, 1, 0, 1, 0, 1].map(write)
+  assert.equal(cluster.suspicions, [])
+  return times
+}
+
+function restart(cluster: SmallCluster): void {
+  cluster.restart(3)
+}
+
+function startFromSnapshot(cluster: SmallCluster): void {
+  cluster.beginFrom(3, 0)
+  const base = present(cluster.bases[3], 'a snapshot')
+  const snapshot = decodeSnapshot(cluster.manifest.clusterId, base.journal)
+  base.journal = encodeSnapshot(cluster.manifest.clusterId, { ...snapshot, isIntact: true })
+  cluster.restart(3)
+}
+
+for (const [how, missed, bringBack] of [
+  ['returns after 20 batches', 10, restart],
+  ['returns after 160 batches', 80, restart],
+  ['starts from a snapshot', 20, startFromSnapshot],
+] as const)
+  test(`SHARE-13: the window does not delay a signer that ${how}`, () => {
+    assert.equal(writesAfterReturn(true, missed, bringBack), writesAfterReturn(false, missed, bringBack))
+  })
+
+test.run()
