@@ -102,7 +102,7 @@ test('unsent rows keep the sender of --as, but no other file can choose a key', 
   await cluster.good(resume)
   assert.not.ok(existsSync(rest))
   assert.equal(await read('owned', '--user', 'shop'), { count: 1, sum: 0 })
-  const forged = prepareImport('forged', [{ ...last, 'musig:as': `shop ${'0'.repeat(16)}` }])
+  const forged = prepareImport('forged', [{ ...last, book: 'forged', 'musig:as': `shop ${'0'.repeat(16)}` }])
   await cluster.refused(forged.start, 2, 'BAD_INPUT', /line 1 was saved for another cluster/)
 })
 

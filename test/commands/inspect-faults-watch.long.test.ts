@@ -38,7 +38,7 @@ test('the first report accuses no signer, a later one names the Byzantine signer
     isOver = true
   })
   const lines = Array.from({ length: 6 }, (_, i) => JSON.stringify({ op: 'put', id: 'x', document: { i } })).join('\n')
-  while (!isOver) await cluster.musig(['tx', 'submit', '--batch', '-', '--to', 'any'], { input: lines })
+  while (!isOver) await cluster.musig(['tx', 'submit', '--batch', '-', '--to', 'any', '--again'], { input: lines })
   const { code, stderr } = await watching
   assert.is(code, 1)
   assert.match(stderr, /^Watching; press Ctrl-C to stop\.$/m)

@@ -78,7 +78,7 @@ export class LiveCluster extends Bench {
         amount: i + 1,
       }))
       const { stdout } = await this.good(
-        ['tx', 'submit', '--batch', '-', '--json', '--to', 'any'],
+        ['tx', 'submit', '--batch', '-', '--json', '--to', 'any', '--again'],
         lines.map((line) => JSON.stringify(line)).join('\n'),
       )
       const all = stdout

@@ -250,7 +250,7 @@ test('--batch submits through all signers, and prints a line for each transactio
   assert.equal(lines.map(({ to }) => to).sort(), [0, 0, 1, 2, 3])
   const transfer = '{"op":"transfer","from":"alice","to":"bob","amount":1}'
   const file = cluster.file('many.json', `[${[transfer, transfer, transfer].join(',\n')}]`)
-  const text = await cluster.good(['tx', 'submit', '--batch', file])
+  const text = await cluster.good(['tx', 'submit', '--batch', file, '--again'])
   assert.match(text.stdout, /^line +via +transaction +position +path +score +phases +ms +outcome$/m)
   assert.match(text.stdout, /3 sent in [\d.]+ s: 3 succeeded/)
 })
@@ -289,7 +289,7 @@ test('an operation that lacks a key is rejected before it is sent, so the reject
   const single = await cluster.musig(['tx', 'submit', payload, '--deps', 'acct:alice'])
   assert.match(single.stdout, /never ordered.*“acct:bob” is touched/s)
   const input = `{"deps":["acct:alice"],"payload":${payload}}`
-  const batch = await cluster.musig(['tx', 'submit', '--batch', '-'], { input })
+  const batch = await cluster.musig(['tx', 'submit', '--batch', '-', '--again'], { input })
   assert.match(batch.stdout, /“acct:bob” is touched.*1 rejected \(invalid, never ordered\)/s)
   assert.equal([single.code, batch.code], [1, 1])
 })

@@ -19,6 +19,7 @@ import { encodingOf, tableFlags, tableOptionsOf } from '../../lib/tools/cli/tabl
 import { sendFlags, submitSettingsOf } from '../../lib/tools/cli/transaction-flags.js'
 import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
 import type { EarlierProgress } from '../../lib/tools/cluster/import/import-journal.js'
+import type { RepeatFlag } from '../../lib/tools/cluster/import/import-record.js'
 import { ImportRecords } from '../../lib/tools/cluster/import/import-records.js'
 import { ImportReport } from '../../lib/tools/cluster/import/import-report.js'
 import { ImportSource, type SourceOptions } from '../../lib/tools/cluster/import/import-source.js'
@@ -58,6 +59,7 @@ export default class TxSubmit extends MusigCommand {
     '<%= config.bin %> tx submit --batch transfers.jsonl --deps auto --rest rest.jsonl',
     '<%= config.bin %> tx submit --batch items.csv --field op=addItem --number price,stock --deps auto --rest rest.jsonl',
     '<%= config.bin %> tx submit --batch rest.jsonl --rest rest.jsonl',
+    '<%= config.bin %> tx submit --batch corrected.jsonl --deps auto --only-new',
   ]
   static override args = { payload: Args.string({ ignoreStdin: true, description: 'The payload: text or JSON.' }) }
   static override flags = {
@@ -80,8 +82,13 @@ export default class TxSubmit extends MusigCommand {
     }),
     again: Flags.boolean({
       description:
-        'With --batch, apply the rows of a file although it was imported before. An unfinished import still resumes if it can, unless it had --rest: then all rows are applied again, and only the file of --rest resumes it.',
+        'With --batch, apply all rows although they repeat an earlier import. An unfinished import without --rest still resumes if it can.',
       dependsOn: ['batch'],
+    }),
+    'only-new': Flags.boolean({
+      description: 'With --batch, skip the rows that have taken effect in the earlier imports that the input repeats.',
+      dependsOn: ['batch'],
+      exclusive: ['again'],
     }),
     'dry-run': Flags.boolean({
       description:
@@ -122,7 +129,8 @@ export default class TxSubmit extends MusigCommand {
       const deps = flags.deps?.join() === 'auto' ? 'auto' : flags.deps
       const table = tableOptionsOf(flags)
       const encoding = await encodingFor(folder, batch, rest, encodingOf(flags.encoding))
-      const submit = () => this.submitFile(sending, batch, rest, { deps, table, encoding, again: flags.again })
+      const flag = (['again', 'only-new'] as const).find((name) => flags[name])
+      const submit = () => this.submitFile(sending, batch, rest, { deps, table, encoding, flag })
       // The lock also covers the reading of the input, which may be the same file.
       return rest === undefined ? submit() : withFileLock(rest, submit)
     }
@@ -167,7 +175,7 @@ export default class TxSubmit extends MusigCommand {
     sending: SubmitSettings,
     file: string,
     restFile: string | undefined,
-    options: SourceOptions & { again: boolean },
+    options: SourceOptions & { flag: RepeatFlag | undefined },
   ): Promise<undefined> {
     const input = await openInputFile(file)
     try {
@@ -177,7 +185,7 @@ export default class TxSubmit extends MusigCommand {
       if (source.unit !== 'row' && options.table.booleans?.length)
         this.warn(`--boolean has no effect, because ${source.name} is JSON and not a table`)
       const rest = restFile === undefined ? undefined : await RetryFile.open(restFile, file)
-      await this.importFrom(sending, source, rest, options.again)
+      await this.importFrom(sending, source, rest, options.flag)
     } finally {
       await input.close()
     }
@@ -187,7 +195,7 @@ export default class TxSubmit extends MusigCommand {
     sending: SubmitSettings,
     source: ImportSource,
     rest: RetryFile | undefined,
-    again: boolean,
+    flag: RepeatFlag | undefined,
   ): Promise<void> {
     const { unit } = source
     const startedAt = performance.now()
@@ -196,16 +204,16 @@ export default class TxSubmit extends MusigCommand {
     const trimmed = new LineRanges()
     let total: number | undefined
     let earlier: EarlierProgress | undefined
+    let skipped = 0
     let isUnfinished = false
     const send = (reportProgress: (detail: string) => void, signal: AbortSignal) => {
-      if (rest || source.file.path)
-        signal.addEventListener('abort', () => reportProgress('waiting for the transactions in flight'))
+      signal.addEventListener('abort', () => reportProgress('waiting for the transactions in flight'))
       return runImport(
         { ...sending, signal },
         {
           source,
           rest,
-          again,
+          flag,
           onUnfinished: () => {
             isUnfinished = true
           },
@@ -213,7 +221,8 @@ export default class TxSubmit extends MusigCommand {
             if (hasTrimmedKey(item)) trimmed.add(item.line)
             if (item.line % CHECKED_PER_REPORT === 0) reportProgress(`checking ${unit} ${item.line}`)
           },
-          onStart: (rowCount, resumed) => {
+          onStart: (rowCount, resumed, skippedRows) => {
+            skipped = skippedRows
             total = rowCount
             earlier = resumed
             if (trimmed.count > 0)
@@ -242,16 +251,13 @@ export default class TxSubmit extends MusigCommand {
       return signal.aborted
     })
     if (earlier) this.printEarlier(earlier, unit)
-    this.printResults(tally, report, { isStopped, earlier, durationMs: performance.now() - startedAt })
+    this.printResults(tally, report, { isStopped, earlier, skipped, durationMs: performance.now() - startedAt })
     if (isUnfinished) this.log('The import is unfinished; repeat the command to resume it.')
     if (rest && rest.left > 0)
       this.log(`The remaining transactions are in ${rest.path}; submit them again with --batch and --rest`)
     const sent = tally.count + (earlier?.ended ?? 0)
     if (failure) {
-      const withoutRest = source.file.path
-        ? 'leave them as they are, and repeat the command'
-        : 'leave them out next time'
-      const advice = rest ? `go on with ${rest.path}` : withoutRest
+      const advice = rest ? `go on with ${rest.path}` : 'leave them as they are, and repeat the command'
       const message = `${failure.message}; the first ${sent} transactions were submitted, so ${advice}`
       throw new MusigError(failure.code, message, { cause: failure })
     }
@@ -277,20 +283,24 @@ export default class TxSubmit extends MusigCommand {
     {
       isStopped,
       earlier,
+      skipped,
       durationMs,
-    }: { isStopped: boolean; earlier: EarlierProgress | undefined; durationMs: number },
+    }: { isStopped: boolean; earlier: EarlierProgress | undefined; skipped: number; durationMs: number },
   ): void {
     const summary = tally.summarize(durationMs)
     if (summary.failed > 0) process.exitCode = 3
     else if (summary.refused + summary.rejected > 0) this.markCheckFailed()
-    if (this.jsonEnabled()) return this.logJsonLine({ summary: { ...summary, ...(earlier && { earlier }) } })
+    if (this.jsonEnabled())
+      return this.logJsonLine({ summary: { ...summary, ...(earlier && { earlier }), ...(skipped > 0 && { skipped }) } })
     const { firstError } = tally
     if (firstError && tally.notSubmitted.count === tally.count && !isStopped)
       throw new MusigError(firstError.code, `nothing was sent: ${firstError.message}`)
     report.printProblems()
     const succeeded = report.successRows()
     if (succeeded.length > 0) this.table([report.title, 'via', ...TRANSACTION_COLUMNS], succeeded, NARROW)
-    if (tally.count > 0 || !earlier) report.printSummary(tally, durationMs)
+    if (tally.count > 0 || !(earlier || skipped > 0)) report.printSummary(tally, durationMs)
+    if (skipped > 0)
+      this.log(`Skipped ${skipped} ${skipped === 1 ? 'row that was' : 'rows that were'} already imported.`)
   }
 }
 

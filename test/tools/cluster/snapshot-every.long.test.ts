@@ -75,7 +75,7 @@ async function transfers(): Promise<void> {
     to: ACCOUNTS[(i + 1) % 3],
     amount: 1,
   }))
-  await cluster.good(['tx', 'submit', '--batch', '-'], lines.map((line) => JSON.stringify(line)).join('\n'))
+  await cluster.good(['tx', 'submit', '--batch', '-', '--again'], lines.map((line) => JSON.stringify(line)).join('\n'))
 }
 
 let opened = ''

@@ -1,76 +1,110 @@
 /**
- * Keeps the progress of a file's import, so that the same command resumes it. A run is saved with
- * its signed transactions before it is sent, and its outcomes are saved with the next run. After a
- * kill, the last run is therefore sent again with the same ids, and cannot take effect twice.
+ * Records the progress of an import and the rows that took effect. A run is saved with its signed
+ * transactions before it is sent, and its outcomes are saved with the next run. After a kill, the
+ * last run is therefore sent again with the same ids, and cannot take effect twice.
  */
-import { resolve } from 'node:path'
-import { fromJson, toJson } from '../../../base/codec.js'
+import { toJson } from '../../../base/codec.js'
 import { getOrAdd } from '../../../base/collections.js'
-import { present } from '../../../base/errors.js'
+import { MusigError, present } from '../../../base/errors.js'
 import type { TransactionLine } from '../../../protocol/machines/transaction-file-parser.js'
-import { type Transaction, transactionCodec } from '../../../protocol/model/transaction.js'
+import { transactionCodec } from '../../../protocol/model/transaction.js'
 import { isAccepted } from '../submission/submit-one.js'
-import type { Claim, FileIdentity, ImportRecords, OpenRow, UnfinishedImport } from './import-records.js'
+import type { ImportInput } from './import-input.js'
+import { addApplied, type ImportRecord, type OpenRow } from './import-record.js'
+import type { ImportRecords } from './import-records.js'
+import type { RetryFile } from './retry-file.js'
 import type { Outcome } from './retrying-submitter.js'
-import type { RowDigests, RowPlace } from './row-digests.js'
-import { addToSample, type RowSample } from './row-sample.js'
-import type { Step } from './run-planner.js'
+import { extendDigest, type Fingerprint } from './row-fingerprints.js'
+import type { RowSelection } from './row-selection.js'
+import { isSigned, type Step } from './run-planner.js'
+import { hasExpired, settleUncertainRows, type Tracer, transactionOf } from './uncertain-rows.js'
 
 /** The most numbers of unsuccessful rows that a resumed import lists. */
 const MAX_LISTED_LINES = 50
 
 interface JournalParts {
   records: ImportRecords
-  claim: Claim
-  file: FileIdentity
-  digests: RowDigests
-  /** The file of `--rest`. It has the progress, so the journal only keeps the input from being repeated. */
-  rest: string | undefined
+  record: ImportRecord
+  release(): Promise<void>
+  input: Pick<ImportInput, 'fingerprintOf'>
+  selection: RowSelection
+  /** The file of `--rest`. It has the progress, so the journal only records the rows. */
+  rest: Pick<RetryFile, 'left' | 'isFinished' | 'isSource'> | undefined
+  tracer: Tracer
+  /** The ids of earlier imports whose uncertain rows this one may send. */
+  watched: readonly string[]
 }
 
 /** What the earlier commands of a resumed import have done. */
-export interface EarlierProgress extends Pick<UnfinishedImport, 'startedAt' | 'unsuccessful'> {
+export interface EarlierProgress extends Pick<ImportRecord, 'startedAt' | 'unsuccessful'> {
   /** The number of rows that have their outcomes. */
   ended: number
+}
+
+/** The place of a row among the rows of its input. */
+interface RowPlace {
+  /** The number of rows before it. */
+  turn: number
+  fingerprint: Fingerprint
+  /** The digests of the rows before it, and of those up to and including it. */
+  before: string
+  digest: string
 }
 
 export class ImportJournal {
   /** Undefined unless the import is resumed. */
   readonly earlier: EarlierProgress | undefined
-  readonly #record: UnfinishedImport
+  readonly #record: ImportRecord
   /** By turn. */
   readonly #open: Map<number, OpenRow>
+  /** The number of rows that had their turn under earlier commands. */
+  readonly #resumedAt: number
   readonly #places = new WeakMap<TransactionLine, RowPlace>()
-  /** For each resumed row, the row as the file has it. */
-  readonly #resumed = new WeakMap<TransactionLine, TransactionLine>()
-  #isListed = false
-  /** The number of rows in the file, once all have been read. */
-  #rowCount: number | undefined
+  readonly #resumed = new WeakSet<TransactionLine>()
+  readonly #read = { count: 0, digest: '', lastSelected: -1, isAtEnd: false }
 
   constructor(private readonly parts: JournalParts) {
-    const { record } = parts.claim
+    const { record, selection } = parts
     const { startedAt, count, open, unsuccessful } = record
-    this.earlier = count > 0 ? { startedAt, unsuccessful, ended: count - open.length } : undefined
-    this.#record = { ...structuredClone(record), ...parts.file, rest: parts.rest && resolve(parts.rest) }
+    let ended = count - open.length
+    for (let turn = 0; selection.skipped > 0 && turn < count; turn++) if (selection.skips(turn)) ended--
+    this.earlier = count > 0 ? { startedAt, unsuccessful, ended: Math.max(0, ended) } : undefined
+    this.#record = structuredClone(record)
     this.#open = new Map(open.map((row) => [row.turn, row]))
+    this.#resumedAt = count
   }
 
-  /** Takes all rows of the file, and yields those that have no outcome yet. */
+  get selection(): RowSelection {
+    return this.parts.selection
+  }
+
+  get dataVersion(): number | undefined {
+    return this.#record.dataVersion
+  }
+
+  /** Takes all rows of the input, and yields those that are to be sent. */
   async *remaining(groups: AsyncIterable<Iterable<TransactionLine>>): AsyncGenerator<Iterable<TransactionLine>> {
-    const { count } = this.#record
-    for await (const group of groups) yield this.#remainingIn(group, count)
-    this.#rowCount = this.parts.digests.count
+    for await (const group of groups) yield this.#remainingIn(group)
+    this.#read.isAtEnd = true
   }
 
-  *#remainingIn(group: Iterable<TransactionLine>, count: number): Generator<TransactionLine> {
-    for (const read of group) {
-      const place = this.parts.digests.add(read)
-      const open = this.#open.get(place.turn)
-      if (place.turn < count && !open) continue
-      const saved = open?.transaction
-      const item = saved ? { ...read, content: fromJson(transactionCodec, saved, 'the record of the import') } : read
-      this.#places.set(item, place)
-      if (open) this.#resumed.set(item, read)
+  *#remainingIn(group: Iterable<TransactionLine>): Generator<TransactionLine> {
+    const read = this.#read
+    for (const written of group) {
+      const [turn, before, fingerprint] = [read.count++, read.digest, this.parts.input.fingerprintOf(written)]
+      read.digest = extendDigest(before, fingerprint)
+      const open = this.#open.get(turn)
+      if (turn < this.#resumedAt && !open) continue
+      const item = open?.transaction
+        ? { ...written, content: transactionOf(open) }
+        : this.selection.select(written, turn)
+      if (!item) {
+        this.#open.delete(turn)
+        continue
+      }
+      this.#places.set(item, { turn, fingerprint, before, digest: read.digest })
+      if (open) this.#resumed.add(item)
+      read.lastSelected = turn
       yield item
     }
   }
@@ -88,19 +122,15 @@ export class ImportJournal {
   /** Resolves when the transactions of the run may be sent. */
   async saveRun(run: readonly Step[]): Promise<void> {
     for (const step of run) {
-      const row = this.#reach(step.row.item)
-      if (step.transaction) row.transaction = toJson(transactionCodec, step.transaction)
+      const { item } = step.row
+      const row = this.#reach(item)
       // After a kill, a row whose search has failed could otherwise succeed on top of the later ones.
-      else this.noteOutcome(step.row.item, step.outcome, false)
+      if (!step.transaction) this.noteOutcome(item, step.outcome, false)
+      else row.transaction = toJson(transactionCodec, step.transaction)
+      // Only the import that signs a transaction records its effect, or two records would count it.
+      if (step.transaction && !isSigned(step.row)) row.fingerprint = this.#placeOf(item).fingerprint
     }
-    const { records, claim, digests, rest } = this.parts
-    if (rest === undefined) return records.save(claim, this.#snapshot())
-    if (this.#isListed) return
-    // No outcome is recorded before the end. After a kill, an empty sample would let a corrected file pass as new.
-    const applied: RowSample = {}
-    for (const { row } of run) addToSample(applied, digests.digestOf(row.item))
-    await records.setFinished({ ...this.#record, applied }, true)
-    this.#isListed = true
+    await this.parts.records.save(this.#snapshot())
   }
 
   /** `lacksKey` says that the row has only failed because its keys were wrong. */
@@ -108,44 +138,71 @@ export class ImportJournal {
     const { turn } = this.#placeOf(item)
     const row = this.#open.get(turn)
     if (!row) return
+    const isExpired = 'nonce' in item.content && hasExpired(item.content)
+    if (lacksKey || error?.definite) Object.assign(row, { transaction: undefined, fingerprint: undefined })
     // A rejection of an expired transaction says nothing about the copy that an earlier command sent.
-    const isTooLate = result?.definite === false && 'nonce' in item.content && hasExpired(item.content)
-    if (lacksKey || error?.definite) row.transaction = undefined
-    if (lacksKey || !result || (isTooLate && this.isResumed(item))) return
+    const isUncertain = !result || (isExpired && result.definite === false)
+    // An expired transaction whose effect is not this import's to record would otherwise stop it at every attempt.
+    const isGivenUp = isExpired && row.transaction !== undefined && row.fingerprint === undefined
+    if (lacksKey || (isUncertain && !isGivenUp)) return
     this.#open.delete(turn)
-    // A complete transaction of the input keeps its id, so repeating it does no harm.
-    const isRepeatable = 'nonce' in item.content && !this.isResumed(item)
     const { unsuccessful } = this.#record
-    if (!isAccepted(result)) {
+    if (!result || !isAccepted(result)) {
       if (unsuccessful.count++ < MAX_LISTED_LINES) unsuccessful.lines.push(item.line)
-    } else if (!isRepeatable) {
-      this.#record.hasEffect = true
-      addToSample(this.#record.applied, this.parts.digests.digestOf(this.#resumed.get(item) ?? item))
+    } else if (row.fingerprint) addApplied(this.#record, row.fingerprint)
+  }
+
+  /**
+   * Saves the record, and gives up its lock. `knowsAllRows` says that the file of `--rest` has a line for each row.
+   * Returns whether the same command would resume the import.
+   */
+  async finish(knowsAllRows = true): Promise<boolean> {
+    const { records, rest, release } = this.parts
+    try {
+      const record = this.#snapshot()
+      const hasEffect = record.applied > 0 || record.open.some(({ transaction }) => transaction !== undefined)
+      const isComplete = this.#read.isAtEnd && record.count > this.#read.lastSelected && record.open.length === 0
+      const isResumable = hasEffect && rest === undefined && !isComplete
+      const left = rest?.isFinished && (knowsAllRows || rest.left === 0) ? rest.left : undefined
+      const tellsOfRest = rest !== undefined && (rest.isFinished ? rest.isSource || rest.left > 0 : record.count > 0)
+      const isKept = hasEffect || tellsOfRest || (record.flag !== undefined && (record.count > 0 || isComplete))
+      const last = {
+        ...record,
+        firstRows: record.firstRows.slice(0, 1),
+        rest: record.rest && { ...record.rest, left },
+        isFinished: !isResumable,
+      }
+      // The outcomes are saved first, because the lock of the folder may take a while.
+      if (hasEffect) await records.save({ ...last, isFinished: false })
+      await records.locked(async () => {
+        await (isKept ? records.save(last) : records.discard(last))
+        await this.#tidyUp()
+      })
+      return isResumable
+    } finally {
+      await release()
     }
   }
 
-  /** Returns whether the same command would resume the import. */
-  async finish(): Promise<boolean> {
-    const { records, claim, rest } = this.parts
-    const record = this.#snapshot()
-    const hasEffect = record.hasEffect || record.open.some(({ transaction }) => transaction !== undefined)
-    const isComplete = record.count === this.#rowCount && record.open.length === 0
-    const isResumable = hasEffect && rest === undefined && !isComplete
-    if (isResumable) await records.save(claim, record)
-    else {
-      // A crash between these steps leaves the import unfinished, which applies nothing twice.
-      await records.setFinished(record, hasEffect)
-      await records.discard(claim)
+  /** The receipts of the transactions that this import has sent for others may be gone when they are next needed. */
+  async #tidyUp(): Promise<void> {
+    const { records, watched, tracer } = this.parts
+    const list = await records.list()
+    for (const record of list.all.filter(({ id }) => watched.includes(id) && !list.running.has(id))) {
+      try {
+        await settleUncertainRows(record, tracer)
+      } catch (error) {
+        // The rows stay uncertain, and the next import that needs them looks them up.
+        if (!(error instanceof MusigError)) throw error
+      }
+      await records.save(record)
     }
-    return isResumable
-  }
-
-  release(): Promise<void> {
-    return this.parts.claim.release()
+    list.running.delete(this.#record.id)
+    await records.prune(list)
   }
 
   /** The last rows do not count if they were never sent, because the user may still change them. */
-  #snapshot(): UnfinishedImport {
+  #snapshot(): ImportRecord {
     const open = [...this.#open.values()].sort((a, b) => a.turn - b.turn)
     let { count, digest } = this.#record
     for (let last = open.at(-1); last?.turn === count - 1 && !last.transaction; last = open.at(-1)) {
@@ -159,7 +216,6 @@ export class ImportJournal {
   /** Rows are reached in their order. */
   #reach(item: TransactionLine): OpenRow {
     const { turn, before, digest } = this.#placeOf(item)
-    if (turn === 0) this.#record.firstDigest = digest
     if (turn >= this.#record.count) Object.assign(this.#record, { count: turn + 1, digest })
     return getOrAdd(this.#open, turn, () => ({ turn, line: item.line, before }))
   }
@@ -167,8 +223,4 @@ export class ImportJournal {
   #placeOf(item: TransactionLine): RowPlace {
     return present(this.#places.get(item), 'the place of a row')
   }
-}
-
-export function hasExpired({ expiry }: Transaction): boolean {
-  return expiry !== null && expiry <= Date.now() / 1000
 }

@@ -1,136 +1,177 @@
 /**
- * The records of imports in a cluster's folder (reference/files.md). An unfinished import has its own
- * file, which is locked while a command works on it. A finished one is listed under the digest of its
- * content and under that of its path, so that a lookup does not grow with the number of imports.
+ * Stores the records of recent imports in a cluster's folder (reference/files.md). An unfinished import is locked while
+ * a command works on it. Every other change needs the lock of the whole folder.
  */
-import { createHash, randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { readdir, readFile, rm } from 'node:fs/promises'
+import { createHash } from 'node:crypto'
+import { constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { open, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { MusigError, reasonOf } from '../../../base/errors.js'
+import { syncFolder } from '../../../system/fsync-folder.js'
 import { takeLock, withFileLock } from '../../../system/lock-file.js'
 import { makePrivateFolder, systemCode, writePrivateFile } from '../../../system/private-files.js'
 import type { ClusterFolder } from '../cluster-folder.js'
-import type { RowSample } from './row-sample.js'
+import type { ImportRecord } from './import-record.js'
+import {
+  bytesOf,
+  FINGERPRINT_BYTES,
+  type Fingerprints,
+  readFingerprintFile,
+  unreadableRecord,
+  wordsOf,
+} from './row-fingerprints.js'
 
-/** A program may import another file under the same path every minute. */
-const MAX_LISTED_IMPORTS = 100
+/** An import is recent until this many imports, imports of its series, or rows have followed it. */
+export const RECENT = { imports: 1000, ofOneSeries: 100, rows: 20_000_000 }
+/** A record holds up to this many fingerprints itself, which saves most runs a second write. */
+const MAX_LATEST = 1024
+/** Another command may be looking up uncertain rows, or comparing a large input. */
+const LOCK_WAIT_MS = 300_000
 
-/** How a file is recognised. */
-export interface FileIdentity {
-  path: string
-  /** The digest of its bytes. */
-  content: string
-}
-
-export interface ImportRecord extends FileIdentity {
-  id: string
-  startedAt: string
-  /** How many of the first rows have had their turn, the digest of these rows, and that of the first one. */
-  count: number
-  digest: string
-  firstDigest: string
-  /** The file of `--rest`, which then has the progress instead. */
-  rest?: string | undefined
-  /** Some of the rows that took effect. */
-  applied: RowSample
-  /** How many rows were declined or rejected, and the numbers of the first ones. */
-  unsuccessful: { count: number; lines: number[] }
-}
-
-/** A row that has had its turn, but has no outcome. */
-export interface OpenRow {
-  turn: number
-  line: number
-  /** The digest of the rows before it. */
-  before: string
-  /** The transaction that may have been executed, as JSON. Without one, the row has had no effect. */
-  transaction?: unknown
-}
-
-export interface UnfinishedImport extends ImportRecord {
-  /** Whether it was started with `--again`. */
-  isAgain: boolean
-  /** Whether a row that has its outcome may have changed the state. */
-  hasEffect: boolean
-  open: OpenRow[]
-}
-
-/** The right to work on the import of one file. */
-export interface Claim {
-  /** The file of the record. */
-  path: string
-  record: UnfinishedImport
-  release(): Promise<void>
+/** The records, oldest first, and the ids of those on which a command is working. */
+export interface RecordList {
+  all: ImportRecord[]
+  running: Set<string>
 }
 
 /** All methods throw `BAD_INPUT` if a file cannot be read or written. */
 export class ImportRecords {
-  readonly #folder: string
+  readonly folder: string
 
   constructor(cluster: Pick<ClusterFolder, 'path'>) {
-    this.#folder = join(cluster.path, 'imports')
+    this.folder = join(cluster.path, 'imports')
   }
 
-  /** Returns the unfinished import of a file, or else begins one. Throws `BUSY` if a command is running it. */
-  async claim(file: FileIdentity, isAgain: boolean): Promise<Claim> {
-    const folder = join(this.#folder, 'unfinished')
-    await makePrivateFolder(folder)
-    return withFileLock(folder, async () => {
-      const names = (await readdir(folder)).filter((name) => name.endsWith('.json'))
-      const records = await Promise.all(names.map((name) => readJson<UnfinishedImport>(join(folder, name))))
-      const name =
-        names.find((_, i) => records[i]?.content === file.content) ??
-        names.find((_, i) => records[i]?.path === file.path) ??
-        `${randomId()}.json`
-      const path = join(folder, name)
-      const release = await takeLock(`${path}.lock`, (holder) => `${file.path} is being imported by ${holder}`)
-      try {
-        // The previous holder may have gone on since the folder was read.
-        const record = await readJson<UnfinishedImport>(path)
-        if (record?.count) return { path, record, release }
-        const claim = { path, record: newImport(file, isAgain), release }
-        await this.save(claim, claim.record)
-        return claim
-      } catch (error) {
-        await release()
-        throw error
-      }
-    })
+  get isEmpty(): boolean {
+    return namesIn(join(this.folder, 'open')).length + namesIn(join(this.folder, 'recent')).length === 0
   }
 
-  /** Resolves when the record is durable. */
-  save(claim: Claim, record: UnfinishedImport): Promise<void> {
-    claim.record = record
-    return writePrivateFile(claim.path, JSON.stringify(record), { replace: true })
+  async locked<T>(work: () => Promise<T>): Promise<T> {
+    for (const name of ['open', 'recent', 'rows']) await makePrivateFolder(join(this.folder, name))
+    return withFileLock(join(this.folder, 'recent'), work, LOCK_WAIT_MS)
   }
 
-  discard(claim: Claim): Promise<void> {
-    return rm(claim.path, { force: true })
-  }
-
-  /** Returns the finished imports that had this path or this content, the latest of each last. */
-  async finished(file: FileIdentity): Promise<ImportRecord[]> {
-    const lists = await Promise.all(this.#listsOf(file).map((path) => readJson<ImportRecord[]>(path)))
-    return lists.flatMap((list) => list ?? [])
-  }
-
-  /** Lists an import as finished, or takes it off the lists if it has had no effect. */
-  async setFinished(record: ImportRecord, hasEffect: boolean): Promise<void> {
-    const { id, path, content, startedAt, count, digest, firstDigest, rest, applied, unsuccessful } = record
-    await makePrivateFolder(join(this.#folder, 'finished'))
-    for (const listPath of this.#listsOf(record)) {
-      const list = ((await readJson<ImportRecord[]>(listPath)) ?? []).filter((other) => other.id !== id)
-      if (hasEffect)
-        list.push({ id, path, content, startedAt, count, digest, firstDigest, rest, applied, unsuccessful })
-      if (list.length === 0) await rm(listPath, { force: true })
-      else await writePrivateFile(listPath, JSON.stringify(list.slice(-MAX_LISTED_IMPORTS)), { replace: true })
+  /** Needs the folder's lock. Removes the records of commands that died before they sent anything. */
+  async list(): Promise<RecordList> {
+    const records = new Map<string, ImportRecord>()
+    const running = new Set<string>()
+    for (const id of this.#idsIn('open')) {
+      const release = await this.claim({ id, name: id }).catch((error: unknown) => {
+        if (!(error instanceof MusigError) || error.code !== 'BUSY') throw error
+        running.add(id)
+      })
+      await release?.()
+      const record = readJson<ImportRecord>(this.pathOf({ id, isFinished: false }))
+      if (record && (record.count > 0 || running.has(id))) records.set(id, record)
+      else if (record) await this.discard(record)
     }
+    for (const id of this.#idsIn('recent')) {
+      const record = readJson<ImportRecord>(this.pathOf({ id, isFinished: true }))
+      if (!record) continue
+      // A crash can leave both files.
+      if (records.has(id)) await rm(this.pathOf({ id, isFinished: false }), { force: true })
+      records.set(id, record)
+    }
+    return { all: [...records.values()].sort((a, b) => a.number - b.number), running }
+  }
+
+  /** Takes the right to work on an import, and returns the function that gives it up. Throws `BUSY`. */
+  claim({ id, name }: Pick<ImportRecord, 'id' | 'name'>): Promise<() => Promise<void>> {
+    return takeLock(`${this.pathOf({ id, isFinished: false })}.lock`, (by) => `${name} is being imported by ${by}`)
+  }
+
+  /** Resolves when the record is durable. It moves the fingerprints of `latest` into the file if they are many. */
+  async save(record: ImportRecord): Promise<void> {
+    if (record.latest.length > MAX_LATEST) await this.fileLatest(record)
+    await writePrivateFile(this.pathOf(record), JSON.stringify(record), { replace: true })
+    if (record.isFinished) await rm(this.pathOf({ ...record, isFinished: false }), { force: true })
+  }
+
+  /** The saved record does not count these fingerprints yet, so a crash leaves bytes that are later overwritten. */
+  async fileLatest(record: ImportRecord): Promise<void> {
+    const path = this.#rowsPath(record.id)
+    const bytes = bytesOf(record.latest)
+    const position = (record.applied - record.latest.length) * FINGERPRINT_BYTES
+    try {
+      const file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600)
+      try {
+        const { bytesWritten } = await file.write(bytes, 0, bytes.length, position)
+        if (bytesWritten < bytes.length) throw new RangeError('the disk is full')
+        await file.datasync()
+      } finally {
+        await file.close()
+      }
+      if (position === 0) await syncFolder(join(this.folder, 'rows'))
+    } catch (error) {
+      throw new MusigError('BAD_INPUT', `cannot write ${path}: ${reasonOf(error)}`, { cause: error })
+    }
+    record.latest.splice(0, bytes.length / FINGERPRINT_BYTES)
+  }
+
+  appliedRowsOf({ id, applied, latest }: ImportRecord): Fingerprints {
+    const path = this.#rowsPath(id)
+    return function* () {
+      yield* readFingerprintFile(path, applied - latest.length)
+      yield wordsOf(latest)
+    }
+  }
+
+  /** The rows to which the import's flag applied: its whole input for `--again`, and those that `--only-new` skipped. */
+  flaggedRowsOf(record: ImportRecord): Fingerprints {
+    return () => readFingerprintFile(this.#flaggedPath(record.id), this.flaggedCount(record))
+  }
+
+  flaggedCount({ id, flag }: ImportRecord): number {
+    const status = flag && statSync(this.#flaggedPath(id), { throwIfNoEntry: false })
+    return status ? Math.floor(status.size / FINGERPRINT_BYTES) : 0
+  }
+
+  saveFlaggedRows({ id }: ImportRecord, rows: Fingerprints): Promise<void> {
+    return writeFingerprints(this.#flaggedPath(id), rows)
+  }
+
+  /** Takes over a record of another cluster. */
+  async copy(record: ImportRecord, from: ImportRecords): Promise<void> {
+    if (record.applied > 0) await writeFingerprints(this.#rowsPath(record.id), from.appliedRowsOf(record))
+    if (from.flaggedCount(record) > 0) await this.saveFlaggedRows(record, from.flaggedRowsOf(record))
+    await this.save(record)
+  }
+
+  async discard({ id }: ImportRecord): Promise<void> {
+    const records = [false, true].map((isFinished) => this.pathOf({ id, isFinished }))
+    for (const path of [...records, this.#rowsPath(id), this.#flaggedPath(id)]) await rm(path, { force: true })
+  }
+
+  /** Needs the folder's lock. Removes the records that are no longer recent. */
+  async prune({ all, running }: RecordList): Promise<void> {
+    const seriesSizes = new Map<string, number>()
+    const seriesWithSkipped = new Set<string>()
+    let [imports, rows] = [0, 0]
+    for (const record of all.toSorted((a, b) => b.lastUse - a.lastUse || b.number - a.number)) {
+      const { id, series, flag } = record
+      const later = seriesSizes.get(series) ?? 0
+      seriesSizes.set(series, later + 1)
+      if (running.has(id)) continue
+      if (imports >= RECENT.imports || later >= RECENT.ofOneSeries || rows >= RECENT.rows) {
+        await this.discard(record)
+        continue
+      }
+      // The imports of a growing file would otherwise each keep a copy of its fingerprints.
+      if (flag === 'only-new' && record.isFinished && seriesWithSkipped.has(series))
+        await rm(this.#flaggedPath(id), { force: true })
+      else if (flag === 'only-new' && this.flaggedCount(record) > 0) seriesWithSkipped.add(series)
+      imports++
+      rows += record.applied + this.flaggedCount(record)
+    }
+  }
+
+  pathOf({ id, isFinished }: Pick<ImportRecord, 'id' | 'isFinished'>): string {
+    return join(this.folder, isFinished ? 'recent' : 'open', `${id}.json`)
   }
 
   /** Notes that musig writes this file, and so writes it in UTF-8. */
   async addRetryFile(path: string): Promise<void> {
-    await makePrivateFolder(this.#folder)
+    await makePrivateFolder(this.folder)
     await writePrivateFile(this.#markOf(path), '', { replace: true })
   }
 
@@ -139,47 +180,44 @@ export class ImportRecords {
   }
 
   #markOf(path: string): string {
-    return join(this.#folder, `rest-${digestOf(resolve(path))}`)
+    return join(this.folder, `rest-${createHash('sha256').update(resolve(path)).digest('hex')}`)
   }
 
-  #listsOf({ path, content }: FileIdentity): string[] {
-    return [`path-${digestOf(path)}`, `content-${content}`].map((name) =>
-      join(this.#folder, 'finished', `${name}.json`),
-    )
+  #idsIn(name: string): string[] {
+    return namesIn(join(this.folder, name)).map((file) => file.slice(0, -'.json'.length))
   }
-}
 
-export function newImport(file: FileIdentity, isAgain: boolean): UnfinishedImport {
-  return {
-    id: randomId(),
-    ...file,
-    startedAt: new Date().toISOString(),
-    isAgain,
-    count: 0,
-    digest: '',
-    firstDigest: '',
-    applied: {},
-    hasEffect: false,
-    open: [],
-    unsuccessful: { count: 0, lines: [] },
+  #rowsPath(id: string): string {
+    return join(this.folder, 'rows', `${id}.applied`)
+  }
+
+  #flaggedPath(id: string): string {
+    return join(this.folder, 'rows', `${id}.flagged`)
   }
 }
 
-function randomId(): string {
-  return randomBytes(8).toString('hex')
+function writeFingerprints(path: string, rows: Fingerprints): Promise<void> {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for (const { buffer, byteOffset, byteLength } of rows()) yield new Uint8Array(buffer, byteOffset, byteLength)
+  }
+  return writePrivateFile(path, chunks(), { replace: true })
 }
 
-function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex')
-}
-
-async function readJson<T>(path: string): Promise<T | undefined> {
+/** Returns the names of the JSON files in a folder, which need not exist. */
+export function namesIn(folder: string): string[] {
   try {
-    return JSON.parse(await readFile(path, 'utf8')) as T
+    return readdirSync(folder).filter((name) => name.endsWith('.json'))
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') return []
+    throw unreadableRecord(folder, error)
+  }
+}
+
+export function readJson<T>(path: string): T | undefined {
+  try {
+    return JSON.parse(readFileSync(path, 'utf8')) as T
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return undefined
-    throw new MusigError('BAD_INPUT', `cannot read ${path}, which records an import: ${reasonOf(error)}`, {
-      cause: error,
-    })
+    throw unreadableRecord(path, error)
   }
 }

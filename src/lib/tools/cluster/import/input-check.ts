@@ -8,12 +8,14 @@ import type { TransactionLine } from '../../../protocol/machines/transaction-fil
 import type { ImportProgress } from './import-progress.js'
 import type { ImportSource } from './import-source.js'
 import type { IndexedItem, RetryFile } from './retry-file.js'
+import type { RowSelection } from './row-selection.js'
 import type { Senders } from './sender-keys.js'
 
 interface InputCheckParts {
   source: ImportSource
   machine: string
   senders: Senders
+  selection: RowSelection
   rest: RetryFile | undefined
   progress: ImportProgress | undefined
   signal: AbortSignal | undefined
@@ -28,10 +30,15 @@ export class InputCheck {
 
   constructor(private readonly parts: InputCheckParts) {}
 
+  get isComplete(): boolean {
+    return this.#isComplete
+  }
+
   /** Checks up to `count` rows. Returns the number of rows, if those were all. */
   async begin(count: number): Promise<number | undefined> {
-    const { source, rest, senders } = this.parts
-    const entries = this.#check(source.canBeCopied ? count : Number.POSITIVE_INFINITY)
+    const { source, rest, senders, selection } = this.parts
+    const mayCopy = source.canBeCopied && !(rest && selection.changesRows)
+    const entries = this.#check(mayCopy ? count : Number.POSITIVE_INFINITY)
     const copy = () => (this.#isComplete ? undefined : source.copyAfter(this.#lastLine, senders.given.label))
     if (rest) await rest.begin(entries, copy)
     else while (!(await entries.next()).done);
@@ -44,7 +51,7 @@ export class InputCheck {
   }
 
   async *#check(maxCount: number): AsyncGenerator<IndexedItem[]> {
-    const { source, machine, senders, progress, signal, onChecked } = this.parts
+    const { source, machine, senders, selection, progress, signal, onChecked } = this.parts
     for await (const group of source.read(machine, this.#lastLine)) {
       signal?.throwIfAborted()
       const entries: IndexedItem[] = []
@@ -52,7 +59,8 @@ export class InputCheck {
         if (this.#count === maxCount) return yield entries
         if (senders.isUnknown(item)) await senders.openFor(item)
         onChecked(item)
-        if (progress) entries.push(progress.initialEntryOf(item))
+        const selected = progress && selection.select(item, this.#count)
+        if (selected) entries.push(progress.initialEntryOf(selected))
         this.#count++
         this.#lastLine = item.line
       }

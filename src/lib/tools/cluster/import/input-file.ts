@@ -81,7 +81,7 @@ async function copyPipe(pipe: AsyncIterable<Uint8Array | string>, name: string):
 }
 
 /** The file loses its name at once, so that a killed command leaves no copy of the data behind. */
-async function openTemporaryFile(): Promise<FileHandle> {
+export async function openTemporaryFile(): Promise<FileHandle> {
   const path = join(tmpdir(), `musig-import-${randomBytes(8).toString('hex')}`)
   const file = await open(path, 'wx+', 0o600)
   await rm(path)

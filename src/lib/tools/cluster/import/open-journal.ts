@@ -1,161 +1,273 @@
-/** Decides whether the import of a file begins, resumes or is refused (building/data.md, *Resuming an import*). */
-import { createHash } from 'node:crypto'
-import { fromJson } from '../../../base/codec.js'
-import { MusigError, shellWord } from '../../../base/errors.js'
-import type { TransactionLine } from '../../../protocol/machines/transaction-file-parser.js'
-import { transactionCodec, transactionId } from '../../../protocol/model/transaction.js'
-import { clusterFlagSuffix } from '../cluster-folder.js'
-import type { ClusterConnection } from '../open-cluster-client.js'
-import { hasExpired, ImportJournal } from './import-journal.js'
-import { type Claim, type FileIdentity, type ImportRecord, ImportRecords, newImport } from './import-records.js'
-import type { ImportSource } from './import-source.js'
-import type { InputFile } from './input-file.js'
+/**
+ * Decides whether an import begins, resumes or is refused, and which of its rows it sends (building/data.md,
+ * *Resuming an import*). `repeated-imports.ts` has the rule that compares the input with the records.
+ */
+import { realpath } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { type Id, toHex } from '../../../base/bytes.js'
+import { MusigError, present } from '../../../base/errors.js'
+import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
+import { SampledRecords } from './formats/sampled-records.js'
+import { ImportInput, type InputParts } from './import-input.js'
+import { ImportJournal } from './import-journal.js'
+import { type ImportRecord, newRecord, type OpenRow, type RepeatFlag, uncertainRowsOf } from './import-record.js'
+import { ImportRecords, RECENT, type RecordList } from './import-records.js'
+import * as refusals from './refusals.js'
+import { findRepeated, historyOf } from './repeated-imports.js'
 import type { RetryFile } from './retry-file.js'
-import { RowDigests } from './row-digests.js'
-import { SampleComparison } from './row-sample.js'
+import { findKnownRows } from './row-comparison.js'
+import { RowSelection } from './row-selection.js'
 import { LineRanges } from './tally.js'
+import { type Fate, hasExpired, settleUncertainRows, type Tracer, transactionOf } from './uncertain-rows.js'
 
-interface JournalRequest {
-  connection: Pick<ClusterConnection, 'folder' | 'manifest'>
-  source: ImportSource
-  machine: string
+export interface JournalRequest extends InputParts {
+  folder: Pick<ClusterFolder, 'path' | 'name'>
+  tracer: Tracer
   senderKey: Uint8Array
   rest: RetryFile | undefined
-  /** Whether the user wants the rows applied although earlier imports may have applied them. */
-  again: boolean
-  signal: AbortSignal | undefined
+  flag: RepeatFlag | undefined
+  /** The application's present version. */
+  dataVersion: number | undefined
 }
 
 /**
- * Returns undefined for a pipe, and for a retry file that records its own progress. Throws
- * `ALREADY_EXISTS` if the import could apply a row twice, `BUSY` if it is running, and `BAD_INPUT`.
+ * Throws `ALREADY_EXISTS` if the import could apply a row twice, `VERSION_MISMATCH` if it continues one from before a
+ * migration, `BUSY` if it is running, `BAD_INPUT`, and the errors of lookups.
  */
-export async function openJournal(request: JournalRequest): Promise<ImportJournal | undefined> {
-  const { connection, source, senderKey, rest, again } = request
-  const { path } = source.file
-  if (path === undefined) return undefined
-  // A malformed first row is refused before the whole file is read.
-  for await (const _ of rowsOf(request)) break
-  const file = { path, content: await digestOf(source.file, request.signal) }
-  const records = new ImportRecords(connection.folder)
-  const claim = await records.claim(file, again)
+export async function openJournal(request: JournalRequest): Promise<ImportJournal> {
+  const records = new ImportRecords(request.folder)
+  const input = new ImportInput(request)
   try {
-    await settleEarlierImports(request, records, claim, file)
-    const parts = { records, claim, file, digests: new RowDigests(senderKey), rest: rest?.path }
-    if (!rest?.isSource) return new ImportJournal(parts)
-    await records.discard(claim)
-  } catch (error) {
-    if (claim.record.count === 0) await records.discard(claim)
-    await claim.release()
-    throw error
-  }
-  await claim.release()
-  return undefined
-}
-
-async function settleEarlierImports(
-  request: JournalRequest,
-  records: ImportRecords,
-  claim: Claim,
-  file: FileIdentity,
-): Promise<void> {
-  const { source, rest, again } = request
-  const { count, isAgain, startedAt } = claim.record
-  if (count === 0) {
-    if (again) return
-    const finished = await records.finished(file)
-    const repeated = await findRepeated(request, finished)
-    if (repeated) throw alreadyImported(source.name, repeated)
-    const previous = finished.findLast(({ path }) => path === file.path)
-    return previous && refuseCorrectedFile(request, previous)
-  }
-  const obstacle = await findObstacle(request, claim)
-  const unfinished = `the import of ${source.name} that began at ${startedAt} is unfinished`
-  if (obstacle === undefined) {
-    if (!rest) return
-    // A file of `--rest` cannot take over the progress, and `--again` does not restart an import that can resume.
-    throw new MusigError('ALREADY_EXISTS', `${unfinished}; to resume it, repeat the command without --rest`)
-  }
-  // Someone who repeats an interrupted command that had `--again` has not asked for a third time.
-  if (again && !isAgain) return records.save(claim, newImport(file, again))
-  const wayOut = isAgain ? `delete ${claim.path}` : 'add --again'
-  throw new MusigError(
-    'ALREADY_EXISTS',
-    `${unfinished}, and ${obstacle} remove the rows that took effect from the file, and ${wayOut} to import the others`,
-  )
-}
-
-/** Returns why an unfinished import cannot be resumed, and what to do. */
-async function findObstacle(request: JournalRequest, { record }: Claim): Promise<string | undefined> {
-  const { connection, source } = request
-  if (!(await findRepeated(request, [record])))
-    return `the first ${record.count} transactions, which it has sent, have changed; restore them and the flags that it had, or`
-  const expired = record.open.flatMap(({ line, transaction: json }) => {
-    const transaction = json === undefined ? undefined : fromJson(transactionCodec, json, 'the record of the import')
-    return transaction && hasExpired(transaction) ? [{ line, transaction }] : []
-  })
-  const [first] = expired
-  if (!first) return undefined
-  const lines = new LineRanges()
-  for (const { line } of expired) lines.add(line)
-  const txId = transactionId(connection.manifest.clusterId, first.transaction)
-  const lookup = `musig tx show ${txId}${clusterFlagSuffix(connection.folder.name)}`
-  return `${lines.format(source.unit)}, which it sent last, expired with an unknown outcome; read the values that they would have changed, or look up the first with “${lookup}”; then`
-}
-
-/** Returns an import whose rows are the first rows of the input. */
-async function findRepeated(
-  request: JournalRequest,
-  imports: readonly ImportRecord[],
-): Promise<ImportRecord | undefined> {
-  const digests = new RowDigests(request.senderKey)
-  let candidates = imports
-  for await (const item of rowsOf(request)) {
-    const { turn, digest } = digests.add(item)
-    const repeated = candidates.findLast((candidate) => candidate.digest === digest)
-    if (repeated) return repeated
-    candidates = candidates.filter(({ count, firstDigest }) => count > turn + 1 && (turn > 0 || firstDigest === digest))
-    if (candidates.length === 0) break
-  }
-  return undefined
-}
-
-/** People correct a few rows of a file and repeat the command, which would apply all other rows again. */
-async function refuseCorrectedFile(request: JournalRequest, previous: ImportRecord): Promise<void> {
-  const { source, senderKey } = request
-  const digests = new RowDigests(senderKey)
-  const comparison = new SampleComparison(previous.applied)
-  let repeatedLine: number | undefined
-  for await (const item of rowsOf(request)) if (comparison.add(digests.digestOf(item))) repeatedLine ??= item.line
-  if (!comparison.isSimilar(previous.unsuccessful.count)) return
-  throw new MusigError(
-    'ALREADY_EXISTS',
-    `${source.name} has much in common with its import at ${previous.startedAt}, and ${source.unit} ${repeatedLine} for example already took effect then, so nothing was sent; keep only the transactions that are new or have failed, or to apply the whole file, add --again`,
-  )
-}
-
-function alreadyImported(name: string, { count, startedAt, rest }: ImportRecord): MusigError {
-  const rows = count === 1 ? `the first transaction of ${name} was` : `the first ${count} transactions of ${name} were`
-  const file = shellWord(rest ?? '')
-  const resume = rest === undefined ? '' : `; submit any that remain with --batch ${file} --rest ${file}`
-  return new MusigError(
-    'ALREADY_EXISTS',
-    `${rows} already imported at ${startedAt}, so nothing was sent${resume}; to apply the whole file a second time, add --again`,
-  )
-}
-
-async function* rowsOf({ source, machine, signal }: JournalRequest): AsyncGenerator<TransactionLine> {
-  for await (const group of source.read(machine)) {
-    signal?.throwIfAborted()
-    yield* group
+    // A malformed first row is refused before anything is recorded.
+    const firstRows = await input.firstRows()
+    // Other imports need not wait while a large input is read.
+    if (!records.isEmpty) await input.rows()
+    return await records.locked(async () =>
+      new Opening(request, records, input, firstRows, await records.list()).open(),
+    )
+  } finally {
+    await input.close()
   }
 }
 
-async function digestOf(file: InputFile, signal: AbortSignal | undefined): Promise<string> {
-  const hash = createHash('sha256')
-  for await (const chunk of file.chunks()) {
-    signal?.throwIfAborted()
-    hash.update(chunk)
+/** The decision about one input, while the records are locked. */
+class Opening {
+  /** The fates of the uncertain rows that have been looked up. */
+  readonly #fates = new Map<OpenRow, Fate>()
+  readonly #settled = new Set<ImportRecord>()
+  /** The import whose file of `--rest` the input is. */
+  #writer: ImportRecord | undefined
+
+  constructor(
+    private readonly request: JournalRequest,
+    private readonly records: ImportRecords,
+    private readonly input: ImportInput,
+    private firstRows: string[],
+    private readonly list: RecordList,
+  ) {}
+
+  async open(): Promise<ImportJournal> {
+    const { request, records, input, list } = this
+    const { flag, source, senderKey } = request
+    await this.#findWriter()
+    const sampled = new SampledRecords(request, records, input)
+    const similar = this.#writer ? undefined : await sampled.convertMatching(list.all)
+    const unfinished = list.all.filter(
+      ({ isFinished, rest, sender, count }) => !isFinished && !rest && count > 0 && sender === toHex(senderKey),
+    )
+    const begun = (await input.findBegun(unfinished, this.firstRows)).at(-1)
+    const resumed = begun && (await this.#resume(begun))
+    if (resumed) return resumed
+    const repeated = await this.#findRepeated(list.all)
+    // A series that was applied again no longer depends on what came before.
+    const since = repeated.findLastIndex((record) => record.flag === 'again')
+    const inexact = repeated.slice(Math.max(0, since)).findLast(({ isInexact }) => isInexact)
+    const vague = inexact ?? (since < 0 ? similar : undefined)
+    if (vague && flag !== 'again') throw refusals.repeatsInexactImport(source.name, vague)
+    if (flag === 'again') await sampled.discardUnfinished()
+    return this.#begin(repeated)
   }
-  return hash.digest('hex')
+
+  /** A file of `--rest` has the rows that remain, even if they equal rows that took effect. */
+  async #findWriter(): Promise<void> {
+    const { input, request } = this
+    const writer = this.list.all.findLast(({ rest }) => rest !== undefined && rest.path === request.source.file.path)
+    // A file that has more rows than were left in it has been replaced.
+    if (!writer || (await input.rows()).count > (writer.rest?.left ?? Number.POSITIVE_INFINITY)) return
+    this.#writer = writer
+    this.#refuseIfRunning([writer])
+    const series = this.list.all.filter((record) => record.series === writer.series)
+    for (const record of series) await this.#settle(record)
+    await this.#dropUnsentRows(writer)
+    for (const { voidId } of series.flatMap(({ open }) => open)) if (voidId) input.voidIds.add(voidId)
+    if (input.voidIds.size === 0) return
+    await input.close()
+    this.firstRows = await input.firstRows()
+  }
+
+  /** A kill between the two saves of a run leaves transactions in the record that the file lacks, and nobody has sent. */
+  async #dropUnsentRows(writer: ImportRecord): Promise<void> {
+    const { tracer } = this.request
+    const unseen = uncertainRowsOf(writer).filter((row) => this.#fates.get(row) === 'unseen')
+    if (unseen.length === 0) return
+    const unsent = new Map<Id, OpenRow>(unseen.map((row) => [tracer.idOf(transactionOf(row)), row]))
+    for await (const { content } of this.input.items()) if ('nonce' in content) unsent.delete(tracer.idOf(content))
+    const dropped = new Set(unsent.values())
+    writer.open = writer.open.filter((row) => !dropped.has(row))
+    await this.records.save(writer)
+  }
+
+  /** Returns undefined if the rest of the input is not simply what the import had yet to send. */
+  async #resume(record: ImportRecord): Promise<ImportJournal | undefined> {
+    const { flag, rest } = this.request
+    this.#refuseIfRunning([record])
+    // `--only-new` also sends the rows that have failed, whereas a resumed import has passed them.
+    if (flag === 'only-new' && record.flag !== flag) return undefined
+    const others = await this.#findRepeated(this.list.all.filter((other) => other !== record))
+    if (others.some(({ number }) => !record.flag || number > record.number)) return undefined
+    if (rest) throw refusals.resumesWithoutRest(record)
+    if (uncertainRowsOf(record).some((row) => hasExpired(transactionOf(row)))) await this.#settle(record)
+    const unknown = this.#findUnknown(record, uncertainRowsOf(record))
+    // Someone who repeats an interrupted command that had `--again` has not asked for a third time.
+    const mayStartOver = flag === 'again' && record.flag !== 'again'
+
+    if ((unknown || this.#isMigrated(record)) && mayStartOver) return undefined
+    if (unknown) throw unknown
+    const selection = await this.#select(record.flag === 'only-new' ? others : [])
+    if (this.#isMigrated(record)) {
+      await this.#settle(record)
+      const open = new Set(record.open.map(({ turn }) => turn))
+      await this.#refuseMigrated(record, (turn) => open.has(turn) || (turn >= record.count && !selection.skips(turn)))
+    }
+    return this.#journalOf(record, selection, others)
+  }
+
+  async #begin(repeated: ImportRecord[]): Promise<ImportJournal> {
+    const { request, records, list, firstRows } = this
+    const { source, senderKey, rest, flag } = request
+    const latest = repeated.at(-1)
+
+    const interrupted = repeated.find((record) => record.flag === 'again' && !record.isFinished && !record.rest)
+    if (flag === 'again' && interrupted) throw refusals.isAlreadyAgain(interrupted, records.pathOf(interrupted))
+    const selection = await this.#select(flag === 'again' ? [] : repeated)
+    if (latest && !flag) return this.#refuseRepeat(repeated, selection)
+    const continued = flag === 'again' ? undefined : (latest ?? this.#writer)
+    if (continued && this.#isMigrated(continued))
+      await this.#refuseMigrated(continued, (turn) => !selection.skips(turn))
+    const record = newRecord(this.#nextNumber(), source.name, toHex(senderKey))
+    Object.assign(record, {
+      series: (latest ?? this.#writer ?? record).series,
+      flag,
+      dataVersion: continued?.dataVersion ?? request.dataVersion,
+      size: selection.skipped > 0 ? (await this.input.rows()).count - selection.skipped : firstRows.length,
+      firstRows,
+      rest: rest && { path: await realPathOf(rest.path) },
+    } satisfies Partial<ImportRecord>)
+    // Resuming one of these, or submitting its file of `--rest` unchecked, would now repeat this import.
+    for (const earlier of repeated.filter(({ isFinished, rest }) => !isFinished || rest))
+      await records.save(Object.assign(earlier, { isFinished: true, rest: undefined }))
+    if (flag && latest) await records.saveFlaggedRows(record, selection.flaggedRows(await this.input.rows(), flag))
+    await records.save(record)
+    const earlier = this.#writer ? list.all.filter(({ series }) => series === record.series) : repeated
+    return this.#journalOf(record, selection, earlier)
+  }
+
+  async #journalOf(record: ImportRecord, selection: RowSelection, earlier: ImportRecord[]): Promise<ImportJournal> {
+    const { records, input, request } = this
+    const watched = earlier.filter((other) => uncertainRowsOf(other).length > 0).map(({ id }) => id)
+    const release = await records.claim(record)
+    const { rest, tracer } = request
+    return new ImportJournal({ records, record, release, input, selection, rest, tracer, watched })
+  }
+
+  /** Uncertain rows count as applied until they are looked up, so an import that applied nothing then drops out. */
+  async #findRepeated(imports: readonly ImportRecord[]): Promise<ImportRecord[]> {
+    const writer = this.#writer
+    // The imports up to the writer were considered when the rows went into the file.
+    const candidates = imports.filter(({ number }) => !writer || number > writer.number)
+    if (candidates.length === 0) return []
+    const { records, firstRows } = this
+    const comparison = { records, firstRows, input: await this.input.rows(), watchedSeries: writer?.series }
+    const repeated = findRepeated(comparison, candidates)
+    this.#refuseIfRunning(repeated)
+    const uncertain = repeated.filter((record) => uncertainRowsOf(record).length > 0)
+    for (const record of uncertain) await this.#settle(record)
+    return uncertain.length > 0 ? findRepeated(comparison, repeated) : repeated
+  }
+
+  /** Chooses the rows that these imports have not applied. A row that they may have applied gets its old id. */
+  async #select(imports: readonly ImportRecord[]): Promise<RowSelection> {
+    if (imports.length === 0) return new RowSelection(this.input)
+    const uncertain = imports.flatMap(uncertainRowsOf)
+    const history = imports.flatMap((record) => historyOf(this.records, record))
+    const fingerprints = uncertain.map(({ fingerprint }) => fingerprint)
+    const known = findKnownRows(await this.input.rows(), history, fingerprints)
+    const rows = new Map([...known.uncertain].map(([turn, i]) => [turn, present(uncertain[i], 'an uncertain row')]))
+    const needed = new Set<OpenRow>(rows.values())
+    for (const record of imports) {
+      const unknown = this.#findUnknown(
+        record,
+        record.open.filter((row) => needed.has(row)),
+      )
+      if (unknown) throw unknown
+    }
+    return new RowSelection(this.input, known, new Map([...rows].map(([turn, row]) => [turn, transactionOf(row)])))
+  }
+
+  async #settle(record: ImportRecord): Promise<void> {
+    if (this.#settled.has(record) || this.list.running.has(record.id) || uncertainRowsOf(record).length === 0) return
+    this.#settled.add(record)
+    for (const [row, fate] of await settleUncertainRows(record, this.request.tracer)) this.#fates.set(row, fate)
+    await this.records.save(record)
+  }
+
+  /** Returns the error for those of the uncertain rows that can no longer be sent under their ids, if there are any. */
+  #findUnknown(record: ImportRecord, rows: readonly OpenRow[]): MusigError | undefined {
+    const { tracer, source, folder } = this.request
+    const expired = rows.filter((row) => hasExpired(transactionOf(row)))
+    const [first] = expired
+    if (!first) return undefined
+    const lines = new LineRanges()
+    for (const { line } of expired) lines.add(line)
+    const lookup = `musig tx show ${tracer.idOf(transactionOf(first))}${clusterFlagSuffix(folder.name)}`
+    return refusals.hasUnknownRows(record, lines.format(source.unit), lookup, this.records.pathOf(record))
+  }
+
+  #refuseIfRunning(imports: readonly ImportRecord[]): void {
+    const running = imports.find(({ id }) => this.list.running.has(id))
+    if (running) throw new MusigError('BUSY', `${refusals.describeImport(running)} is still running; wait for its end`)
+  }
+
+  /** A job may rely on this refusal every day, so the records stay recent for as long as it does. */
+  async #refuseRepeat(repeated: readonly ImportRecord[], selection: RowSelection): Promise<never> {
+    const lastUse = this.#nextNumber()
+    if (repeated.some((record) => lastUse - record.lastUse > RECENT.imports / 100))
+      for (const record of repeated) await this.records.save({ ...record, lastUse })
+    const latest = present(repeated.at(-1), 'a repeated import')
+    throw refusals.repeatsImport(this.request.source.name, latest, selection.skipped, (await this.input.rows()).count)
+  }
+
+  #isMigrated({ dataVersion }: ImportRecord): boolean {
+    const now = this.request.dataVersion
+    return dataVersion !== undefined && now !== undefined && dataVersion !== now
+  }
+
+  /** An application without the library ignores the version in a nonce, so only a refusal protects every one. */
+  async #refuseMigrated(earlier: ImportRecord, remains: (turn: number) => boolean): Promise<void> {
+    const lines = new LineRanges()
+    let turn = 0
+    for await (const { line } of this.input.items()) if (remains(turn++)) lines.add(line)
+    const { dataVersion = 0, source } = this.request
+    if (lines.count > 0)
+      throw refusals.hasOlderData(earlier, dataVersion, lines.format(source.unit), this.records.pathOf(earlier))
+  }
+
+  #nextNumber(): number {
+    return 1 + Math.max(0, ...this.list.all.map(({ number }) => number))
+  }
+}
+
+/** Returns the path that the input will have when this file is submitted. The file may not exist yet. */
+async function realPathOf(path: string): Promise<string> {
+  return realpath(path).catch(async () => join(await realpath(dirname(path)), basename(path)))
 }

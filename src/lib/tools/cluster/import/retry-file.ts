@@ -30,6 +30,7 @@ export class RetryFile {
   #saving = Promise.resolve()
   /** The number of lines in the finished file. */
   left = 0
+  isFinished = false
 
   /** `isSource` says whether the retry file is also the input file. */
   private constructor(
@@ -100,11 +101,13 @@ export class RetryFile {
     }
     await writePrivateFile(this.path, text(), { replace: true })
     this.left = left
+    this.isFinished = true
     if (left === 0) await this.remove()
   }
 
   remove(): Promise<void> {
     this.left = 0
+    this.isFinished = true
     return rm(this.path, { force: true })
   }
 

@@ -13,9 +13,12 @@ import { nodeEd25519 } from '../../../system/crypto/ed25519.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from '../submission/find-current-machine.js'
 import type { SubmitSettings } from '../submission/submit-one.js'
+import { findDataVersion } from './data-version.js'
 import type { EarlierProgress, ImportJournal } from './import-journal.js'
 import { ImportProgress } from './import-progress.js'
+import type { RepeatFlag } from './import-record.js'
 import type { ImportSource } from './import-source.js'
+import { inheritImports } from './inherited-records.js'
 import { InputCheck } from './input-check.js'
 import { openJournal } from './open-journal.js'
 import { findOvertaken } from './overtaking.js'
@@ -25,19 +28,23 @@ import { RowQueue } from './row-queue.js'
 import { countIndependent, isSigned, keysOf, type Row, RunPlanner, type Step } from './run-planner.js'
 import { Senders } from './sender-keys.js'
 import type { RowOutcome } from './tally.js'
+import { tracerFor } from './uncertain-rows.js'
 
 export interface ImportOptions {
   source: ImportSource
   /** The file for rows that must be submitted again. */
   rest?: RetryFile | undefined
-  /** Whether to import a file although an earlier import may have applied its rows. */
-  again?: boolean | undefined
+  /** What to do if the input repeats an earlier import. Without a flag, it is refused. */
+  flag?: RepeatFlag | undefined
   /** How many rows are checked before the first one is sent. */
   checkedFirst?: number | undefined
   /** Called for each row that is checked ahead of its turn. */
   onChecked(item: TransactionLine): void
-  /** Called before the first row is sent. The number of remaining rows is unknown unless all were checked. */
-  onStart(rowCount: number | undefined, earlier: EarlierProgress | undefined): void
+  /**
+   * Called before the first row is sent. The number of remaining rows is unknown unless all were checked. `skipped`
+   * counts the rows that other imports have applied.
+   */
+  onStart(rowCount: number | undefined, earlier: EarlierProgress | undefined, skipped: number): void
   /** Called at the end if repeating the import would resume it. */
   onUnfinished?(): void
   /** Called when a row is finished. Rows that an interruption leaves unsent are left out. */
@@ -55,28 +62,30 @@ const MAX_SIGNATURE_AGE = 2
  * malformed row, whose `BAD_INPUT` is thrown after the rows in flight have their outcomes.
  */
 export function runImport(settings: SubmitSettings, options: ImportOptions): Promise<void> {
-  const { source, rest, again = false, onChecked, onOutcome } = options
+  const { source, rest, flag, checkedFirst = CHECKED_FIRST, onChecked, onOutcome } = options
   const { signal } = settings
-  // If the progress is saved, the requests in flight may finish after an interruption. Otherwise their
-  // outcomes would be unknown permanently if the import is resumed after their receipts are pruned.
-  const isSaved = rest !== undefined || source.file.path !== undefined
-  return withCluster({ ...settings, signal: isSaved ? undefined : signal }, async (connection) => {
+  // The requests in flight may finish after an interruption. Otherwise their outcomes would be unknown
+  // permanently if the import is resumed after their receipts are pruned.
+  return withCluster({ ...settings, signal: undefined }, async (connection) => {
+    const { folder, manifest } = connection
     const machine = await findCurrentMachine(connection)
     const senders = await Senders.open(connection, settings)
-    const senderKey = senders.given.publicKey
-    const journal = await openJournal({ connection, source, machine, senderKey, rest, again, signal })
+    const dataVersion = await findDataVersion(connection, machine, settings.timeoutMs)
+    const tracer = tracerFor(connection, settings.timeoutMs)
+    const request = { folder, source, machine, rest, flag, dataVersion, tracer, checkedFirst, signal }
+    await inheritImports(folder, manifest.genesisState)
+    const journal = await openJournal({ ...request, senderKey: senders.given.publicKey })
+    const { selection, earlier } = journal
+    const progress = rest && new ImportProgress(rest, senders)
+    const check = new InputCheck({ source, machine, senders, selection, progress, rest, signal, onChecked })
     try {
-      const progress = rest && new ImportProgress(rest, senders)
-      const check = new InputCheck({ source, machine, senders, progress, rest, signal, onChecked })
-      const rowCount = await check.begin(options.checkedFirst ?? CHECKED_FIRST)
-      options.onStart(rowCount && rowCount - (journal?.earlier?.ended ?? 0), journal?.earlier)
-      const rows = source.read(machine)
-      const queue = new RowQueue(journal?.remaining(rows) ?? rows, senders)
-      const parts = { machine, queue, check, senders, progress, journal, onOutcome }
-      await new Import(connection, settings, parts).run()
+      const rowCount = await check.begin(checkedFirst)
+      const { skipped } = selection
+      options.onStart(rowCount && rowCount - skipped - (earlier?.ended ?? 0), earlier, skipped)
+      const queue = new RowQueue(journal.remaining(source.read(machine)), senders)
+      await new Import(connection, settings, { machine, queue, check, senders, progress, journal, onOutcome }).run()
     } finally {
-      const isResumable = await journal?.finish().finally(() => journal.release())
-      if (isResumable) options.onUnfinished?.()
+      if (await journal.finish(check.isComplete)) options.onUnfinished?.()
     }
   })
 }
@@ -87,7 +96,7 @@ interface ImportParts extends Pick<ImportOptions, 'onOutcome'> {
   check: InputCheck
   senders: Senders
   progress: ImportProgress | undefined
-  journal: ImportJournal | undefined
+  journal: ImportJournal
 }
 
 /** A step whose transaction, if it has one, has been submitted. */
@@ -108,7 +117,7 @@ class Import {
     private readonly parts: ImportParts,
   ) {
     this.#submitter = new RetryingSubmitter(connection, settings)
-    this.#planner = new RunPlanner(this.#submitter, parts.senders, parts.machine)
+    this.#planner = new RunPlanner(this.#submitter, parts.senders, parts.machine, parts.journal.dataVersion)
   }
 
   async run(): Promise<void> {
@@ -143,7 +152,7 @@ class Import {
       if (ended.status === 'rejected') throw ended.reason
       await this.#finishRun(ended.value)
       if (planned.status === 'rejected') throw planned.reason
-      if (run.some(({ row }) => journal?.isOpen(row.item))) this.#submitter.stopAfterMissingResult()
+      if (run.some(({ row }) => journal.isOpen(row.item))) this.#submitter.stopAfterMissingResult()
       next = ended.value.some(({ lacksKey }) => lacksKey) ? [] : planned.value
     }
   }
@@ -152,7 +161,7 @@ class Import {
     const { queue, journal } = this.parts
     const offered = await queue.peek(this.#planner.window)
     // A signer may still hold what a killed command has sent, so no new row may travel with that.
-    const resumed = offered.filter(({ item }) => journal?.isResumed(item))
+    const resumed = offered.filter(({ item }) => journal.isResumed(item))
     const rows = resumed.length > 0 ? resumed : offered
     const run = rows.length === 0 ? [] : await this.#planner.plan(rows, inFlight)
     return run.map((step) =>
@@ -178,7 +187,7 @@ class Import {
         const { result } = outcome
         const lacksKey =
           row.item.findsDeps === true && result !== undefined && (await client.lackedKey(result, this.settings))
-        this.parts.journal?.noteOutcome(row.item, outcome, lacksKey)
+        this.parts.journal.noteOutcome(row.item, outcome, lacksKey)
         return { row, keys: keysOf(step), outcome, lacksKey }
       }),
     )
@@ -202,7 +211,7 @@ class Import {
     )
     const signed = steps.flatMap(({ row, transaction }) => (transaction ? [{ row, transaction }] : []))
     if (!this.#submitter.isStopped) {
-      await journal?.saveRun(steps)
+      await journal.saveRun(steps)
       await Promise.all(
         signed.map(({ row, transaction }) => (isSigned(row) ? undefined : progress?.saveSigned(row.item, transaction))),
       )
@@ -245,7 +254,7 @@ class Import {
 
   async #report({ row: { item }, outcome, lacksKey }: EndedStep, overtakenBy: number | undefined): Promise<void> {
     // A row that has used up its attempts has failed, whereas one that was cut short gets more.
-    this.parts.journal?.noteOutcome(item, outcome, lacksKey && this.#submitter.isStopped)
+    this.parts.journal.noteOutcome(item, outcome, lacksKey && this.#submitter.isStopped)
     const saving = this.parts.progress?.saveOutcome(item, outcome, lacksKey)
     if (!(outcome.error?.definite && this.settings.signal?.aborted))
       this.parts.onOutcome({ line: item.line, ...outcome, overtakenBy })

@@ -7,6 +7,8 @@
  * if it has seen every earlier row that has one of them, so a run ends before any other search.
  */
 
+import { nonceSuffixOf } from '../../../app/machine/caller-versions.js'
+import { getOrAdd } from '../../../base/collections.js'
 import { API_LIMITS } from '../../../protocol/contract/api-constants.js'
 import { MAX_ORDERED_KEY_SEARCHES, PLACEHOLDER_KEY } from '../../../protocol/contract/dry-run.js'
 import { prefixThatFits } from '../../../protocol/core/batching/transaction-selection.js'
@@ -49,11 +51,14 @@ type Searcher = Pick<RetryingSubmitter, 'manifest' | 'findKeysInOrder' | 'prepar
 export class RunPlanner {
   /** How many rows to offer next. It follows the runs, because a search behind the end of a run is wasted. */
   window = MAX_RUN_LENGTH
+  readonly #nonceSuffixes = new Map<boolean, Uint8Array>()
 
   constructor(
     private readonly searcher: Searcher,
     private readonly senders: Pick<Senders, 'of'>,
     private readonly machine: string,
+    /** The version of the data for which the rows were written. */
+    private readonly dataVersion?: number,
   ) {}
 
   /**
@@ -109,7 +114,17 @@ export class RunPlanner {
       return { row, outcome: { txId: null, to: 0, result: { ...rejectedResult('', reason, true), definite: true } } }
     const deps = row.item.findsDeps ? [] : content.deps
     const draft = draftNew(this.searcher.manifest, { deps, payload: content.payload })
-    return { row, transaction: { ...draft, client: this.senders.of(row.item).publicKey } }
+    const nonce = Uint8Array.of(...draft.nonce, ...this.#nonceSuffixOf(row))
+    return { row, transaction: { ...draft, nonce, client: this.senders.of(row.item).publicKey } }
+  }
+
+  /** An application on the library then refuses the row if a migration changes its tables during the import. */
+  #nonceSuffixOf({ item }: Row): Uint8Array {
+    const { dataVersion } = this
+    if (dataVersion === undefined) return new Uint8Array()
+    return getOrAdd(this.#nonceSuffixes, !item.findsDeps, () =>
+      nonceSuffixOf({ versions: [dataVersion, dataVersion], hasFixedKeys: !item.findsDeps }),
+    )
   }
 
   /** Rows that a signer has not searched in order are searched one by one. */
@@ -129,7 +144,7 @@ export class RunPlanner {
   async #searchAlone(row: Row): Promise<Candidate> {
     const { secretKey } = this.senders.of(row.item)
     const prepared = await this.searcher.prepare(
-      { deps: 'auto', payload: row.item.content.payload, secretKey },
+      { deps: 'auto', payload: row.item.content.payload, secretKey, nonceSuffix: this.#nonceSuffixOf(row) },
       row.turn,
     )
     if ('nonce' in prepared) return { step: { row, transaction: prepared }, search: {} }
