@@ -27,6 +27,7 @@ import {
   type SignerRecord,
 } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
+import { inheritImports } from '../import/inherited-records.js'
 import { localConsensusSettings, newSalt } from '../new-cluster-defaults.js'
 import { type ClusterProcess, processesOf, type StartedProcess } from '../process-control.js'
 import { requireLocalCluster } from '../remote-cluster.js'
@@ -217,6 +218,7 @@ class ClusterStarter {
     if (choices.genesis) {
       for (const line of genesisWarnings(choices.genesis, folder.manifest(this.#record))) this.#options.warn(line)
       await inheritClientKey(this.#options.home, choices.genesis.source.clusterId, folder)
+      await inheritImports(folder, choices.genesis, choices.genesis.source.clusterId)
     }
     await this.#addPeers(this.#record)
   }

@@ -9,6 +9,7 @@ import { systemCode } from '../../../system/private-files.js'
 import { type KeptKey, keepClientKey } from '../client-key.js'
 import { ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
+import { keepImports } from '../import/inherited-records.js'
 import { type ClusterProcess, processesOf, stopProcesses } from '../process-control.js'
 import { isRemoteCluster, requireLocalCluster } from '../remote-cluster.js'
 import { refuseUnseenNodes } from '../unseen-nodes.js'
@@ -42,6 +43,7 @@ export async function stopCluster(
     const running = await processesOf(folder)
     await stopProcesses(folder, running, onProgress)
     const kept = purge ? await keepClientKey(home, folder, isRemote) : { keptKey: null, keptKeyFile: null }
+    if (purge) await keepImports(folder)
     if (purge) await remove(folder)
     else await clearPids(folder)
     return { cluster: name, folder: folder.path, stopped: running.length, removed: purge, elsewhere: isRemote, ...kept }

@@ -15,6 +15,8 @@ import { isMachineFile, parseMachineName } from '../../../protocol/machines/stat
 import { systemCode } from '../../../system/private-files.js'
 import { activeSigners, type ClusterFolder } from '../cluster-folder.js'
 import { pollCluster } from '../find-current-manifest.js'
+import { withExportMark } from '../import/inherited-records.js'
+import { tracerFor } from '../import/uncertain-rows.js'
 import { type ClusterConnection, type ClusterLocation, withCluster } from '../open-cluster-client.js'
 import { settingsOf } from './cluster-settings.js'
 import { ExportWitnesses, type Testimony } from './export-witnesses.js'
@@ -60,7 +62,9 @@ export async function exportState(options: ExportOptions): Promise<ExportResult>
   return withCluster(options, async ({ manifest: stored, ...opened }) => {
     const { manifest = stored } = await pollCluster(opened.client, opened.folder.read(), stored)
     const connection = { ...opened, manifest }
-    const summary = await exportFromAny(connection, options)
+    const summary = await withExportMark(opened.folder, manifest, tracerFor(connection), () =>
+      exportFromAny(connection, options),
+    )
     return { file, bytes: statSync(file).size, ...summary, signers: await signerStates(connection) }
   })
 }
