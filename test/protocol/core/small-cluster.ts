@@ -348,9 +348,9 @@ export class SmallCluster {
   isSaturated = false
 
   /** Submits several transactions to a signer together. */
-  submitAll(signer: number, transactions: readonly Transaction[], time = 1_700_000_000, limitMs?: number): void {
+  submitAll(signer: number, transactions: readonly Transaction[], time = 1_700_000_000): void {
     const requests = transactions.map((transaction) => ({ requestId: ++this.#number, transaction }))
-    this.#happen(signer, { type: 'submit', now: this.now, requests, time, limitMs, isSaturated: this.isSaturated })
+    this.#happen(signer, { type: 'submit', now: this.now, requests, time, isSaturated: this.isSaturated })
   }
 
   /** Submits transactions to these signers as a client does that says it sends them to all. */

@@ -133,11 +133,20 @@ export class PendingTransactions {
    * batch or its batch waits in the execution backlog, or undefined if it is not pending.
    */
   batchOf(txId: Id): Id | null | undefined {
-    const isPending = () =>
-      this.#waiters.isSubmitted(txId) ||
-      this.arrivalPool()?.get(txId) !== undefined ||
-      ((this.#isOrdered(txId) || this.isHeldByProposer(txId)) && !this.#isExecuted(txId))
-    return this.#batchWith(txId) ?? (isPending() ? null : undefined)
+    return this.#batchWith(txId) ?? (this.#waiters.isSubmitted(txId) || this.#isHeld(txId) ? null : undefined)
+  }
+
+  /**
+   * Whether a transaction is queued or in a batch. A submitted one need not be: its client may have
+   * withdrawn it while it was in the batch of another signer, which then executed nothing.
+   */
+  isUnderway(txId: Id): boolean {
+    return this.#batchWith(txId) !== undefined || this.#isHeld(txId)
+  }
+
+  #isHeld(txId: Id): boolean {
+    if (this.arrivalPool()?.get(txId) !== undefined) return true
+    return (this.#isOrdered(txId) || this.isHeldByProposer(txId)) && !this.#isExecuted(txId)
   }
 
   #batchWith(txId: Id): Id | undefined {

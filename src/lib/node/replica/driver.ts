@@ -228,16 +228,11 @@ export class Driver {
   }
 
   /**
-   * Submits a group of transactions and resolves with one reply for each, in order. `limitMs` is
-   * how long their clients will wait. Rejects with `STORE_FAILED` or `INTERNAL` if the driver has
-   * failed, or `UNREACHABLE` if it was stopped; some transactions may still have been accepted.
+   * Submits a group of transactions and resolves with one reply for each, in order. Rejects with
+   * `STORE_FAILED` or `INTERNAL` if the driver has failed, or `UNREACHABLE` if it was stopped; some
+   * transactions may still have been accepted.
    */
-  submit(
-    transactions: readonly Transaction[],
-    limitMs?: number,
-    isSentToAll?: boolean,
-    isCarriedOver?: boolean,
-  ): Promise<Reply[]> {
+  submit(transactions: readonly Transaction[], isSentToAll?: boolean, isCarriedOver?: boolean): Promise<Reply[]> {
     return new Promise((resolve, reject) => {
       if (this.#failure || this.#stopped || !this.#started) {
         reject(this.#failure ?? new MusigError('UNREACHABLE', 'this signer is not running'))
@@ -259,7 +254,6 @@ export class Driver {
           now: this.#clock.now(),
           requests,
           time: this.#time(),
-          limitMs,
           isSentToAll,
           isCarriedOver,
           isSaturated: this.#saturation.check(),

@@ -3,6 +3,7 @@
 import type { RootUsage } from '../../protocol/core/shares/root-shares.js'
 import { AGEING } from '../../protocol/diagnostics/ageing.js'
 import { marginOf, spareSigners } from '../../protocol/diagnostics/quorum-margin.js'
+import type { Pacing } from '../api/admission/pacing.js'
 import { isOverdue, stallThresholdOf } from '../api/status/oldest-wait.js'
 import { healthOf, type SignerStatusSource } from '../api/status/signer-status.js'
 import type { Metrics } from '../process/metrics.js'
@@ -53,6 +54,19 @@ function registerDisruptionMetrics(metrics: Metrics, role: Voting, monitor: Back
     'musig_root_held_back',
     'Whether a root signer’s batches are held back for their cost (1) or not (0)',
     (usage) => Number(Boolean(usage.heldBackFor)),
+  )
+}
+
+export function registerOverloadMetrics(metrics: Metrics, { submissions, searches }: Pacing): void {
+  metrics.gauge(
+    'musig_unaccepted_calls',
+    'Transactions and key searches that wait for room at this signer, and can still be refused',
+    () => submissions.line.waiting + searches.line.waiting,
+  )
+  metrics.counter(
+    'musig_refused_calls_total',
+    'Transactions and key searches that this signer has refused because they found no room in time',
+    () => submissions.line.refused + searches.line.refused,
   )
 }
 

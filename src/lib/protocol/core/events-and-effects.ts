@@ -37,8 +37,7 @@ type Input =
   /** Always the first event, sent after the records are restored. */
   | { type: 'start'; now: number; time?: number; signersInProcess?: number | undefined }
   /**
-   * Submits transactions from clients. Each gets a `reply` effect with its request id. `limitMs`
-   * is how long the clients wait; a transaction that would execute later gets the reply `busy`.
+   * Submits transactions from clients. Each gets a `reply` effect with its request id.
    * With fair order, `isSentToAll` says that the signer need not relay the transactions at once.
    * `isCarriedOver` says that it accepted them in an earlier epoch, so its load is no reason to
    * refuse them. `isSaturated` says that it is short of processor time.
@@ -48,7 +47,6 @@ type Input =
       now: number
       requests: readonly TransactionRequest[]
       time: number
-      limitMs?: number | undefined
       isSentToAll?: boolean | undefined
       isCarriedOver?: boolean | undefined
       isSaturated?: boolean | undefined

@@ -259,7 +259,7 @@ export class Signer implements Steppable {
         this.#ctx.setClock(event.time)
         this.#ctx.isSaturated = event.isSaturated === true
         if (fairProposer) fairProposer.submit(event.requests, event.isSentToAll)
-        else proposer.submit(event.requests, event.limitMs, event.isCarriedOver)
+        else proposer.submit(event.requests, event.isCarriedOver)
         return this.components.renewal.hurry()
       case 'withdraw':
         return proposer.withdraw(event.txIds)

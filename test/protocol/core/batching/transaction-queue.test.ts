@@ -72,45 +72,18 @@ test('a transaction is proposed again if the batch that contains it makes no pro
   assert.equal(proposed(cluster), [1, 1, 0, 0])
 })
 
-test('a signer immediately sheds only the transactions that would be executed too late for their client, and gives the reason', () => {
-  const cluster = new SmallCluster({ n: 4, batchSize: 1, delay: () => PATIENCE_MS })
-  const { window } = cluster.manifest
+test('a signer asks for two batches of queued transactions, and executes all that it has accepted beyond them', () => {
+  const cluster = new SmallCluster({ n: 4, batchSize: 5 })
+  const room = () => cluster.signers[0]?.components.proposer.queueRoom
   assert.ok(cluster.settle(cluster.propose(0, ['first']).id))
-  const answers = (count: number, limitMs: number) => {
-    cluster.forget()
-    const transactions = Array.from({ length: count }, (_, i) => cluster.transaction([`${i}`]))
-    cluster.submitAll(0, transactions, undefined, limitMs)
-    return cluster.done.flatMap(({ effect }) => (effect.type === 'reply' ? [effect] : []))
-  }
-  const replies = answers(10 * window, 30 * PATIENCE_MS)
-  const reasons = replies.flatMap((reply) => ('reason' in reply ? [reply.reason] : []))
-  assert.ok(reasons.length > 0 && reasons.length < replies.length, `${reasons.length} of ${replies.length}`)
-  assert.match(
-    reasons[0] ?? '',
-    /^\d+ transactions wait here already, which takes about \d+ s; try another signer or later$/,
+  assert.is(room(), 10)
+  const transactions = Array.from({ length: 5 * (cluster.manifest.window + 3) }, (_, i) =>
+    cluster.transaction([`${i}`]),
   )
-  assert.ok(
-    answers(1, 1000 * PATIENCE_MS).every(({ status }) => status === 'taken'),
-    'who waits for longer is taken in',
-  )
-  cluster.run(30 * PATIENCE_MS)
-  assert.is(cluster.executed[0]?.length, replies.length - reasons.length + 2, 'what was taken is executed in time')
-  assert.ok(
-    answers(1, PATIENCE_MS).every(({ status }) => status === 'taken'),
-    'once it is, whatever comes is',
-  )
-})
-
-test('an overloaded signer clears its backlog within seconds, however long the clients’ timeouts are', () => {
-  const cluster = new SmallCluster({ n: 4, batchSize: 1 })
-  assert.ok(cluster.settle(cluster.propose(0, ['first']).id))
-  cluster.forget()
-  const transactions = Array.from({ length: 1000 }, (_, i) => cluster.transaction([`${i}`]))
-  cluster.submitAll(0, transactions, undefined, 1000 * PATIENCE_MS)
-  const taken = cluster.done.filter(({ effect }) => effect.type === 'reply' && effect.status === 'taken').length
-  assert.ok(taken > 2 * cluster.manifest.window && taken < transactions.length, `${taken}`)
+  cluster.submitAll(0, transactions)
+  assert.is(room(), 0)
   cluster.run(4000)
-  assert.is(cluster.executed[0]?.length, 1 + taken)
+  assert.equal([room(), cluster.executed[0]?.flatMap(({ batch }) => batch.txIds).length], [10, 1 + transactions.length])
 })
 
 test('a transaction that no client waits for is dropped, unless a batch of any signer contains it', () => {

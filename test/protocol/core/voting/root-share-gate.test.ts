@@ -105,13 +105,13 @@ test('SHARE-5: private batches that recovery makes needed gain one share for eac
   assert.is(ordered(0), 10)
 })
 
-test('SHARE-6: an honest root signer of slow transactions goes on with few, unsuspected, and recovers', () => {
+test('SHARE-6: an honest root signer of slow transactions stays within half its share, unsuspected, and recovers', () => {
   const { cluster, machines, submit, ordered, usage, executedOf } = withShares(500)
   submit(0, SHARE)
   machines.run(1000)
   assert.is(ordered(0), SHARE / 2)
-  machines.run(40_000)
-  assert.ok(ordered(0) > SHARE / 2 && usage(0).waitingTransactions < 10)
+  machines.run(20_000)
+  assert.ok(ordered(0) > SHARE / 2 && usage(0).waitingTransactions <= SHARE / 2)
   assert.is(usage(0, 0).heldBackFor, 'work')
   machines.costMsOf = () => 0.1
   machines.run(10_000)

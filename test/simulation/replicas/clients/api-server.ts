@@ -45,7 +45,7 @@ export class ApiServer implements Service {
     // Only the routes for operators need the parts that are missing here.
     const parts = [
       { config, crypto: FAKE, log: { ...replica.options.log, error } },
-      { replica, state, network: { apiServer: this.http, transport } },
+      { replica, state, metrics: { gauge() {}, counter() {} }, network: { apiServer: this.http, transport } },
     ] as unknown as Parameters<typeof openApi>
     this.#api = openApi(...parts)
     let stale: string | undefined

@@ -11,8 +11,8 @@
  *    (`token-rate-limiter.ts`) and its user (`user.ts`, `quotas.ts`).
  * 4. It takes a place among the open requests, and a lease on memory for its body and response.
  * 5. Its handler passes the caller's signal to whatever else is shared, such as the state machine.
- *    A stream also needs a place (`stream-places.ts`), and transactions wait for their share of the
- *    state machine (`pacing.ts`, `submission-pacer.ts`, `work-shares.ts`, `work-allowance.ts`).
+ *    A stream also needs a place (`stream-places.ts`), and transactions and key searches wait for
+ *    room in a line that refuses the excess (`pacing.ts`, `waiting-line.ts`, `work-shares.ts`).
  * 6. If it is refused, `Admission.delayRefusal` is called before the error is sent.
  * 7. When its exchange closes, all that it holds becomes free.
  */

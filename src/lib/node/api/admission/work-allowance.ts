@@ -1,10 +1,8 @@
 /**
  * Bounds the calls of the state machine that one caller has in flight, by what its calls have
- * recently cost (reference/limits.md, *Shares of tokens*). Further calls wait in a line of their own.
+ * recently cost (reference/limits.md, *Shares of tokens*). Further calls wait in the `WaitingLine`.
  */
 import { invariant } from '../../../base/errors.js'
-import type { Caller } from '../../../system/caller.js'
-import { RecentUse } from '../../../system/fair-shares.js'
 
 /** A caller that has been quiet has at most this many calls in flight. */
 const FIRST_WINDOW = 4
@@ -26,21 +24,12 @@ const OVERRUN = { backlogMs: 10_000, factor: 20 }
  * so it also bounds the number in flight, as if each took `assumedMs`.
  */
 const QUOTA = { savedMs: 10_000, assumedMs: 12.5 }
-export const RETRY_AFTER_MS = 250
-
-/** The calls of one request. */
-export interface WaitingWork {
-  /** The number of calls that have not started. */
-  left: number
-  /** The guests of a token share an allowance, and take turns in it. */
-  readonly caller: Caller
-  /** Starts the next calls. Each must lead to `WorkAllowance.finish`. */
-  start(count: number): void
-}
 
 export class WorkAllowance {
   /** How long the calls of one second may take, or 0 for no limit. */
   quotaMs = 0
+  /** The number of its calls in the waiting line, which keeps it up to date. */
+  waiting = 0
   /** The time at which the quota covers the calls so far. */
   #paidAt = Number.NEGATIVE_INFINITY
   /** The average duration of the latest calls. */
@@ -57,33 +46,20 @@ export class WorkAllowance {
   #frozenUntil = 0
   #restsUntil = 0
   readonly #recentRestsMs = new FadingSum(MAX_REST_MS)
-  readonly #waiting = new Set<WaitingWork>()
-  readonly #started = new RecentUse()
 
   /** `budgetMs` returns how long the calls in flight should take together. */
   constructor(private readonly budgetMs: () => number) {}
 
   get isIdle(): boolean {
-    return this.#inFlight === 0 && this.#waiting.size === 0
+    return this.#inFlight === 0 && this.waiting === 0
   }
 
-  /** Whether this many calls would start at once. */
-  hasRoomFor(count: number): boolean {
-    return this.#waiting.size === 0 && count <= this.#room
+  /** Each of these calls must lead to `finish`. */
+  start(count: number): void {
+    this.#inFlight += count
   }
 
-  /** Starts each caller's calls in order, as they find room. */
-  add(work: WaitingWork): void {
-    this.#waiting.add(work)
-    this.startWaiting()
-  }
-
-  /** Starts no further call of a request. */
-  remove(work: WaitingWork): void {
-    this.#waiting.delete(work)
-  }
-
-  /** Ends a call, which has no duration if it did not run. Call `startWaiting` soon afterwards. */
+  /** Ends a call, which has no duration if it did not run. */
   finish(durationMs?: number): void {
     invariant(this.#inFlight > 0, 'a call ends that has not started')
     this.#inFlight--
@@ -96,7 +72,7 @@ export class WorkAllowance {
       if (eachMs * this.#inFlight > OVERRUN.backlogMs)
         this.#frozenUntil = Math.max(this.#frozenUntil, performance.now()) + OVERRUN.factor * eachMs
     }
-    const mayGrow = this.#waiting.size > 0 && performance.now() >= this.#frozenUntil
+    const mayGrow = this.waiting > 0 && performance.now() >= this.#frozenUntil
     if (mayGrow && FIRST_WINDOW + this.#window.value < this.#affordable) this.#window.add(2)
   }
 
@@ -105,19 +81,6 @@ export class WorkAllowance {
     const dueMs = Math.min(restMs, this.#recentRestsMs.value, MAX_REST_MS)
     this.#restsUntil = Math.max(this.#restsUntil, performance.now() + dueMs)
     this.#recentRestsMs.add(restMs)
-  }
-
-  startWaiting(): void {
-    for (let room = this.#room; room > 0; room = this.#room) {
-      const work = this.#started.next(this.#waiting)
-      if (!work) return
-      const count = Math.min(work.left, room)
-      if (work.caller.type === 'user') this.#started.add(work.caller, count, performance.now())
-      this.#inFlight += count
-      work.left -= count
-      if (work.left === 0) this.remove(work)
-      work.start(count)
-    }
   }
 
   explainWait(): string {
@@ -136,7 +99,8 @@ export class WorkAllowance {
     return Math.max(1, Math.floor(this.budgetMs() / Math.max(this.#costMs, this.#slowMs)))
   }
 
-  get #room(): number {
+  /** How many further calls may start now. It can be negative. */
+  get room(): number {
     if (performance.now() < Math.max(this.#restsUntil, this.#paidAt)) return 0
     const byQuota = this.quotaMs > 0 ? Math.ceil(this.quotaMs / QUOTA.assumedMs) : Number.POSITIVE_INFINITY
     return Math.min(FIRST_WINDOW + Math.round(this.#window.value), this.#affordable, byQuota) - this.#inFlight

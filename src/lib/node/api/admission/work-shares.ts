@@ -37,10 +37,6 @@ export class WorkShares {
   readonly #active = new Set<Token>()
   readonly #recentMs = new FadingSum(RECENT_HALF_LIFE_MS)
 
-  get isIdle(): boolean {
-    return this.#active.size === 0
-  }
-
   /** Add work to the result at once, because an idle allowance may be forgotten. */
   allowanceOf({ token: name, holder = '' }: Payer, quotaMs = 0): WorkAllowance {
     const token = getOrAdd(this.#tokens, name, () => ({
@@ -71,10 +67,10 @@ export class WorkShares {
     if (restMs > 0) token.active.get(payer.holder ?? '')?.rest(restMs)
   }
 
-  startWaiting(): void {
+  /** Lets the holders that have no calls left give their part of the budget back. */
+  retireIdle(): void {
     for (const token of this.#active) {
       for (const [holder, allowance] of token.active) {
-        allowance.startWaiting()
         if (!allowance.isIdle) continue
         token.active.delete(holder)
         dropOldest(token.idle.set(holder, allowance), MAX_IDLE_HOLDERS)

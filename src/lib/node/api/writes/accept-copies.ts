@@ -30,7 +30,7 @@ export async function acceptCopies(
   if (transactions.some(({ deps }) => isReconfiguration(deps)))
     throw new MusigError('BAD_INPUT', 'a reconfiguration cannot be a copy; submit it to one signer')
   const refused: number[] = []
-  await pacing.submit(client, transactions, MAX_WAIT_MS, async (slice) => {
+  await pacing.submit(client, transactions, { maxWaitMs: MAX_WAIT_MS, isDetached: true }, async (slice) => {
     const refusals = await slice.refusals
     const replies = (await submit(slice.transactions.filter((_, index) => !refusals.has(index)))).values()
     refused.push(

@@ -29,13 +29,15 @@ import { type Certifier, proveResults, wantsProof } from './add-proofs.js'
 import { type AwaitExecution, type Results, unknownOutcomeAdvice } from './await-transaction-execution.js'
 import { readJsonTransaction, readJsonTransactions } from './read-json-transactions.js'
 import { type Submit, submitTogether } from './submit-together.js'
-import { DEFAULT_WAIT_MS, parseWaitMode, type WaitMode } from './wait-mode.js'
+import { DEFAULT_WAIT_MS, isDetachedIn, parseWaitMode, type WaitMode } from './wait-mode.js'
 import { PartWriter, type PartWriterOptions } from './write-streamed-results.js'
 
 export interface SignerWriteHandlerOptions {
   state: SignerStatusSource
   authenticator: Authenticator
   submit: Submit
+  /** Returns how many more transactions the signer's queue can use. */
+  queueRoom: () => number
   /**
    * Removes transactions from the signer's queue unless they are already in a batch. Returns the
    * ids of the removed transactions.
@@ -76,7 +78,7 @@ export class SignerWriteHandler implements WriteHandler {
     this.#options = options
     this.#state = options.state
     this.#submitTogether = submitTogether(options.submit)
-    this.pacing = new Pacing(options.state, options.authenticator)
+    this.pacing = new Pacing(options.state, options.authenticator, options.queueRoom)
   }
 
   authorize(request: ApiRequest): void {
@@ -183,7 +185,7 @@ export class SignerWriteHandler implements WriteHandler {
       return acceptCopies(
         this.#state,
         transactions,
-        (admitted) => this.#options.submit(admitted, undefined, true),
+        (admitted) => this.#options.submit(admitted, true),
         this.pacing,
         submitter,
       )
@@ -212,7 +214,7 @@ export class SignerWriteHandler implements WriteHandler {
     return responses
   }
 
-  /** Calls `handle` with each slice that the client's share lets in, and the time that is left. */
+  /** Calls `handle` with each slice that the signer lets in, and the time that is left. */
   #inSlices(
     transactions: readonly Transaction[],
     mode: WaitMode,
@@ -220,7 +222,8 @@ export class SignerWriteHandler implements WriteHandler {
     handle: (slice: Slice, mode: WaitMode) => Promise<void>,
   ): Promise<void> {
     const { timeoutMs } = mode
-    return this.pacing.submit(submitter, transactions, timeoutMs || DEFAULT_WAIT_MS, (slice) =>
+    const wait = { maxWaitMs: timeoutMs || DEFAULT_WAIT_MS, isDetached: isDetachedIn(mode) }
+    return this.pacing.submit(submitter, transactions, wait, (slice) =>
       handle(slice, { ...mode, timeoutMs: timeoutMs && Math.max(1, timeoutMs - slice.waitedMs) }),
     )
   }
@@ -333,23 +336,23 @@ export class SignerWriteHandler implements WriteHandler {
    * Submits transactions to the signer. Each transaction that was not admitted gets an error:
    * `REJECTED`, `BUSY`, or the error of a signer that is not running.
    */
-  async #submitToSigner(slice: Slice, { forExecution, timeoutMs, isSentToAll }: WaitMode): Promise<Submitted[]> {
+  async #submitToSigner(slice: Slice, mode: WaitMode): Promise<Submitted[]> {
     const { executor } = this.#state
     const { transactions, txIds } = slice
     const placeOf = (index: number) => present(slice.places[index], 'a place')
-    const limitMs = forExecution ? timeoutMs : undefined
+    const isDetached = isDetachedIn(mode)
     const now = performance.now() - slice.waitedMs
     try {
       const refusals = await slice.refusals
       for (const [index, txId] of txIds.entries())
-        if (!refusals.has(index)) executor.waiting.submit(txId, now, !limitMs)
+        if (!refusals.has(index)) executor.waiting.submit(txId, now, isDetached)
       const admitted = refusals.size === 0 ? transactions : transactions.filter((_, index) => !refusals.has(index))
-      const replies = (await this.#submitTogether(admitted, limitMs, isSentToAll)).values()
+      const replies = (await this.#submitTogether(admitted, mode.isSentToAll)).values()
       return txIds.map((txId, index) => {
         const [place, error] = [placeOf(index), refusals.get(index)]
         if (error) return { txId, place, error }
         const reply = replies.next().value as Reply
-        if (!('reason' in reply)) executor.waiting.onAdmitted(txId, now, !limitMs)
+        if (!('reason' in reply)) executor.waiting.onAdmitted(txId, now, isDetached)
         return { place, ...this.recordReply(reply, transactions[index]) }
       })
     } catch (thrown) {
@@ -357,6 +360,8 @@ export class SignerWriteHandler implements WriteHandler {
       if (!(error instanceof MusigError) || error.code === 'INTERNAL') this.#options.log?.(error, '/api/transactions')
       for (const txId of txIds) executor.waiting.drop(txId)
       return txIds.map((txId, index) => ({ txId, place: placeOf(index), error }))
+    } finally {
+      slice.markSubmitted()
     }
   }
 

@@ -19,6 +19,11 @@ export interface WaitMode {
   isSentToAll: boolean
 }
 
+/** Whether the client does not wait for the execution, so that its leaving must not drop a transaction. */
+export function isDetachedIn({ forExecution, timeoutMs }: WaitMode): boolean {
+  return !forExecution || timeoutMs === 0
+}
+
 /** Parses `wait`, `timeoutMs` and `sentToAll`. Throws `BAD_INPUT` if one is invalid. */
 export function parseWaitMode(url: URL): WaitMode {
   const wait = url.searchParams.get('wait') ?? 'executed'

@@ -171,12 +171,7 @@ export class Voting implements Role {
   }
 
   /** Like `Driver.submit`. If the epoch ends first, it submits again in the next one. */
-  async submit(
-    transactions: readonly Transaction[],
-    limitMs?: number,
-    isSentToAll?: boolean,
-    isCarriedOver?: boolean,
-  ): Promise<Reply[]> {
+  async submit(transactions: readonly Transaction[], isSentToAll?: boolean, isCarriedOver?: boolean): Promise<Reply[]> {
     const { epochs } = this.replica
     for (;;) {
       const driver = await epochs.settledDriver()
@@ -185,7 +180,7 @@ export class Voting implements Role {
       if (this.#follower)
         throw new MusigError('UNREACHABLE', 'this signer is still catching up on earlier epochs; use another signer')
       try {
-        const replies = await driver.submit(transactions, limitMs, isSentToAll, isCarriedOver)
+        const replies = await driver.submit(transactions, isSentToAll, isCarriedOver)
         return doubtRejections(replies, transactions, this.journal.manifest, this.clusterTime)
       } catch (error) {
         if ((await epochs.settledDriver()) === driver) throw error
@@ -296,7 +291,7 @@ export class Voting implements Role {
     this.#reportAbandonedBatches()
     // The clients of an evicted signer must turn to another signer, which may have the transaction.
     if (this.passiveState === 'evicted') for (const txId of waiting.all()) waiting.drop(txId)
-    this.submit(queued, undefined, undefined, true).then(
+    this.submit(queued, undefined, true).then(
       (replies) => {
         for (const reply of replies) this.onCarriedOver?.(reply)
       },

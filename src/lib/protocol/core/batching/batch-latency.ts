@@ -109,14 +109,19 @@ export class BatchLatency {
     return Math.min(QUEUE_WAIT.latencies * latencyMs, isSlow ? STALLED_MS : QUEUE_WAIT.maxMs)
   }
 
+  /** How many transactions this signer may have undecided at a time. */
+  get capacity(): number {
+    const isLimited = this.#latest.isSlow && this.ctx.manifest.timeBoundMs !== undefined
+    return isLimited ? this.#capacity : Number.POSITIVE_INFINITY
+  }
+
   /**
    * Returns how many of `queued` transactions the next batch may take, so that it is decided well within
    * the time bound. Returns 0 if it should wait for the batches in flight.
    */
   room(queued: number): number {
-    const { manifest, now } = this.ctx
-    if (!this.#latest.isSlow || manifest.timeBoundMs === undefined) return queued
-    let free = this.#capacity
+    const { now } = this.ctx
+    let free = this.capacity
     for (const { size, arrivedAt } of this.#own.values()) if (now < arrivedAt + STALLED_MS) free -= size
     return free >= Math.min(queued, this.#capacity / 2) ? Math.min(queued, free) : 0
   }

@@ -5,7 +5,7 @@
  * slow path. The signer never has more undecided batches than the manifest's `window` allows.
  *
  * `transaction-queue.ts` holds the waiting transactions, which become durable only with their
- * batch. `load-shedding.ts` decides whether the queue has room for more.
+ * batch. `queue-limits.ts` bounds the queue.
  */
 
 import type { Id } from '../../../base/bytes.js'
@@ -13,6 +13,7 @@ import { present } from '../../../base/errors.js'
 import { timestampAt, timestampMsOf } from '../../model/batch-time.js'
 import { maxUnexecutedPerRoot } from '../../model/cluster-size-limits.js'
 import { isFence, isReconfiguration } from '../../model/dependency-keys.js'
+import { LIMITS } from '../../model/protocol-limits.js'
 import { type Batch, makeBatch, type Transaction, transactionId } from '../../model/transaction.js'
 import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js'
 import type { Rounds } from '../round/aggregation-tree-rounds.js'
@@ -23,9 +24,9 @@ import type { Voter } from '../voting/voter.js'
 import { BatchLatency } from './batch-latency.js'
 import { BatchPacing } from './batch-pacing.js'
 import { isOutrunByClock, refusalOf, type SubmitResult } from './check-submission.js'
-import { LoadShedder, windowOf } from './load-shedding.js'
 import { mayOvertakeUntil } from './overtaking.js'
 import { OwnShare } from './own-share.js'
+import { refusalIfFull, windowOf } from './queue-limits.js'
 import { TransactionQueue } from './transaction-queue.js'
 import { type QueuedTransaction, selectNextBatch } from './transaction-selection.js'
 
@@ -34,6 +35,7 @@ import { type QueuedTransaction, selectNextBatch } from './transaction-selection
  * that signers can process one batch while the other is in transit.
  */
 const PIPELINE_THRESHOLD = 400
+const QUEUED_BATCHES = 2
 /**
  * Two durations in milliseconds. `PAUSE_MS` is how long all signers stop proposing batches to make
  * room for a reconfiguration. `MAX_RECONFIGURATION_WAIT_MS` is how long the reconfiguration waits
@@ -69,7 +71,6 @@ export class BatchProposer {
   /** Absent unless root signers have shares. */
   readonly share: OwnShare | undefined
   readonly #queue: TransactionQueue
-  readonly #loadShedder: LoadShedder
   readonly #latency: BatchLatency
   readonly #pacing: BatchPacing
   /**
@@ -114,7 +115,6 @@ export class BatchProposer {
     private readonly rounds: Rounds,
   ) {
     this.#queue = new TransactionQueue(ctx)
-    this.#loadShedder = new LoadShedder(ctx, this.#queue)
     this.#latency = new BatchLatency(ctx)
     this.#pacing = new BatchPacing(ctx)
     const { rootShares } = ctx.options
@@ -129,12 +129,12 @@ export class BatchProposer {
   }
 
   /**
-   * Queues transactions from clients. `limitMs` is how long the clients wait for their execution.
-   * Those that are carried over from an earlier epoch enter even a full queue (EPOCH-21).
+   * Queues transactions from clients. Those that are carried over from an earlier epoch
+   * enter even a full queue (EPOCH-21).
    */
-  submit(requests: readonly TransactionRequest[], limitMs = Number.POSITIVE_INFINITY, isCarriedOver = false): void {
+  submit(requests: readonly TransactionRequest[], isCarriedOver = false): void {
     const { length } = this.#queue.waiting
-    for (const request of requests) this.#submitOne(request, limitMs, isCarriedOver)
+    for (const request of requests) this.#submitOne(request, isCarriedOver)
     if (this.#queue.waiting.length > length) this.#proposeIfDue(false)
   }
 
@@ -152,14 +152,26 @@ export class BatchProposer {
     return this.#queue.has(txId) || this.#deferred.has(txId) || this.#awaitingResume.has(txId)
   }
 
+  /**
+   * How many more transactions the queue can use. Two batches' worth keep the ordering busy, and further
+   * ones would only wait where they can no longer be refused. Without a quorum, load is not the cause.
+   */
+  get queueRoom(): number {
+    const { batchSize, connected, manifest } = this.ctx
+    const { waiting, bytes } = this.#queue
+    if (connected.size + 1 < manifest.quorum) return Number.POSITIVE_INFINITY
+    if (bytes >= QUEUED_BATCHES * LIMITS.batchBytes) return 0
+    return Math.max(0, QUEUED_BATCHES * Math.min(batchSize, this.#latency.capacity) - waiting.length)
+  }
+
   /** The transaction at the head of the queue. */
   get oldest(): QueuedTransaction | undefined {
     return this.#queue.waiting[0]
   }
 
-  #submitOne({ requestId, transaction }: TransactionRequest, limitMs: number, isCarriedOver: boolean): void {
+  #submitOne({ requestId, transaction }: TransactionRequest, isCarriedOver: boolean): void {
     const txId = transactionId(this.ctx.manifest.clusterId, transaction)
-    const result = this.#checkSubmission(txId, transaction, limitMs, isCarriedOver)
+    const result = this.#checkSubmission(txId, transaction, isCarriedOver)
     this.ctx.effect({ type: 'reply', requestId, txId, ...result })
     if (result.status === 'taken') this.#enqueue(txId, transaction)
   }
@@ -174,14 +186,13 @@ export class BatchProposer {
     this.#pause()
   }
 
-  #checkSubmission(txId: Id, transaction: Transaction, limitMs: number, isCarriedOver: boolean): SubmitResult {
+  #checkSubmission(txId: Id, transaction: Transaction, isCarriedOver: boolean): SubmitResult {
     // Check for duplicates first, because an executed reconfiguration would no longer pass
     // validation.
     if (this.holds(txId) || this.ctx.journal.hasExecuted(txId)) return { status: 'known' }
     const refusal = refusalOf(this.ctx, transaction)
     if (refusal) return refusal
-    const overload = !isCarriedOver && this.#loadShedder.checkOverload(limitMs)
-    return overload ? { status: 'busy', ...overload } : { status: 'taken' }
+    return (isCarriedOver ? undefined : refusalIfFull(this.#queue)) ?? { status: 'taken' }
   }
 
   /** Pauses proposals because another signer is about to propose a reconfiguration. */
@@ -319,7 +330,6 @@ export class BatchProposer {
 
   onBatchesExecuted(executed: readonly ExecutedBatch[]): void {
     this.#queue.onBatchesExecuted(executed)
-    this.#loadShedder.onBatchesExecuted(executed)
     const { self, now, timers, journal } = this.ctx
     const wasWaiting = this.#retry !== undefined || this.#awaitsExecution
     this.#awaitsExecution = false
@@ -491,7 +501,6 @@ export class BatchProposer {
     }
     const batch = makeBatch(crypto.ed25519, manifest.clusterId, options.linkSecretKey, body, { isRead: true })
     this.#undecided.set(batch.id, now)
-    this.#loadShedder.onBatchProposed(batch.id)
     this.#inFlight.add(batch.id)
     this.admission.recordArrival(batch)
     this.rounds.propose(batch)

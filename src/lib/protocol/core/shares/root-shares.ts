@@ -21,9 +21,6 @@ import { HoldUpDebts, LASTING_DEBT_MS, MAX_DEBT_MS } from './hold-up-debts.js'
 
 /** What a batch takes besides its encoding, so that many empty batches fill a share too. */
 const BATCH_OVERHEAD_BYTES = 4096
-/** A root signer keeps no more of its own transactions in flight than usually take this long. */
-const MAX_OWN_BACKLOG_MS = 2500
-const AVERAGED_TRANSACTIONS = 64
 /** A transaction that seems to take longer may include a pause of the process. */
 const MAX_COUNTED_MS = 10_000
 /** A full share is reported once it has stayed full this long, and until it has had room as long. */
@@ -71,8 +68,6 @@ class Account {
   transactions = 0
   bytes = 0
   workMs = 0
-  /** The moving average of the time that a transaction takes. */
-  averageMs = 0
   /** Up to when its work has been charged. Parallel workers do not hold anybody up twice. */
   chargedUntil = Number.NEGATIVE_INFINITY
   /** The latest run of checks that found a share full. */
@@ -162,10 +157,7 @@ export class RootShares {
   roomToPropose(journal: Journal, self: number, queued: number, now: number): number {
     const account = this.#accountOf(journal.manifest, self)
     const { share, waitingTransactions, waitingBytes, debtMs } = this.usageOf(journal, self, now)
-    const fullSize =
-      share === null
-        ? LIMITS.transactionsPerBatch
-        : Math.min(THRESHOLDS.rootShare / 2, MAX_OWN_BACKLOG_MS / account.averageMs)
+    const fullSize = share === null ? LIMITS.transactionsPerBatch : THRESHOLDS.rootShare / 2
     // With fewer transactions in flight, the others wait less, and the debt often stops growing.
     const size = Math.ceil(fullSize * (1 - debtMs / (MAX_DEBT_MS / 2)))
     const room = share === null ? size : size - waitingTransactions
@@ -209,7 +201,6 @@ export class RootShares {
     const { account } = open
     const countedMs = Math.min(durationMs, MAX_COUNTED_MS)
     account.workMs += durationMs
-    account.averageMs += (countedMs - account.averageMs) / AVERAGED_TRANSACTIONS
     this.#release(open, 1)
     this.#chargeWork(account, countedMs, now)
   }
