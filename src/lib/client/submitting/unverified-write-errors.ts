@@ -16,12 +16,14 @@ import {
   clientClosedError,
   errorForCaller,
   isAboutExpiry,
+  isOverloadRefusal,
   isResponse,
   mayHaveLapsed,
   mayHaveTakenEffect,
   withProblem,
 } from '../connections/retry-policy.js'
 import { UnknownOutcome } from '../platform/http-response.js'
+import { includesWorkingSigner } from '../verifying/matching-replies.js'
 import { hasCode, type SignerPoll } from '../verifying/signer-poll.js'
 import type { Verification } from '../verifying/verify-results.js'
 import { encodingError, type Outcome, type PendingTransaction } from './pending-transaction.js'
@@ -92,6 +94,10 @@ export function errorWithoutResult(
     const signers = rejections.map(([signer]) => signer)
     return unconfirmed(signers, rejection.message)
   }
+  const overloads = errors.filter(([, error]) => isOverloadRefusal(error))
+  const [, overload] = overloads[0] ?? []
+  const overloaded = overloads.map(([signer]) => signer)
+  if (overload && includesWorkingSigner(verifier.manifest, overloaded)) return refusal(overload, true)
   const reported = errors.filter(([, error]) => error instanceof MusigError && !(error instanceof Unproved))
   const common = commonest(reported, (error) => (error as MusigError).code) as MusigError | undefined
   const agreeing = reported.filter(([, error]) => common && hasCode(error, common.code)).map(([signer]) => signer)

@@ -33,6 +33,15 @@ export class MatchingReplies {
   }
 }
 
+/**
+ * Whether these nodes include a signer that is neither Byzantine nor stalled. Even where no signer may
+ * fail, one may be slow, so that takes at least two unless there is only one.
+ */
+export function includesWorkingSigner(manifest: Manifest, endpoints: readonly Endpoint[]): boolean {
+  const { n, crashBound, syncByzantineBound } = manifest
+  return currentSigners(manifest, endpoints).length >= Math.min(n, 1 + Math.max(1, crashBound, syncByzantineBound))
+}
+
 /** Returns those endpoints whose replies count: one for each signer of the manifest and address. */
 export function currentSigners(manifest: Manifest, endpoints: readonly Endpoint[]): Endpoint[] {
   const seen = new Set<string | undefined>()
