@@ -5,7 +5,6 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
 import type { SubmitOptions } from '../../src/lib/client/client.js'
-import { LIMITS } from '../../src/lib/protocol/model/protocol-limits.js'
 import { Dice } from '../simulation/dice.js'
 import { TOKEN } from '../simulation/replicas/clients/api-server.js'
 import { CheckedClient } from '../simulation/replicas/clients/checked-client.js'
@@ -14,10 +13,9 @@ import { type Scenario, scenario } from '../simulation/replicas/scenario.js'
 
 const TIMEOUT_MS = 10_000
 
-/** Each signer has one transaction undecided at a time, so the cluster orders a few each second. */
+/** Each batch has one transaction, so a signer orders only some forty a second. */
 function withSlowOrdering(script: (s: Scenario) => Promise<void>): Promise<void> {
-  const overrides: [object, object][] = [[LIMITS, { undecidedPerInitiator: 2 }]]
-  return scenario({ n: 4, tolerance: '1/3', hasRealClients: true, batchSize: 1, lateShare: 1, overrides }, (s) => {
+  return scenario({ n: 4, tolerance: '1/3', hasRealClients: true, batchSize: 1, lateShare: 1 }, (s) => {
     new Users(s.cluster)
     return script(s)
   })
@@ -25,7 +23,15 @@ function withSlowOrdering(script: (s: Scenario) => Promise<void>): Promise<void>
 
 /** Returns a function that submits a new transaction through a new client. */
 function newCaller(s: Scenario, name: string) {
-  const habits = { name, liar: undefined, token: TOKEN, verify: true, faultShare: 0, beside: undefined }
+  const habits = {
+    name,
+    liar: undefined,
+    token: TOKEN,
+    verify: true,
+    faultShare: 0,
+    beside: undefined,
+    connections: 64,
+  }
   const client = new CheckedClient(s.cluster, new Dice(name), habits)
   s.cluster.cleanUps.unshift(() => void client.close())
   return async (options: SubmitOptions = {}) => {
@@ -42,13 +48,15 @@ test('callers get results at ten times the capacity, and the excess is refused w
   withSlowOrdering(async (s) => {
     const { time, history } = s.cluster
     const call = newCaller(s, 'client')
+    await call()
+    await s.advance(1000)
     const burstAt = time.now
     const burst = await Promise.all(Array.from({ length: 20 }, () => call()))
     assert.not.ok(burst.some(({ error }) => error))
     const eachMs = (time.now - burstAt) / burst.length
 
     const [startedAt, pending] = [time.now, [] as ReturnType<typeof call>[]]
-    while (time.now < startedAt + 15_000) {
+    while (time.now < startedAt + 12_000) {
       for (let i = 0; i < 10; i++) pending.push(call())
       await s.advance(eachMs)
     }
@@ -60,7 +68,7 @@ test('callers get results at ten times the capacity, and the excess is refused w
     const failed = calls.filter(({ error }) => error)
     const results = calls.length - failed.length
     const wasted = failed.filter(({ txId }) => history.results.has(txId))
-    assert.ok(results >= (0.8 * 15_000) / eachMs, `${results} results at ${eachMs} ms each`)
+    assert.ok(results >= (0.8 * 12_000) / eachMs, `${results} results at ${eachMs} ms each`)
     assert.ok(wasted.length <= 0.05 * results, `${wasted.length} were executed after an error`)
     assert.not.ok(wasted.some(({ error }) => error?.definite))
     const refused = failed.filter(({ error }) => error?.detail === 'overloaded')
@@ -74,13 +82,11 @@ test('callers get results at ten times the capacity, and the excess is refused w
 test('OVERLOAD-1: whatever a signer has accepted without a waiting caller is executed, and the rest is not', () =>
   withSlowOrdering(async (s) => {
     const call = newCaller(s, 'client')
-    const calls = await Promise.all(Array.from({ length: 60 }, () => call({ wait: 'none', timeoutMs: 3000 })))
+    const calls = await Promise.all(Array.from({ length: 150 }, () => call({ wait: 'none', timeoutMs: 1500 })))
     assert.ok(calls.some(({ error }) => error?.code === 'BUSY'))
     for (const { txId, error } of calls)
       if (!error) await s.expect('the execution', () => s.cluster.history.results.has(txId))
-    assert.not.ok(
-      calls.some(({ txId, error }) => error?.detail === 'overloaded' && s.cluster.history.results.has(txId)),
-    )
+    assert.not.ok(calls.some(({ txId, error }) => error?.code === 'BUSY' && s.cluster.history.results.has(txId)))
   }))
 
 test.run()

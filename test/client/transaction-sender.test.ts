@@ -7,6 +7,7 @@ import { FailureDetector } from '../../src/lib/client/connections/failure-detect
 import { SignerSelector } from '../../src/lib/client/submitting/signer-selection.js'
 import { TransactionSender } from '../../src/lib/client/submitting/transaction-sender.js'
 import { transactionsCodec } from '../../src/lib/protocol/model/transaction.js'
+import { until } from '../until.js'
 
 const AFTER_MS = 300
 const TRANSACTION = {
@@ -114,6 +115,41 @@ test('one slow result makes a new client probe less often', async () => {
   sender.close()
   const [first = 0, second = 0] = intervals
   assert.ok(second > first)
+})
+
+test('while all connections are in use, transactions wait together, and leave with the time that is left', async () => {
+  const canCommit = async () => true
+  const requests: { count: number; timeoutMs: number; respond: () => void }[] = []
+  const sender = new TransactionSender({
+    signers: () => [0],
+    selector: new SignerSelector(() => [0], canCommit),
+    failureDetector: new FailureDetector(canCommit),
+    maxRequests: 1,
+    post: (_, { body, timeoutMs }) =>
+      new Promise((resolve) => {
+        const { length: count } = fromCbor(transactionsCodec, body, body.length)
+        const results = Array.from({ length: count }, () => ({ txId: 'a' }))
+        requests.push({ count, timeoutMs, respond: () => resolve({ results, shared: [], receipts: [] }) })
+      }),
+    checkSigner: () => {},
+    onExecuted: () => {},
+    describeSigners: () => 'a signer',
+  })
+  const submitted = []
+  for (const _ of [1, 2, 3]) {
+    submitted.push(sender.submit(TRANSACTION, { to: 0, timeoutMs: 600_000, wait: 'executed', again: false }))
+    await new Promise((resolve) => setTimeout(resolve, 100))
+  }
+  requests[0]?.respond()
+  await until('the second request', () => requests.length > 1)
+  for (const { respond } of requests) respond()
+  await Promise.all(submitted)
+  sender.close()
+  assert.equal(
+    requests.map(({ count }) => count),
+    [1, 2],
+  )
+  assert.ok(Number(requests[1]?.timeoutMs) < 600_000 - 100)
 })
 
 test.run()

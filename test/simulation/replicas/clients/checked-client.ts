@@ -30,6 +30,8 @@ export interface ClientHabits extends NetworkHabits {
   liar: Host<Voting> | undefined
   token: string
   verify: boolean
+  /** By default, the dice choose it. */
+  connections?: number
 }
 
 export class CheckedClient {
@@ -72,7 +74,8 @@ export class CheckedClient {
     this.#client = this.#program.run(
       () =>
         new Client({
-          ...{ clusterFile: 'cluster.json', verify: habits.verify, connections: dice.pick([2, 64, 64]) },
+          ...{ clusterFile: 'cluster.json', verify: habits.verify },
+          connections: habits.connections ?? dice.pick([2, 64, 64]),
           manifest: dice.pick([cluster.genesis, undefined]),
           onCulprit: ({ node, message }) => {
             cluster.log(habits, message)
