@@ -15,7 +15,7 @@ import type { LockedKey, Passphrase } from '../../base/passphrase.js'
 import { insecureKey, type OpenKey, openKeyFile, openSecret, writeKeyFile } from '../../node/keys/keystore.js'
 import { blst } from '../../system/crypto/blst-backend.js'
 import { nodeEd25519 } from '../../system/crypto/ed25519.js'
-import { copyPrivateFile, makePrivateFolder } from '../../system/private-files.js'
+import { copyPrivateFile } from '../../system/private-files.js'
 import { makeSecretFolder } from '../../system/secret-folder.js'
 import type { ClusterFolder } from './cluster-folder.js'
 
