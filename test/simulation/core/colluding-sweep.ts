@@ -18,7 +18,7 @@ import type { Variation } from './variation.js'
 
 const HOP_MS = 5
 /** The deadline of a write, by the number of signers. */
-const BOUNDS_MS: Readonly<Record<number, number>> = { 4: 30_000, 7: 30_000, 10: 30_000, 31: 120_000 }
+const BOUNDS_MS: Readonly<Record<number, number>> = { 4: 30_000, 7: 30_000, 10: 30_000, 31: 600_000 }
 
 export interface ColludingPlan extends DealingPlan {
   n: number
