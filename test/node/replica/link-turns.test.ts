@@ -165,7 +165,7 @@ test('GUARD-49: frames count as unread until those that a pause has held back ha
   const signer = await setUp()
   for (let i = 0; i < 20; i++) signer.work(FLOODER, 10)
   const floodedAt = signer.clock.ms
-  while (!signer.paused.has(FLOODER)) signer.work(FLOODER, 0)
+  for (let i = 0; i < 5000 && !signer.paused.has(FLOODER); i++) signer.work(FLOODER, 0)
   await signer.clock.run(1, () => signer.work(1, 0))
   assert.is(signer.unreadSince(), floodedAt)
   await signer.clock.run(1000)
@@ -176,7 +176,7 @@ test('GUARD-49: frames count as unread until those that a pause has held back ha
 
 test('a sender that never catches up holds back the waits for a limited time', async () => {
   const signer = await setUp()
-  while (!signer.paused.has(FLOODER)) signer.work(FLOODER, 1)
+  for (let i = 0; i < 5000 && !signer.paused.has(FLOODER); i++) signer.work(FLOODER, 1)
   await signer.clock.run(4000)
   assert.type(signer.unreadSince(), 'number')
   await signer.clock.run(3000)
