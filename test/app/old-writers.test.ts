@@ -62,9 +62,9 @@ function connect(dataVersion: number | [number, number], options: object = {}): 
   return new AppClient(client, { dataVersion })
 }
 
-/** The first bundle is a stored one, which knows nothing of its callers' versions. */
+/** The first bundle is a stored one of 0.10.0, which knows nothing of its callers' versions. */
 async function startCluster(): Promise<{ page: AppClient<App>; backEnd: AppClient<App> }> {
-  const stored = bundle(1, join(sourcesOfRelease(bench), 'app.ts'))
+  const stored = bundle(1, join(sourcesOfRelease(bench, 'efe4b274'), 'app.ts'))
   const values = bench.file('values.json', JSON.stringify({ issuers: { north: publicKeyOf('staff') } }))
   await musig('cluster', 'up', '-n', '4', '--pack', '4', '--machine', stored, '--initial-values', values)
   const tokenFile = join(bench.folder, 'page.token')

@@ -5,7 +5,7 @@
  * parameters of all exported functions, constructors and methods with those in the git history.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -47,30 +47,7 @@ function writeDeclarations(release: string, folder: string): void {
   assert.is(compile(folder, '-p entries.json --noCheck --emitDeclarationOnly'), '')
   removePrivateFields(folder)
   usePresentClient(folder)
-  addPresentErrorParts(folder)
-  requireDataVersion(folder)
-  removeUndocumented(folder)
-}
-
-/** No page of the release showed these classes, or a manifest without its thresholds. */
-function removeUndocumented(folder: string): void {
-  const edit = (name: string, from: RegExp, to: string) => {
-    const file = join(folder, 'dist', name)
-    writeFileSync(file, readFileSync(file, 'utf8').replace(from, to))
-  }
-  for (const entry of ['index.d.ts', 'pure.d.ts']) edit(entry, /\b(Append|Documents|InspectionClient|Ledger)\b,?/g, '')
-  edit('lib/core/model/manifest.d.ts', /(?<=interface ManifestArgument extends ManifestContent, )Bounds/, 'Thresholds')
-}
-
-/** The upgrade step of a program is to name its `dataVersion`. */
-function requireDataVersion(folder: string): void {
-  for (const name of ['app-client/app-client', 'app-client/connect-page', 'app-react/use-connection']) {
-    const file = join(folder, `dist/lib/${name}.d.ts`)
-    const declarations = readFileSync(file, 'utf8')
-      .replace(/dataVersion\?: .*/, 'dataVersion: number;')
-      .replace(/\?: (AppClientOptions<A>|ConnectPageOptions)/g, ': $1')
-    writeFileSync(file, declarations)
-  }
+  addPresentErrorDetails(folder)
 }
 
 /**
@@ -78,19 +55,16 @@ function requireDataVersion(folder: string): void {
  * Compared by their members, the two versions would differ by every method that `Client` has gained.
  */
 function usePresentClient(folder: string): void {
-  const file = join(folder, 'dist/lib/app-client/app-client.d.ts')
-  if (!existsSync(file)) return
+  const file = join(folder, 'dist/lib/app/client/app-client.d.ts')
   const client = join(present, 'dist/lib/client/client.js')
-  writeFileSync(file, readFileSync(file, 'utf8').replace('../client/client.js', client))
+  writeFileSync(file, readFileSync(file, 'utf8').replace('../../client/client.js', client))
 }
 
-/** A program's errors are of the installed `MusigError`, so they have the codes and fields that were added later. */
-function addPresentErrorParts(folder: string): void {
+/** A program's errors are of the installed `MusigError`, so they have the details that were added later. */
+function addPresentErrorDetails(folder: string): void {
   const file = join(folder, 'dist/lib/base/errors.d.ts')
   const errors = `import(${JSON.stringify(join(present, 'dist/lib/base/errors.js'))})`
-  const declarations = readFileSync(file, 'utf8').replace('export type ErrorCode =', `$& ${errors}.ErrorCode |`)
-  const fields = `export interface MusigError extends Pick<${errors}.MusigError, 'detail' | 'forOperators'> {}`
-  writeFileSync(file, `${declarations}\n${fields}\n`)
+  writeFileSync(file, readFileSync(file, 'utf8').replace('export type ErrorDetail =', `$& ${errors}.ErrorDetail |`))
 }
 
 /** Private fields would make a class differ from its own copy. */
