@@ -48,6 +48,13 @@ function writeDeclarations(release: string, folder: string): void {
   removePrivateFields(folder)
   usePresentClient(folder)
   addPresentErrorDetails(folder)
+  addEventCursors(folder)
+}
+
+/** The upgrade step of a stand-in for `AppClient` is to give each event a `cursor`. */
+function addEventCursors(folder: string): void {
+  const file = join(folder, 'dist/lib/app/client/app-client.d.ts')
+  writeFileSync(file, readFileSync(file, 'utf8').replaceAll('number: number;', '$& cursor: string;'))
 }
 
 /**

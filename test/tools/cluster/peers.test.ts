@@ -73,7 +73,10 @@ test('after up, the peers are caught up, recorded, and have the digests of the s
   assert.is(record().peers[0]?.pid, peer.pid)
   const text = await cluster.good(['cluster', 'status'])
   assert.match(text.stdout, /^ {3}0 {2}caught up +\d+ +\d+ +2 +0 +[0-9a-f]{8} +[0-9a-f]{8}$/m)
-  assert.ok(text.stdout.split('\n').every((line) => line.length <= 100))
+  assert.equal(
+    text.stdout.split('\n').filter((line) => line.length > 100),
+    [],
+  )
 })
 
 test('query, tx show, list and watch read from a peer, and report what does not exist', async () => {
