@@ -49,6 +49,12 @@ test('an edited copy is refused under any name, also with --only-new, whereas ne
   assert.is(imports.effects.get('payee-59'), 1)
 })
 
+test('--only-new is refused if the rows of an earlier import follow the matching prefix', async () => {
+  const rows = [...payments(200, 20), ...FINISHED]
+  assert.match(await imports.run(rows, { flag: 'only-new' }), /finished.txt .*--only-new cannot help/)
+  assert.is(imports.effects.size, 0)
+})
+
 test('an unfinished import resumes, and refuses its file while the rows that it has sent differ', async () => {
   const [rows, name] = [payments(200, 20), 'killed.txt']
   for (const transaction of inFlight.slice(0, 5)) imports.execute(transaction)

@@ -82,20 +82,22 @@ export class SampledRecords {
   }
 
   /**
-   * Converts the latest record with whose rows the input begins, and adds it to `all`. Returns a later import that the
-   * input repeats in another way.
+   * Converts the latest record with whose rows the input begins, and adds it to `all`. Returns another import that the
+   * input repeats in a way that the converted record does not cover.
    */
   async convertMatching(all: ImportRecord[]): Promise<Pick<ImportRecord, 'name' | 'startedAt' | 'rest'> | undefined> {
     const candidates = await this.#read()
     // A file of `--rest` has the rows that remain, even if they equal rows that took effect.
     if (candidates.length === 0 || candidates.some(({ rest }) => rest && rest === this.request.source.file.path))
       return undefined
-    const { begun, similar } = await this.#compare(candidates)
+    const { begun, similar, behindPrefix } = await this.#compare(candidates)
     const isConverted = ({ id }: SampledRecord) => all.some((record) => record.id === id)
     if (begun && !isConverted(begun)) all.unshift(await this.#convert(begun))
     const later = candidates.slice(begun ? candidates.indexOf(begun) + 1 : 0).filter((one) => !isConverted(one))
     this.#stuck = later.filter((record) => record.open && this.#isSameFile(record))
-    const found = later.findLast((record) => similar.has(record) || this.#stuck.includes(record))
+    const found =
+      later.findLast((record) => similar.has(record) || this.#stuck.includes(record)) ??
+      behindPrefix.findLast((record) => !isConverted(record))
     return (
       found && { name: found.path, startedAt: found.startedAt, rest: found.rest ? { path: found.rest } : undefined }
     )
@@ -141,11 +143,15 @@ export class SampledRecords {
     const counts = new Map(candidates.flatMap(({ applied }) => Object.keys(applied).map((key) => [key, 0])))
     const wanted = new Set(candidates.map(({ digest }) => digest))
     const prefixes = new Set<string>()
+    const lastTurns = new Map<string, number>()
     let [turn, prefix, lastTurn] = [0, '', 1]
     for await (const item of this.input.items()) {
       const digest = this.#digestOf(item)
       const key = digest.slice(0, SAMPLE_DIGITS)
-      if (counts.has(key)) counts.set(key, (counts.get(key) ?? 0) + 1)
+      if (counts.has(key)) {
+        counts.set(key, (counts.get(key) ?? 0) + 1)
+        lastTurns.set(key, turn)
+      }
       if (turn === 0)
         lastTurn = Math.max(
           0,
@@ -162,7 +168,15 @@ export class SampledRecords {
       if (this.#isSameFile(record)) return common > 0 && 2 * common >= total
       return record.count >= MIN_IMPORT_SIZE && 2 * common > Math.min(total, turn)
     })
-    return { begun: candidates.findLast(({ digest }) => prefixes.has(digest)), similar: new Set(similar) }
+    const begun = candidates.findLast(({ digest }) => prefixes.has(digest))
+    const end = begun?.count ?? Number.POSITIVE_INFINITY
+    // A file with its newest rows first has those of earlier imports after the prefix, where they would count as new.
+    const behindPrefix = similar.filter(
+      ({ digest, count, applied }) =>
+        !(prefixes.has(digest) && count <= end) &&
+        Object.keys(applied).some((key) => (lastTurns.get(key) ?? -1) >= end),
+    )
+    return { begun, similar: new Set(similar), behindPrefix }
   }
 
   async #convert(old: SampledRecord): Promise<ImportRecord> {
