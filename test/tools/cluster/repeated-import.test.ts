@@ -220,6 +220,60 @@ test('the records are bounded, but a file that grows or is refused every day sta
   assert.is(await imports.run(payments(2000, 9)), 'sent')
 })
 
+/** Imports a growing file until the records of its first imports are gone, and returns its rows. */
+async function outgrowRecords(): Promise<string[]> {
+  RECENT.ofOneSeries = 3
+  for (let day = 1; day <= 6; day++) await imports.run(payments(0, 6 * day), ONLY_NEW)
+  return payments(0, 36)
+}
+
+test('a part of a growing file does not make --only-new forget the rest', async () => {
+  const rows = await outgrowRecords()
+  await imports.run(rows.slice(0, 9), ONLY_NEW)
+  await imports.run([...rows, 'ann'], ONLY_NEW)
+  assertEffects([...rows, 'ann'])
+})
+
+test('a resumed import with --only-new skips rows whose imports are no longer recent', async () => {
+  const rows = [...payments(100, 40), ...(await outgrowRecords())]
+  await imports.run(rows, { ...ONLY_NEW, kill: { run: 1, executed: 5 } })
+  await imports.run(['other'])
+  assert.is(await imports.run(rows), 'resumed')
+  assertEffects([...rows, 'other'])
+})
+
+test('a restored cluster refuses a growing file if the records of its exported rows are gone', async () => {
+  const rows = await outgrowRecords()
+  const genesis = { digest: 'd', checksum: 'c' }
+  await withExportMark(imports.folder, {}, imports.tracer, async () => genesis)
+  await imports.run([...rows, 'ann'], ONLY_NEW)
+  writeFileSync(join(imports.folder.path, 'cluster.json'), '')
+  Object.assign(imports, { folder: imports.newCluster('restored'), effects: countsOf(rows) })
+  await inheritImports(imports.folder, genesis)
+  assert.match(await imports.run([...rows, 'ann'], ONLY_NEW), /--only-new cannot help/)
+  assertEffects(rows)
+})
+
+test('--only-new skips failed rows that a small import has applied since', async () => {
+  const rows = payments(0, 20)
+  await imports.run(['rent'])
+  imports.declined = new Set(payments(7, 3))
+  await imports.run(rows)
+  imports.declined.clear()
+  assert.is(await imports.run(payments(7, 2)), 'sent')
+  assert.match(await imports.run(rows), /19 of its 20 rows/)
+  await imports.run([...rows, 'rent'], ONLY_NEW)
+  assertEffects([...rows, 'rent', 'rent'])
+})
+
+test('an input that replaces the file of --rest after a kill is compared like any other', async () => {
+  const rows = payments(0, 50)
+  await imports.run(rows, { isRest: true, kill: { run: 1, executed: 5 } })
+  assert.match(await imports.run(rows, { isRest: true }), /21 of its 50 rows/)
+  await imports.run(rows, ONLY_NEW)
+  assertEffects(rows)
+})
+
 test('a cluster from an export inherits the rows that the export includes, and resumes there', async () => {
   const [early, interrupted, late] = [payments(0, 1100), payments(2000, 1200), payments(4000, 9)]
   const empty = { digest: 'd0', checksum: 'c0' }

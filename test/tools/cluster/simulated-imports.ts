@@ -12,6 +12,7 @@ import type { RepeatFlag } from '../../../src/lib/tools/cluster/import/import-re
 import { ImportSource } from '../../../src/lib/tools/cluster/import/import-source.js'
 import { openInputFile } from '../../../src/lib/tools/cluster/import/input-file.js'
 import { openJournal } from '../../../src/lib/tools/cluster/import/open-journal.js'
+import { RetryFile } from '../../../src/lib/tools/cluster/import/retry-file.js'
 import type { Outcome } from '../../../src/lib/tools/cluster/import/retrying-submitter.js'
 import type { Fate, Tracer } from '../../../src/lib/tools/cluster/import/uncertain-rows.js'
 
@@ -36,6 +37,8 @@ export interface Attempt {
   name?: string
   format?: keyof typeof FORMATS
   flag?: RepeatFlag | undefined
+  /** Names the input as the file of `--rest`, which the simulation does not write. */
+  isRest?: boolean
   /** Kills the command in this run. The signers have then executed some of its rows, and hold the others or not. */
   kill?: { run: number; executed: number; areOthersHeld?: boolean; isExpired?: boolean } | undefined
   /** Called between the decision to import and the first run. */
@@ -87,7 +90,7 @@ export class SimulatedImports {
       const journal = await openJournal({
         ...request,
         senderKey: this.senderKey,
-        rest: undefined,
+        rest: attempt.isRest ? await RetryFile.open(join(this.home, name), join(this.home, name)) : undefined,
         signal: undefined,
       })
       await attempt.meanwhile?.()

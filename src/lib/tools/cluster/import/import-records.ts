@@ -145,7 +145,7 @@ export class ImportRecords {
   /** Needs the folder's lock. Removes the records that are no longer recent. */
   async prune({ all, running }: RecordList): Promise<void> {
     const seriesSizes = new Map<string, number>()
-    const seriesWithSkipped = new Set<string>()
+    const mostSkipped = new Map<string, number>()
     let [imports, rows] = [0, 0]
     for (const record of all.toSorted((a, b) => b.lastUse - a.lastUse || b.number - a.number)) {
       const { id, series, flag } = record
@@ -156,10 +156,11 @@ export class ImportRecords {
         await this.discard(record)
         continue
       }
-      // The imports of a growing file would otherwise each keep a copy of its fingerprints.
-      if (flag === 'only-new' && record.isFinished && seriesWithSkipped.has(series))
-        await rm(this.#flaggedPath(id), { force: true })
-      else if (flag === 'only-new' && this.flaggedCount(record) > 0) seriesWithSkipped.add(series)
+      // The imports of a growing file would otherwise each keep a copy of its fingerprints. A shorter copy replaces no
+      // longer one, which may be all that remains of the first imports.
+      const skipped = flag === 'only-new' ? this.flaggedCount(record) : 0
+      if (skipped > (mostSkipped.get(series) ?? 0)) mostSkipped.set(series, skipped)
+      else if (skipped > 0 && record.isFinished) await rm(this.#flaggedPath(id), { force: true })
       imports++
       rows += record.applied + this.flaggedCount(record)
     }

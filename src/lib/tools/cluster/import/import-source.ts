@@ -34,6 +34,8 @@ export class ImportSource {
   private constructor(
     readonly file: InputFile,
     private readonly main: Part,
+    /** Whether the input is a retry file whose import has not finished writing it. */
+    readonly hasNotes: boolean,
     /** The copy of an earlier input at the end of a retry file. */
     private readonly unread?: { part: Part; input: UnreadInput },
   ) {}
@@ -56,10 +58,11 @@ export class ImportSource {
     const written = await textOf(file, options.encoding)
     const asWritten = await recognize(written, name, options, warn)
     // Only lines of JSON can be a retry file, and it takes a pass over the whole input to tell.
-    if (asWritten.unit !== 'line') return new ImportSource(file, withSuitableKeys(asWritten))
+    if (asWritten.unit !== 'line') return new ImportSource(file, withSuitableKeys(asWritten), false)
     const text = await applyNotes(written, name)
+    const hasNotes = text !== written
     const found = await findUnreadInput(text, name)
-    if (!found) return new ImportSource(file, withSuitableKeys(await recognize(text, name, options, warn)))
+    if (!found) return new ImportSource(file, withSuitableKeys(await recognize(text, name, options, warn)), hasNotes)
     const { before, input, copy } = found
     const part = await recognize(
       copy,
@@ -68,7 +71,7 @@ export class ImportSource {
       warn,
     )
     const records = () => readJsonLines(before(), name)
-    return new ImportSource(file, { ...options, name, text: before, unit: 'line', records }, { part, input })
+    return new ImportSource(file, { ...options, name, text: before, unit: 'line', records }, hasNotes, { part, input })
   }
 
   get name(): string {

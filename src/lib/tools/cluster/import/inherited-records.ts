@@ -108,8 +108,12 @@ export async function inheritImports(folder: Folder, genesis: Genesis | undefine
 async function copyRecords(from: ImportRecords, to: ImportRecords, mark: Mark | undefined): Promise<void> {
   const { all } = await from.list()
   const last = all.at(-1)?.number ?? 0
+  const ids = new Set(all.map(({ id }) => id))
   for (const record of all) {
-    const then = mark ? mark[record.id] : { applied: record.applied, isInexact: true }
+    // Without the first import of a series, the rows that a later one has skipped may be all that remains of it.
+    const isLastTrace = record.flag === 'only-new' && !ids.has(record.series) && from.flaggedCount(record) > 0
+    const inexact = { applied: record.applied, isInexact: true }
+    const then: Mark[string] | undefined = mark?.[record.id] ?? (!mark || isLastTrace ? inexact : undefined)
     // The import began after the export.
     if (!then) continue
     const latest = record.latest.slice(0, Math.max(0, record.latest.length - (record.applied - then.applied)))

@@ -13,9 +13,9 @@ import { ImportJournal } from './import-journal.js'
 import { type ImportRecord, newRecord, type OpenRow, type RepeatFlag, uncertainRowsOf } from './import-record.js'
 import { ImportRecords, RECENT, type RecordList } from './import-records.js'
 import * as refusals from './refusals.js'
-import { findRepeated, historyOf } from './repeated-imports.js'
+import { findRepeated, findSmallSequels, historyOf } from './repeated-imports.js'
 import type { RetryFile } from './retry-file.js'
-import { findKnownRows } from './row-comparison.js'
+import { findKnownRows, type HistoryStep } from './row-comparison.js'
 import { RowSelection } from './row-selection.js'
 import { LineRanges } from './tally.js'
 import { type Fate, hasExpired, settleUncertainRows, type Tracer, transactionOf } from './uncertain-rows.js'
@@ -94,6 +94,8 @@ class Opening {
     const writer = this.list.all.findLast(({ rest }) => rest !== undefined && rest.path === request.source.file.path)
     // A file that has more rows than were left in it has been replaced.
     if (!writer || (await input.rows()).count > (writer.rest?.left ?? Number.POSITIVE_INFINITY)) return
+    // A kill leaves that number unknown, but it also leaves the notes in the file.
+    if (!writer.isFinished && writer.rest?.left === undefined && !request.source.hasNotes) return
     this.#writer = writer
     this.#refuseIfRunning([writer])
     const series = this.list.all.filter((record) => record.series === writer.series)
@@ -133,7 +135,7 @@ class Opening {
 
     if ((unknown || this.#isMigrated(record)) && mayStartOver) return undefined
     if (unknown) throw unknown
-    const selection = await this.#select(record.flag === 'only-new' ? others : [])
+    const selection = record.flag === 'only-new' ? await this.#select(others, record) : new RowSelection(this.input)
     if (this.#isMigrated(record)) {
       await this.#settle(record)
       const open = new Set(record.open.map(({ turn }) => turn))
@@ -196,10 +198,23 @@ class Opening {
   }
 
   /** Chooses the rows that these imports have not applied. A row that they may have applied gets its old id. */
-  async #select(imports: readonly ImportRecord[]): Promise<RowSelection> {
-    if (imports.length === 0) return new RowSelection(this.input)
+  async #select(repeated: readonly ImportRecord[], resumed?: ImportRecord): Promise<RowSelection> {
+    if (repeated.length === 0 && !resumed) return new RowSelection(this.input)
+    const { records } = this
+    const others = this.list.all.filter((record) => record !== resumed)
+    const sequels = findSmallSequels({ records, input: await this.input.rows() }, repeated, others)
+    this.#refuseIfRunning(sequels)
+    for (const record of sequels) await this.#settle(record)
+    const imports = [...repeated, ...sequels].sort((a, b) => a.number - b.number)
     const uncertain = imports.flatMap(uncertainRowsOf)
-    const history = imports.flatMap((record) => historyOf(this.records, record))
+    // The `--again` of a small import was not about this input.
+    const history = imports.flatMap((record): HistoryStep[] =>
+      sequels.includes(record)
+        ? [{ type: 'applied', rows: records.appliedRowsOf(record) }]
+        : historyOf(records, record),
+    )
+    // The records from which the import learned to skip these rows may have been removed since.
+    if (resumed) history.push({ type: 'skipped', rows: records.flaggedRowsOf(resumed) })
     const fingerprints = uncertain.map(({ fingerprint }) => fingerprint)
     const known = findKnownRows(await this.input.rows(), history, fingerprints)
     const rows = new Map([...known.uncertain].map(([turn, i]) => [turn, present(uncertain[i], 'an uncertain row')]))

@@ -50,6 +50,29 @@ export function findRepeated(comparison: Comparison, candidates: readonly Import
   return candidates.filter(({ series }) => repeated.has(series))
 }
 
+/**
+ * Returns the small imports that have applied rows of the input since the imports that it repeats. They block nothing,
+ * but users send the few rows that have failed in a file of their own, and these rows are no longer new.
+ */
+export function findSmallSequels(
+  { records, input }: Pick<Comparison, 'records' | 'input'>,
+  repeated: readonly ImportRecord[],
+  candidates: readonly ImportRecord[],
+): ImportRecord[] {
+  const since = repeated.find(({ unsuccessful }) => unsuccessful.count > 0) ?? repeated.at(-1)
+  if (!since) return []
+  const small = candidates
+    .filter((record) => record.number > since.number && !record.isInexact && !repeated.includes(record))
+    .map((record) => ({ record, ...unitOfImport(records, record) }))
+    .filter(({ size, applied }) => Math.max(size, applied) < MIN_IMPORT_SIZE)
+  if (small.length === 0) return []
+  const counts = countApplied(
+    input,
+    small.map(({ history }) => history),
+  )
+  return small.filter(({ applied }, i) => 2 * (counts[i] ?? 0) > applied).map(({ record }) => record)
+}
+
 /** `common` is the number of the input's rows that the unit has applied. */
 function repeats({ input, firstRows, watchedSeries }: Comparison, unit: Unit, common: number): boolean {
   const { series, history, applied, size } = unit
