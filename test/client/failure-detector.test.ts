@@ -8,10 +8,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { FailureDetector } from '../../src/lib/client/connections/failure-detector.js'
-import { until } from '../until.js'
+import { SignerSelector } from '../../src/lib/client/submitting/signer-selection.js'
+import { TransactionSender } from '../../src/lib/client/submitting/transaction-sender.js'
 
 const EVERY_MS = 10
-const HOUR_MS = 3_600_000
 const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 /**
@@ -108,30 +108,31 @@ test('a failover does not wait for the probe of a second silent signer', async (
   assert.ok(signal.aborted)
 })
 
-/** Returns whether a caller leaves a signer that misses some probes, if the alternative responds after `otherMs`. */
-async function failsOver({ misses, otherMs, spareMs }: { misses: number; otherMs: number; spareMs: number }) {
-  let probes = 0
-  const detector = new FailureDetector<string>(async (place) => {
-    if (place === 'a') return ++probes > misses
-    if (otherMs > 0) await later(otherMs)
-    return true
+test('a frozen signer is left after one missed probe, however slow the writes and the other signers are', async () => {
+  let missedProbes = 0
+  const sender = new TransactionSender({
+    signers: () => [0, 1],
+    selector: new SignerSelector(
+      () => [0, 1],
+      async () => true,
+    ),
+    failureDetector: new FailureDetector<number>(async (signer) => {
+      if (signer === 0) missedProbes++
+      else await later(100)
+      return signer !== 0
+    }),
+    post: async (signer) =>
+      signer === 0 ? new Promise(() => {}) : { results: [{ txId: 'a' }], shared: [], receipts: [] },
+    checkSigner: () => {},
+    onExecuted: () => {},
+    describeSigners: () => 'a signer',
   })
-  const { signal, end } = detector.wait('a', ['b'], EVERY_MS, spareMs)
-  await until('the verdict', () => signal.aborted || probes > misses + 1)
-  end()
-  return signal.aborted
-}
-
-test('a busy signer gets a second chance while the writes and the other signers are slow', async () => {
-  assert.not.ok(await failsOver({ misses: 2, otherMs: 500, spareMs: HOUR_MS }))
-  assert.ok(await failsOver({ misses: Number.POSITIVE_INFINITY, otherMs: 30, spareMs: HOUR_MS }))
-})
-
-test('a signer gets no second chance if the writes are quick, or if another signer responds at once', async () => {
-  assert.ok(await failsOver({ misses: 1, otherMs: 50, spareMs: 0 }))
-  const clock = mock.method(performance, 'now', () => 0)
-  const hasFailedOver = await failsOver({ misses: 1, otherMs: 0, spareMs: HOUR_MS }).finally(() => clock.mock.restore())
-  assert.ok(hasFailedOver)
+  sender.expectLatency(2000)
+  const [payload, nonce] = [new Uint8Array(), Uint8Array.of(1)]
+  const transaction = { deps: ['k'], payload, client: null, nonce, expiry: null, signature: null }
+  const { via } = await sender.submit(transaction, { to: 0, timeoutMs: 600_000, wait: 'executed', again: false })
+  sender.close()
+  assert.equal({ via, missedProbes }, { via: 1, missedProbes: 1 })
 })
 
 test('a thousand waiting callers cause as many probes as one, and no callers cause no probes', async () => {

@@ -19,21 +19,12 @@ const MAX_BACKOFF_MS = 3_000
  * gets the full interval, so an endpoint that is merely slow is left no more readily.
  */
 const MIN_FIRST_CHECK_MS = 300
-/**
- * While requests are slow anyway, an endpoint that has missed a probe may take this many times as long
- * as the quickest alternative for another one. The busiest signer lags far behind the idlest.
- */
-const SECOND_CHANCE_FACTOR = 8
-/** The pause before an endpoint is probed again in its second chance, in milliseconds. */
-const SECOND_CHANCE_PAUSE_MS = 100
 
 /** The requests that wait for one endpoint. */
 interface EndpointWaits<Endpoint> {
   /** The controller of each wait, with the endpoints to which that request may fail over. */
   readonly all: Map<AbortController, readonly Endpoint[]>
   everyMs: number
-  /** The longest second chance that the latest wait allows. */
-  spareMs: number
   /** Whether neither this endpoint nor a probed alternative responded at the last check. */
   isAllUnresponsive: boolean
   /** Selects the alternatives that the next check probes. */
@@ -57,25 +48,21 @@ export class FailureDetector<Endpoint> {
   /**
    * Starts a wait for an endpoint, which is probed at least every `everyMs` until `end` is called.
    * `signal` aborts when the request should fail over to one of `others`, and on `close`.
-   * `isUnresponsive` returns whether no probed endpoint responded at the last check. `spareMs` is how
-   * much longer than one probe the endpoint may stay silent while the alternatives are slow too.
+   * `isUnresponsive` returns whether no probed endpoint responded at the last check.
    */
   wait(
     endpoint: Endpoint,
     others: readonly Endpoint[],
     everyMs: number,
-    spareMs = 0,
   ): { signal: AbortSignal; isUnresponsive: () => boolean; end: () => void } {
     const controller = new AbortController()
     const waits: EndpointWaits<Endpoint> = this.#waits.get(endpoint) ?? {
       all: new Map(),
       everyMs: Number.POSITIVE_INFINITY,
-      spareMs,
       isAllUnresponsive: false,
       turn: this.#nextTurn++,
     }
     waits.all.set(controller, others)
-    waits.spareMs = spareMs
     this.#waits.set(endpoint, waits)
     if (others.length > 0 && everyMs < waits.everyMs) {
       waits.everyMs = everyMs
@@ -112,31 +99,12 @@ export class FailureDetector<Endpoint> {
     const stride = Math.ceil(all.length / MAX_ALTERNATIVES)
     const turn = waits.turn++
     const others = all.filter((_, i) => (i + turn) % stride === 0)
-    const askedAt = performance.now()
     const isAnotherResponsive = await isAnyTrue(others.map((other) => this.#probe(other, everyMs)))
     waits.isAllUnresponsive = !isResponsive && !isAnotherResponsive
-    if (isAnotherResponsive && !(await this.#respondsLate(endpoint, waits, performance.now() - askedAt)))
-      for (const [controller] of waiting) controller.abort()
+    if (isAnotherResponsive) for (const [controller] of waiting) controller.abort()
     const isOverloaded = waits.isAllUnresponsive && isLargeCluster({ n: all.length + 1 })
     const backoffMs = isOverloaded ? Math.min(BACKOFF_INTERVALS * everyMs, MAX_BACKOFF_MS) : 0
     if (waits.all.size > 0) this.#scheduleCheck(endpoint, waits, waits.everyMs + backoffMs)
-  }
-
-  /**
-   * Gives an endpoint a second chance after an alternative has responded in `tookMs`. Signers that are
-   * short of processor time miss a probe now and then, and the alternative was asked at a better moment.
-   * A failover would put the waiting transactions into conflicting batches, which take far longer.
-   */
-  async #respondsLate(endpoint: Endpoint, waits: EndpointWaits<Endpoint>, tookMs: number): Promise<boolean> {
-    const endsAt = performance.now() + Math.min(waits.spareMs, SECOND_CHANCE_FACTOR * tookMs)
-    const leftMs = () => endsAt - performance.now()
-    while (leftMs() >= SECOND_CHANCE_PAUSE_MS && waits.all.size > 0) {
-      // The probe fails at once while the one that the endpoint has missed is still unanswered.
-      if (await this.#probe(endpoint, Math.min(waits.everyMs, leftMs()))) return true
-      if (leftMs() >= SECOND_CHANCE_PAUSE_MS)
-        await new Promise((resolve) => setTimeout(resolve, SECOND_CHANCE_PAUSE_MS))
-    }
-    return false
   }
 
   #probe(endpoint: Endpoint, timeoutMs: number): Promise<boolean> {
