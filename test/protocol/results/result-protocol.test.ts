@@ -347,4 +347,18 @@ test('RESULT-13: a slow signer gets few copies of a request, and one that reconn
   assert.is(requestsTo(1), 5)
 })
 
+test('RESULT-13: a signer that has declined is asked again at the next try', () => {
+  const cluster = new ResultCluster(4)
+  const setVerified = (isLogVerified: boolean) => {
+    for (const signer of [1, 2, 3]) cluster.node(signer).isLogVerified = isLogVerified
+  }
+  setVerified(false)
+  const subject = cluster.execute(batchWith('a'))
+  const call = cluster.certify(0, subject)
+  cluster.run(recoveryTimeoutMs - 2.5 * RETRY_MS)
+  setVerified(true)
+  cluster.run(recoveryTimeoutMs)
+  assert.ok(isProved(cluster, call, subject))
+})
+
 test.run()

@@ -47,7 +47,7 @@ export class ResultShareCollector {
   certified: CertifiedResults | undefined
   readonly #groups = new Map<Id, Group>()
   readonly #asked = new Set<number>()
-  /** The signers that were asked too recently to be asked again. */
+  /** The signers that may still be working on the request, and so get further copies only rarely. */
   readonly #awaited = new Set<number>()
   /** The signers whose share has arrived, including those whose share was invalid. */
   readonly #responded = new Set<number>()
@@ -84,7 +84,7 @@ export class ResultShareCollector {
 
   /**
    * Asks all signers that have given no share. Without `isRepeatDue`, it leaves out those that have
-   * stayed connected since they were asked.
+   * stayed connected and silent since they were asked.
    */
   retry(isRepeatDue = true): void {
     const { host, rules } = this.ctx
@@ -120,6 +120,8 @@ export class ResultShareCollector {
 
   onShare(from: number, { summaries, signature }: ResultMessageOf<'result-share' | 'link-result-share'>): void {
     if (!this.#asked.has(from) || this.#responded.has(from) || this.certified) return
+    // A signer that declines has signed nothing, and may be ready a moment later, as after a restart.
+    this.#awaited.delete(from)
     if (!signature || summaries.length !== this.subjects.length) return this.#replace(from)
     this.#responded.add(from)
     const group = this.#groupOf(summaries)
