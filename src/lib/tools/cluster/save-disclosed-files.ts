@@ -6,7 +6,6 @@ import { equalBytes, utf8Length } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { makeFolders } from '../../system/file-owner.js'
 import { writePrivateFile } from '../../system/private-files.js'
-import { hideFromGit } from '../../system/secret-folder.js'
 
 /** A file system admits 255 bytes, including the digits before the name and the suffix of the temporary file. */
 const MAX_NAME_BYTES = 200
@@ -31,7 +30,6 @@ export async function saveDisclosedFile(
   } catch (cause) {
     throw new MusigError('BAD_INPUT', `cannot create the folder ${folder}: ${reasonOf(cause)}`, { cause })
   }
-  hideFromGit(folder)
   const existing = await readFile(path).catch(() => undefined)
   if (!existing || !equalBytes(existing, content)) await writePrivateFile(path, once(content))
   return path
