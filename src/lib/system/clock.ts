@@ -17,6 +17,8 @@ export interface Clock {
   setTimer(delayMs: number, fire: () => void, isBackground?: boolean): CancelTimer
   /** Resolves in a later turn of the event loop, after pending input has been handled. */
   nextTurn(): Promise<void>
+  /** The processor time that all threads of this process have used, in milliseconds. */
+  processorMs?(): number
   /** Returns a function that gives the busy fraction of the thread's time since this call. */
   measureUtilization?(): () => number
 }
@@ -33,6 +35,10 @@ export const systemClock: Clock = {
     return () => clearTimeout(timer)
   },
   nextTurn: () => nextTurn(),
+  processorMs() {
+    const { user, system } = process.cpuUsage()
+    return (user + system) / 1000
+  },
   measureUtilization() {
     const before = performance.eventLoopUtilization()
     return () => performance.eventLoopUtilization(before).utilization

@@ -21,10 +21,13 @@ class WorkClock implements Clock {
   ms = 0
   /** The cost of reading the time, with which decoding takes time too. */
   readingMs = 0
+  /** The part of the time in which the process did not run. */
+  frozenMs = 0
   readonly #timers = new Set<{ at: number; fire: () => void }>()
 
   now = () => (this.ms += this.readingMs)
   wallMs = () => this.ms
+  processorMs = () => this.ms - this.frozenMs
   nextTurn = () => nextTurn()
 
   setTimer(delayMs: number, fire: () => void) {
@@ -117,6 +120,30 @@ for (const flooders of [[FLOODER], [5, FLOODER]])
     assert.equal([...signer.paused].sort(), flooders)
   })
 
+test('frames that each block the thread for long are charged in full', async () => {
+  const signer = await setUp()
+  for (let i = 0; i < 20; i++) signer.work(FLOODER, 800)
+  await signer.clock.run(20_000, () => {
+    signer.clock.ms += 9
+    signer.work(1, 0, true)
+  })
+  assert.ok(shareOf(signer, FLOODER) < 1 / 3, `${shareOf(signer, FLOODER)}`)
+})
+
+test('a sender does not pay for the time in which the process was frozen', async () => {
+  const { clock, steppable, work, unreadSince } = await setUp()
+  const { step } = steppable
+  steppable.step = (event) => {
+    clock.frozenMs += 5000
+    return step(event)
+  }
+  work(2, 5000)
+  steppable.step = step
+  work(1, 0, true)
+  work(2, 0)
+  assert.is(unreadSince(), undefined)
+})
+
 test('a link over its share is not held up while nothing else waits, and loses no frame', async () => {
   const signer = await setUp()
   for (let i = 0; i < 1000; i++) signer.work(FLOODER, 10)
@@ -191,6 +218,17 @@ test('a link gets its turns beyond its share while a wait of the guard depends o
     signer.work(1, 0, true)
   })
   assert.ok(shareOf(signer, FLOODER) > 0.8)
+})
+
+test('a wait also gets its frames if they lie behind those for another signer of the process', async () => {
+  const clock = new WorkClock()
+  const turns = new LinkTurns(clock)
+  const [other, waiting] = [await setUp(clock, turns), await setUp(clock, turns)]
+  for (let i = 0; i < 100; i++) other.work(FLOODER, 10)
+  waiting.work(FLOODER, 1)
+  waiting.steppable.awaitsUnreadFrames = true
+  await clock.run(1500, () => other.work(1, 0, true))
+  assert.is(waiting.usedMs[FLOODER], 1)
 })
 
 function certificateWith(votes: number): Message {

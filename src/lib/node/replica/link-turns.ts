@@ -18,8 +18,13 @@ const SLICE_MS = 5
  * between its steps, so a flood that filled those gaps would delay each of them.
  */
 const OTHER_WORK_MS = 100
-/** A step that seems longer was most likely interrupted, by a frozen process or by the garbage collector. */
-const MAX_STEP_MS = 100
+/**
+ * A longer step counts only as far as the process has used the processor, because it may have been
+ * frozen. With a fixed limit, frames that each block the thread for long would stay within their share.
+ */
+const LONG_STEP_MS = 100
+/** The processor time is read at most this often before a step, because that takes a system call. */
+const READING_INTERVAL_MS = 10
 /**
  * What a frame of several steps builds outlives the young generation of the heap. Collecting it takes
  * a multiple of the decoding time, later and on other threads, where it cannot be measured.
@@ -30,8 +35,11 @@ const GARBAGE_FACTOR = 2
 export interface LinkTask {
   /** Returns whether the task is finished. */
   step(): boolean
-  /** Whether other work waits for this task, which then gets its turns even over the share. */
-  isAwaited(): boolean
+  /**
+   * Whether other work waits for this task. Its sender then gets turns even over the share. The tasks
+   * of one receiver share this function.
+   */
+  readonly isAwaited: () => boolean
 }
 
 /** Returns work that needs only one step. */
@@ -55,9 +63,17 @@ interface QueuedTask {
 interface Sender {
   readonly index: number
   readonly usedMs: RecentUsage
+  /** The number of queued tasks by their `isAwaited`. An awaited task may be behind those of other receivers. */
+  readonly receivers: Map<() => boolean, number>
   /** A task stays first while it runs. */
   first?: QueuedTask | undefined
   last?: QueuedTask | undefined
+}
+
+function countTask({ receivers }: Sender, { isAwaited }: LinkTask, change: 1 | -1): void {
+  const count = (receivers.get(isAwaited) ?? 0) + change
+  if (count > 0) receivers.set(isAwaited, count)
+  else receivers.delete(isAwaited)
 }
 
 export class LinkTurns {
@@ -70,6 +86,7 @@ export class LinkTurns {
   #latestWorkAt = Number.NEGATIVE_INFINITY
   /** When another payer than the latest one last worked. */
   #earlierWorkAt = Number.NEGATIVE_INFINITY
+  #reading = { at: Number.NEGATIVE_INFINITY, processorMs: 0 }
 
   constructor(private readonly clock: Clock) {}
 
@@ -78,6 +95,7 @@ export class LinkTurns {
     const sender = this.#senderOf(from)
     const { last } = sender
     sender.last = { task }
+    countTask(sender, task, 1)
     if (last) {
       last.next = sender.last
       return
@@ -90,12 +108,17 @@ export class LinkTurns {
   /** Runs `work`, and charges its time to the payer that its result names. Measurements may be nested. */
   measure<T>(work: () => T, payerOf: (result: T) => Payer): T {
     const [startedAt, outerMs] = [this.clock.now(), this.#nestedMs]
+    if (startedAt - this.#reading.at >= READING_INTERVAL_MS)
+      this.#reading = { at: startedAt, processorMs: this.clock.processorMs?.() ?? 0 }
+    const { processorMs } = this.#reading
     this.#nestedMs = 0
     const result = work()
     const now = this.clock.now()
     const payer = payerOf(result)
     const usedMs = payer === undefined ? this.#ownMs : this.#senderOf(payer).usedMs
-    usedMs.add(Math.min(MAX_STEP_MS, now - startedAt - this.#nestedMs), now)
+    const tookMs = now - startedAt - this.#nestedMs
+    const ranMs = tookMs > LONG_STEP_MS ? (this.clock.processorMs?.() ?? 0) - processorMs : 0
+    usedMs.add(Math.min(tookMs, Math.max(LONG_STEP_MS, ranMs)), now)
     this.#nestedMs = outerMs + now - startedAt
     if (payer !== this.#latestPayer) this.#earlierWorkAt = this.#latestWorkAt
     this.#latestPayer = payer
@@ -109,7 +132,7 @@ export class LinkTurns {
   }
 
   #senderOf(index: number): Sender {
-    return getOrAdd(this.#senders, index, () => ({ index, usedMs: new RecentUsage() }))
+    return getOrAdd(this.#senders, index, () => ({ index, usedMs: new RecentUsage(), receivers: new Map() }))
   }
 
   /**
@@ -129,7 +152,7 @@ export class LinkTurns {
   #mustWait(sender: Sender): boolean {
     const otherWorkAt = this.#latestPayer === sender.index ? this.#earlierWorkAt : this.#latestWorkAt
     const hasOtherWork = this.clock.now() - otherWorkAt < OTHER_WORK_MS
-    return hasOtherWork && this.#isOverShare(sender) && !sender.first?.task.isAwaited()
+    return hasOtherWork && this.#isOverShare(sender) && ![...sender.receivers.keys()].some((isAwaited) => isAwaited())
   }
 
   async #serveInTurns(sender: Sender): Promise<void> {
@@ -150,8 +173,10 @@ export class LinkTurns {
         () => task.step(),
         () => sender.index,
       )
-      if (isFinished) sender.first = sender.first.next
-      else this.charge(sender.index, GARBAGE_FACTOR * Math.min(MAX_STEP_MS, this.clock.now() - startedAt))
+      if (isFinished) {
+        sender.first = sender.first.next
+        countTask(sender, task, -1)
+      } else this.charge(sender.index, GARBAGE_FACTOR * Math.min(LONG_STEP_MS, this.clock.now() - startedAt))
       if (!sender.first) sender.last = undefined
       else if (this.clock.now() >= endsAt && (!isFinished || this.#isOverShare(sender))) return
     }
