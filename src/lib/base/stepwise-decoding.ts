@@ -8,10 +8,58 @@ import { MusigError } from './errors.js'
 
 /** A step ends with the first item of a list that brings it to this many bytes. */
 const STEP_BYTES = 4096
+/** A step of `findLongItems` passes this many items. */
+const STEP_ITEMS = 16 * 1024
+/** A shorter list or map is skipped item by item. */
+const LONG_ITEM_BYTES = 16 * 1024
+/** No codec nests lists and maps this deeply. */
+const MAX_DEPTH = 128
 
-/** Returns what `fromCbor` would. It explains invalid bytes only by an offset, because more would take long. */
-export function* fromCborInSteps<T>(codec: Codec<T>, bytes: Uint8Array): Generator<void, T> {
+/**
+ * Returns where the long lists and maps end, so that a reader can skip each at once. Decoding skips
+ * some items several times, and millions of tiny ones would otherwise block the thread for a second.
+ */
+export function* findLongItems(bytes: Uint8Array): Generator<void, Map<number, number>> {
   const reader = new CborReader(bytes)
+  const ends = new Map<number, number>()
+  const outer: { at: number; left: number }[] = []
+  let left = 1
+  try {
+    for (let items = 1; left > 0; items++) {
+      const { at } = reader
+      const inside = reader.enter()
+      left--
+      if (inside > 0) {
+        if (outer.push({ at, left }) > MAX_DEPTH) throwUnexpectedItem()
+        left = inside
+      }
+      while (left === 0) {
+        const ended = outer.pop()
+        if (!ended) break
+        if (reader.at - ended.at >= LONG_ITEM_BYTES) ends.set(ended.at, reader.at)
+        left = ended.left
+      }
+      if (items % STEP_ITEMS === 0) yield
+    }
+  } catch (cause) {
+    throw malformed(bytes, reader, cause)
+  }
+  return ends
+}
+
+/** Explains invalid bytes only by an offset, because more would take long. */
+function malformed(bytes: Uint8Array, { at }: CborReader, cause: unknown): MusigError {
+  return new MusigError('BAD_ENCODING', `${bytes.length} bytes are malformed near offset ${at}`, { cause })
+}
+
+/** Returns what `fromCbor` would. `longItems` is the result of `findLongItems`, if the caller has it. */
+export function* fromCborInSteps<T>(
+  codec: Codec<T>,
+  bytes: Uint8Array,
+  longItems?: ReadonlyMap<number, number>,
+): Generator<void, T> {
+  const reader = new CborReader(bytes)
+  reader.longItems = longItems ?? (yield* findLongItems(bytes))
   const decodedLists = new Map<number, { items: unknown[]; end: number }>()
   reader.decodedLists = decodedLists
   let stepEnd = STEP_BYTES
@@ -44,7 +92,7 @@ export function* fromCborInSteps<T>(codec: Codec<T>, bytes: Uint8Array): Generat
     reader.end()
     return value
   } catch (cause) {
-    throw new MusigError('BAD_ENCODING', `${bytes.length} bytes are malformed near offset ${reader.at}`, { cause })
+    throw malformed(bytes, reader, cause)
   }
 }
 

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { object, text, toCbor } from '../../../src/lib/base/codec.js'
+import { list, object, text, toCbor, uint } from '../../../src/lib/base/codec.js'
 import { Driver } from '../../../src/lib/node/replica/driver.js'
 import { LinkTurns } from '../../../src/lib/node/replica/link-turns.js'
 import type { Effect, Event } from '../../../src/lib/protocol/core/events-and-effects.js'
@@ -256,6 +256,18 @@ test('the frames of others overtake a long frame while it is decoded, and those 
     ['1 sync', '6 certificate', '6 sync'],
   )
   assert.equal(received[1]?.message, long)
+})
+
+test('the frames of others overtake a long malformed frame too', async () => {
+  const { clock, transport, refused, usedMs, work } = await setUp()
+  // A list of a million zeros comes before the field `type`, so each search for that field passes it.
+  const frame = toCbor(object({ a: list(uint(), 1e6), type: text(16) }), { a: Array(1e6).fill(0), type: 'order' })
+  clock.readingMs = 1
+  transport.handlers?.message(FLOODER, frame)
+  work(1, 1)
+  assert.equal([usedMs[1], refused.length], [1, 0])
+  await clock.run(5000)
+  assert.is(refused.length, 1)
 })
 
 test('MSG-7: a frame with more votes than signers is refused', async () => {

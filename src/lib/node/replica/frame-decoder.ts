@@ -4,7 +4,7 @@ import { peekType } from '../../base/cbor-object-codec.js'
 import { CborReader } from '../../base/cbor-reader.js'
 import type { Codec } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
-import { fromCborInSteps } from '../../base/stepwise-decoding.js'
+import { findLongItems, fromCborInSteps } from '../../base/stepwise-decoding.js'
 import { hasExcessVotes } from '../../protocol/model/excess-votes.js'
 import { isLargeCluster } from '../../protocol/model/large-cluster.js'
 import { decodeMessage, type Message, peerRequestCodec } from '../../protocol/model/message.js'
@@ -20,7 +20,10 @@ const ONE_STEP_BYTES = 64 * 1024
  */
 export function namesType(frame: Uint8Array): boolean {
   try {
-    peekType(new CborReader(frame))
+    const reader = new CborReader(frame)
+    // The search for the field could pass millions of items in one step.
+    if (frame.length > ONE_STEP_BYTES) reader.map()
+    else peekType(reader)
     return true
   } catch {
     return false
@@ -42,9 +45,10 @@ export class FrameDecoder {
       throw new MusigError('BAD_ENCODING', `a message of ${frame.length} bytes exceeds ${maxBytes} bytes`)
     if (n === undefined) return decodeMessage(codec, frame)
     if (from >= n) return decodeMessage(peerRequestCodec, frame)
-    if (hasExcessVotes(codec, frame, mostSigners ?? n))
+    const longItems = frame.length > ONE_STEP_BYTES ? yield* findLongItems(frame) : undefined
+    if (yield* hasExcessVotes(codec, frame, mostSigners ?? n, longItems))
       throw new MusigError('BAD_ENCODING', `a message has a set of more than ${mostSigners ?? n} votes`)
-    if (frame.length > ONE_STEP_BYTES) return yield* fromCborInSteps(codec, frame)
+    if (longItems) return yield* fromCborInSteps(codec, frame, longItems)
     return isLargeCluster({ n }) ? decodeCached(clusterId, codec, frame) : decodeMessage(codec, frame)
   }
 }

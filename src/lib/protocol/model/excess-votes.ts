@@ -9,25 +9,44 @@ import { getOrAdd } from '../../base/collections.js'
 import { partsOf } from '../../base/stepwise-decoding.js'
 import { voteEntriesCodec } from './vote-set.js'
 
+/** The search yields once it has passed this many further bytes. */
+const STEP_BYTES = 64 * 1024
+
 /** Returns false for a malformed frame, which its decoder refuses with a better reason. */
-export function hasExcessVotes(codec: Codec<unknown>, frame: Uint8Array, signers: number): boolean {
+export function* hasExcessVotes(
+  codec: Codec<unknown>,
+  frame: Uint8Array,
+  signers: number,
+  longItems?: ReadonlyMap<number, number>,
+): Generator<void, boolean> {
   const reader = new CborReader(frame)
-  const isExcessive = (inner: Codec<unknown>): boolean => {
-    if (inner === voteEntriesCodec) {
-      const entries = reader.list()
-      if (entries > signers) return true
-      reader.skip(entries)
-    } else if (!mayHoldVotes(inner)) reader.skip(1)
-    else if (inner.shape?.type === 'list') {
-      for (let left = reader.list(); left > 0; left--) if (isExcessive(inner.shape.item)) return true
-    } else for (const part of partsOf(inner.shape, reader)) if (isExcessive(part)) return true
-    return false
-  }
+  reader.longItems = longItems
   try {
-    return isExcessive(codec)
+    return yield* findsExcess(codec, { reader, signers, stepEnd: STEP_BYTES })
   } catch {
     return false
   }
+}
+
+function* findsExcess(
+  inner: Codec<unknown>,
+  search: { reader: CborReader; signers: number; stepEnd: number },
+): Generator<void, boolean> {
+  const { reader, signers } = search
+  if (inner === voteEntriesCodec) {
+    const entries = reader.list()
+    if (entries > signers) return true
+    reader.skip(entries)
+  } else if (!mayHoldVotes(inner)) reader.skip(1)
+  else if (inner.shape?.type === 'list') {
+    for (let left = reader.list(); left > 0; left--) {
+      if (yield* findsExcess(inner.shape.item, search)) return true
+      if (reader.at <= search.stepEnd) continue
+      search.stepEnd = reader.at + STEP_BYTES
+      yield
+    }
+  } else for (const part of partsOf(inner.shape, reader)) if (yield* findsExcess(part, search)) return true
+  return false
 }
 
 const holdsVotes = new WeakMap<Codec<unknown>, boolean>()
