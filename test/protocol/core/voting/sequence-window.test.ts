@@ -20,17 +20,20 @@ function withShares(n: number, options: Partial<SmallClusterOptions> = {}): Smal
   return new SmallCluster({ n, tolerance: '1/3', fanout: n - 1, rootShares, ...options })
 }
 
+function forgeIn(cluster: SmallCluster, initiator: number, sequence: number, key = `${initiator} ${sequence}`): Batch {
+  return makeBatch(FAKE.ed25519, cluster.manifest.clusterId, present(cluster.keys[initiator], 'keys').link, {
+    ...{ epoch: 0, initiator, sequence, time: 0 },
+    transactions: [cluster.transaction([key])],
+  })
+}
+
 /** Returns a cluster whose signers pass on nothing, so that every batch stays private. */
 function isolated(n: number, options: Partial<SmallClusterOptions> = {}) {
   const cluster = withShares(n, options)
   const { manifest, keys } = cluster
   // Unanswered probes would lengthen the wait for lower numbers.
   cluster.delay = ({ message }) => (message.type === 'heads-request' || message.type === 'heads' ? HOP_MS : undefined)
-  const forge = (initiator: number, sequence: number, key = `${initiator} ${sequence}`): Batch =>
-    makeBatch(FAKE.ed25519, manifest.clusterId, present(keys[initiator], 'keys').link, {
-      ...{ epoch: 0, initiator, sequence, time: 0 },
-      transactions: [cluster.transaction([key])],
-    })
+  const forge = (initiator: number, sequence: number, key?: string): Batch => forgeIn(cluster, initiator, sequence, key)
   /** Returns whether the signer admits the batch. */
   const offer = (batch: Batch, to = 0): boolean => {
     cluster.inject(batch.initiator, to, { type: 'have', batch, certificate: null })
@@ -61,9 +64,9 @@ for (const [missingNumbersCounted, stock] of [
     assert.is(range(0, 60).filter((sequence) => offer(forge(6, sequence), sequence % 4)).length, stock)
   })
 
-test('SHARE-10: neither descending nor repeated numbers widen the window', () => {
+test('SHARE-10: descending numbers gain only the exception, and repeated ones nothing', () => {
   const { admitted } = isolated(7)
-  assert.equal(admitted(6, range(0, 20).reverse()), [19, ...range(0, 8).reverse()])
+  assert.equal(admitted(6, range(0, 20).reverse()), [19, 18, 17, 16, ...range(0, 8).reverse()])
   assert.is(admitted(5, Array(20).fill(0)).length, 8)
 })
 
@@ -77,9 +80,9 @@ test('SHARE-10: committed batches leave room for the missing ones', () => {
   assert.ok(range(1, 3).every((sequence) => offer(forge(30, sequence))))
 })
 
-test('SHARE-11: all root signers share one exception, until its batch is executed', () => {
+test('SHARE-11: a root signer has no further exception until the batch of its last one is executed', () => {
   const { cluster, forge, offer, certify } = isolated(7)
-  const [first, second] = [forge(6, 2 ** 40), forge(5, 2 ** 40)]
+  const [first, second] = [forge(6, 2 ** 40), forge(6, 2 ** 41)]
   assert.equal([offer(first), offer(second)], [true, false])
   certify(first)
   cluster.run(250)
@@ -109,13 +112,13 @@ test('SHARE-12: a second skip stops counting only after ten minutes', () => {
   commit(15)
   commit(100)
   // This one takes the exception.
-  assert.equal(admitted(5, [100]), [100])
-  const next = forge(6, 101)
+  assert.equal(admitted(6, [101]), [101])
+  const next = forge(6, 102)
   assert.not.ok(offer(next))
   cluster.now += 600_000
   assert.ok(offer(next))
   certify(next)
-  assert.equal(admitted(6, [102, 103, 104]), [102, 103, 104])
+  assert.equal(admitted(6, [103, 104, 105]), [103, 104, 105])
 })
 
 /** Returns the virtual time of some writes whose quorum needs a signer that has just come back. */
@@ -145,12 +148,12 @@ function restart(cluster: SmallCluster): void {
   cluster.restart(3)
 }
 
-function startFromSnapshot(cluster: SmallCluster): void {
-  cluster.beginFrom(3, 0)
-  const base = present(cluster.bases[3], 'a snapshot')
+function startFromSnapshot(cluster: SmallCluster, signer = 3, source = 0): void {
+  cluster.beginFrom(signer, source)
+  const base = present(cluster.bases[signer], 'a snapshot')
   const snapshot = decodeSnapshot(cluster.manifest.clusterId, base.journal)
   base.journal = encodeSnapshot(cluster.manifest.clusterId, { ...snapshot, isIntact: true })
-  cluster.restart(3)
+  cluster.restart(signer)
 }
 
 for (const [how, missed, bringBack] of [
@@ -161,5 +164,66 @@ for (const [how, missed, bringBack] of [
   test(`SHARE-13: the window does not delay a signer that ${how}`, () => {
     assert.equal(writesAfterReturn(true, missed, bringBack), writesAfterReturn(false, missed, bringBack))
   })
+
+/** Lets a signer lose its store and recover from a snapshot, so that it skips 2⁴⁰ numbers (LOSS-21). */
+function loseStore(cluster: SmallCluster, signer: number): void {
+  assert.ok(cluster.settle(cluster.propose(signer, ['before']).id))
+  cluster.crash(signer)
+  cluster.beginFrom(signer, 0)
+  cluster.records[signer]?.push({ type: 'loss' }, { type: 'risk' })
+  cluster.restart(signer)
+  assert.ok(cluster.runUntil(() => cluster.signers[signer]?.hasLostRecords === false))
+  assert.ok(present(cluster.signers[signer], 'the signer').journal.nextSequence(signer) > 2 ** 40)
+}
+
+test('SHARE-11: private batches of an attacker do not keep out a root signer that has skipped numbers', () => {
+  const cluster = withShares(7)
+  loseStore(cluster, 5)
+  cluster.crash(6)
+  for (const to of range(0, 6))
+    for (const sequence of range(100 + 20 * to, 108 + 20 * to))
+      cluster.inject(6, to, { type: 'have', batch: forgeIn(cluster, 6, sequence), certificate: null })
+  cluster.run(2 * cluster.manifest.timing.sequenceWaitMs)
+  const txId = cluster.submit(5, cluster.transaction(['after']))
+  assert.ok(cluster.runUntil(() => cluster.signers[5]?.journal.hasExecuted(txId) === true, 10_000))
+})
+
+test('SHARE-11: the first batches after a skip may reach each signer in another order', () => {
+  const cluster = withShares(7, { batchSize: 1 })
+  loseStore(cluster, 4)
+  for (const signer of [5, 6]) cluster.crash(signer)
+  const { delay } = cluster
+  cluster.delay = () => undefined
+  cluster.forget()
+  cluster.submitAll(
+    4,
+    range(0, 4).map((i) => cluster.transaction([`k${i}`])),
+  )
+  cluster.run(HOP_MS)
+  const proposals = cluster.sentOf('propose').flatMap(({ to, message }) => (to === 0 ? [message] : []))
+  assert.is(proposals.length, 4)
+  cluster.delay = delay
+  for (const [to, proposal] of proposals.entries()) cluster.inject(4, to, proposal)
+  cluster.run(HOP_MS)
+  for (const proposal of proposals) for (const to of range(0, 4)) cluster.inject(4, to, proposal)
+  assert.ok(cluster.settle(...proposals.map(({ batch }) => batch.id)))
+})
+
+test('SHARE-13: the window does not delay a signer whose snapshot has overtaken an undecided batch', () => {
+  const { cluster, forge, offer, certify, admitted } = isolated(4)
+  cluster.delay = () => HOP_MS
+  assert.ok(cluster.settle(cluster.propose(1, ['k']).id))
+  cluster.delay = ({ message }) => (message.type === 'heads-request' || message.type === 'heads' ? HOP_MS : undefined)
+  cluster.crash(0)
+  startFromSnapshot(cluster, 0, 1)
+  // The snapshot stands for all numbers up to 99, except this one.
+  const straggler = forge(3, 50)
+  assert.ok(offer(straggler))
+  certify(straggler)
+  const next = forge(3, 100)
+  assert.ok(offer(next))
+  certify(next)
+  assert.equal(admitted(3, range(101, 105)), range(101, 105))
+})
 
 test.run()

@@ -8,6 +8,7 @@ import type { Id } from '../../../base/bytes.js'
 import { getOrAdd } from '../../../base/collections.js'
 import { maxUnexecutedPerRoot } from '../../model/cluster-size-limits.js'
 import type { Batch } from '../../model/transaction.js'
+import { windowOf } from '../batching/queue-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /** An honest root signer skips numbers only after it has lost its store, so a skip is rarely excused. */
@@ -21,26 +22,37 @@ interface Starts {
   movedAt: number
 }
 
+/** A batch that was admitted although too many numbers were missing. */
+interface Exception {
+  batchId: Id
+  sequence: number
+  at: number
+}
+
 export class SequenceWindow {
   readonly #starts = new Map<number, Starts>()
   /** An undecided batch can have a certificate that this signer is too far behind to apply. */
   readonly #certified = new WeakSet<Batch>()
-  /** The latest batch that was admitted although too many numbers were missing. */
-  #exception: { batchId: Id; at: number } | undefined
+  /** By root signer. A shared one could be kept in use by an attacker, and keep out an honest skip for ever. */
+  readonly #exceptions = new Map<number, Exception>()
 
   constructor(private readonly ctx: SignerContext) {}
 
   allows(batch: Batch): boolean {
     if (this.#isOff || this.#fits(batch, this.#missingBelow(batch))) return true
-    // The first batch after an honest skip needs this exception. All root signers share it, or each
-    // colluder could give every signer a private batch.
-    return this.#isExceptionFree && this.#fits(batch, 0)
+    const exception = this.#exceptionOf(batch.initiator)
+    if (!exception) return this.#fits(batch, 0)
+    // The first batches after an honest skip may reach each signer in another order. Unless the lowest
+    // one passes everywhere, none of them may find a quorum.
+    const distance = exception.sequence - batch.sequence
+    return distance > 0 && distance < windowOf(this.ctx.manifest) && this.#fits(batch, 0)
   }
 
   /** Must be called when a batch is admitted because `allows` has allowed it. */
   onAllowed(batch: Batch): void {
-    if (this.#isOff || this.#fits(batch, this.#missingBelow(batch))) return
-    this.#exception = { batchId: batch.id, at: this.ctx.now }
+    const { id: batchId, initiator, sequence } = batch
+    if (this.#isOff || this.#fits(batch, this.#missingBelow(batch)) || this.#exceptionOf(initiator)) return
+    this.#exceptions.set(initiator, { batchId, sequence, at: this.ctx.now })
   }
 
   /**
@@ -50,7 +62,7 @@ export class SequenceWindow {
   onCertified(batch: Batch): void {
     const { manifest, now } = this.ctx
     const { initiator, sequence } = batch
-    const starts = this.#startsFor(batch)
+    const starts = this.#startsOf(initiator)
     this.#certified.add(batch)
     if (this.#missingIn(initiator, starts.latest, sequence) < manifest.window) return
     // A Byzantine root signer could otherwise hide further batches below each certified one.
@@ -59,15 +71,22 @@ export class SequenceWindow {
     this.#starts.set(initiator, { latest: sequence, previous: starts.latest, movedAt: now })
   }
 
-  /** A signer that is far behind lacks the numbers and certificates of honest root signers too. */
+  /**
+   * A signer that is far behind lacks numbers of honest root signers too. So does a snapshot from other
+   * signers, and its numbers stay missing until the epoch ends (LOSS-38).
+   */
   get #isOff(): boolean {
-    return !this.ctx.rules.missingNumbersCounted || this.ctx.upcalls.certificates.isFarBehind
+    const { journal, rules, upcalls } = this.ctx
+    const lacksNumbers = upcalls.certificates.isFarBehind || journal.stateSyncedCount > journal.epochStartPosition
+    return lacksNumbers || !rules.missingNumbersCounted
   }
 
-  get #isExceptionFree(): boolean {
+  /** Returns a root signer's exception while it is in use. */
+  #exceptionOf(root: number): Exception | undefined {
     const { journal, now } = this.ctx
-    if (!this.#exception) return true
-    return journal.isExecuted(this.#exception.batchId) || now >= this.#exception.at + SKIP_INTERVAL_MS
+    const exception = this.#exceptions.get(root)
+    const isInUse = exception && !journal.isExecuted(exception.batchId) && now < exception.at + SKIP_INTERVAL_MS
+    return isInUse ? exception : undefined
   }
 
   #fits({ initiator, sequence }: Batch, missing: number): boolean {
@@ -84,7 +103,7 @@ export class SequenceWindow {
   }
 
   #missingBelow(batch: Batch): number {
-    const { latest, previous } = this.#startsFor(batch)
+    const { latest, previous } = this.#startsOf(batch.initiator)
     if (batch.sequence < previous) return Number.POSITIVE_INFINITY
     return this.#missingIn(batch.initiator, batch.sequence < latest ? previous : latest, batch.sequence)
   }
@@ -98,20 +117,13 @@ export class SequenceWindow {
     return missing
   }
 
-  #startsFor(batch: Batch): Starts {
-    return getOrAdd(this.#starts, batch.initiator, () => ({
-      latest: this.#firstStartFor(batch),
-      previous: 0,
-      movedAt: Number.NEGATIVE_INFINITY,
-    }))
-  }
-
-  /** The starts are not durable, so this derives one from the journal and the first batch of a run. */
-  #firstStartFor({ initiator, sequence }: Batch): number {
-    const { journal, manifest } = this.ctx
-    // A snapshot from other signers lacks the numbers of its batches (LOSS-38).
-    if (journal.stateSyncedCount > journal.epochStartPosition) return Math.max(0, sequence - manifest.window)
-    const next = journal.nextSequence(initiator)
-    return this.#missingIn(initiator, 0, next) < manifest.window ? 0 : next
+  /** The starts are not durable, so the first one of a run follows from the journal. */
+  #startsOf(root: number): Starts {
+    return getOrAdd(this.#starts, root, () => {
+      const { journal, manifest } = this.ctx
+      const next = journal.nextSequence(root)
+      const latest = this.#missingIn(root, 0, next) < manifest.window ? 0 : next
+      return { latest, previous: 0, movedAt: Number.NEGATIVE_INFINITY }
+    })
   }
 }
