@@ -83,6 +83,16 @@ test('a child that has become timely is waited for again', () => {
   assert.is(extraCopies(cluster) + extraCopies(cluster), 0)
 })
 
+test('a late child that falls silent is suspected', () => {
+  const cluster = deepCluster()
+  delayResponses(cluster)
+  write(cluster, 25, LARGE_BYTES)
+  cluster.delay = ({ from, message }) => (from === LATE && RESPONSES.has(message.type) ? undefined : HOP_MS)
+  write(cluster, 10)
+  cluster.run(4 * cluster.manifest.timing.hopTimeoutMs)
+  assert.equal([...new Set(cluster.suspicions.map(({ signer }) => signer))], [LATE])
+})
+
 test('a late child that the quorum needs gets no more copies sent around it than without the rule', () => {
   const copies = [true, false].map((lateChildrenSkipped) => {
     const cluster = deepCluster({ rules: { lateChildrenSkipped } })

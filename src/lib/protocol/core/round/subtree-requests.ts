@@ -71,17 +71,20 @@ export class SubtreeRequests {
       const levels = round.tree.depthBelow(signer) + 1
       aggregator.dueAt.set(signer, dueAfter(levels))
       this.#late.onRequested(round, phase, signer, now + delayMs)
+      const lateAt = now + delayMs + levels * this.#patienceMs(round)
+      const name = `${phase} ${round.batch.id} ${signer}`
       // A provably faulty, unresponsive or late signer still gets the request, but is not waited for:
       // its children are contacted directly.
-      if (!isConnected || this.ctx.faultySigners.has(signer) || this.#isSlow(signer)) {
+      const isWrittenOff = !isConnected || this.ctx.faultySigners.has(signer) || this.#unresponsive.has(signer)
+      if (isWrittenOff || this.#late.has(signer)) {
         this.#bypassSigner(round, phase, signer)
         if (isConnected) this.#sendDown(signer, message, isOwn)
+        if (!isWrittenOff && phase === 'vote')
+          timers.set(name, dueAfter(levels), () => this.#onDueWhileLate(round, signer, lateAt))
         continue
       }
       aggregator.awaiting.add(signer)
       this.#sendDown(signer, message, isOwn)
-      const lateAt = now + delayMs + levels * this.#patienceMs(round)
-      const name = `${phase} ${round.batch.id} ${signer}`
       timers.clear(name)
       this.#setGrowingTimer(
         name,
@@ -220,10 +223,22 @@ export class SubtreeRequests {
    * suspected only if it is still silent at `lateAt`.
    */
   #onDue(round: Round, phase: Phase, signer: number, lateAt: number): void {
-    const { awaiting, dueAt } = round.aggregatorOf(phase)
+    const { awaiting } = round.aggregatorOf(phase)
     if (round.passed || !(awaiting.has(signer) || this.#lacksSharesBelow(round, phase, signer))) return
     if (!awaiting.has(signer)) this.#late.onLateShares(round, phase, signer)
     this.#onHang(round, phase, signer)
+    this.#suspectIfSilent(round, phase, signer, lateAt)
+  }
+
+  /** Only responses change a child's lateness, so a late child could otherwise hang unnoticed for ever. */
+  #onDueWhileLate(round: Round, signer: number, lateAt: number): void {
+    if (!round.votes.dueAt.has(signer)) return
+    this.#unresponsive.add(signer)
+    this.#suspectIfSilent(round, 'vote', signer, lateAt)
+  }
+
+  #suspectIfSilent(round: Round, phase: Phase, signer: number, lateAt: number): void {
+    const { dueAt } = round.aggregatorOf(phase)
     this.ctx.timers.set(`${phase} ${round.batch.id} ${signer}`, lateAt, () => {
       if (!dueAt.has(signer) || this.ctx.now < this.ctx.delaysExcusedUntil || !this.#isAnswerable(round, phase)) return
       if (phase === 'vote') this.ctx.suspect(signer, 'late-vote', 'late in 1b', round.batch.id)
