@@ -1,13 +1,16 @@
 // runs in CI
 /** An import is recognised by its rows, whatever happens to its input between two attempts. */
 import { hash } from 'node:crypto'
-import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
+import type { ImportRecord } from '../../../src/lib/tools/cluster/import/import-record.js'
 import { RECENT } from '../../../src/lib/tools/cluster/import/import-records.js'
 import { inheritImports, withExportMark } from '../../../src/lib/tools/cluster/import/inherited-records.js'
+import { RetryFile } from '../../../src/lib/tools/cluster/import/retry-file.js'
 import { countApplied, findKnownRows } from '../../../src/lib/tools/cluster/import/row-comparison.js'
 import { wordsOf } from '../../../src/lib/tools/cluster/import/row-fingerprints.js'
 import { freshSeed } from '../../fresh-seed.js'
@@ -64,7 +67,7 @@ test('no row takes effect twice without --again, and --only-new leaves none out'
       const kill = { run: random.upTo(2), executed, areOthersHeld: pick([true, false]), isExpired: pick([true, false]) }
       const attempt: Attempt = {
         name: pick(['a.txt', 'b.txt', `copy-${step}.txt`]),
-        format: pick(Object.keys(FORMATS) as (keyof typeof FORMATS)[]),
+        format: pick(['table', 'spreadsheet', 'lines', 'list', 'texts'] as const),
         flag: isLast ? 'only-new' : pick([undefined, 'only-new'] as const),
         kill: isLast ? undefined : pick([kill, kill, undefined]),
       }
@@ -271,6 +274,85 @@ test('an input that replaces the file of --rest after a kill is compared like an
   await imports.run(rows, { isRest: true, kill: { run: 1, executed: 5 } })
   assert.match(await imports.run(rows, { isRest: true }), /21 of its 50 rows/)
   await imports.run(rows, ONLY_NEW)
+  assertEffects(rows)
+})
+
+test('the refusal of a replaced file of --rest does not advise submitting that file', async () => {
+  await imports.run(payments(0, 50), { isRest: true, kill: { run: 1, executed: 5 } })
+  assert.not.match(await imports.run(payments(0, 50), { isRest: true }), /--rest/)
+})
+
+const write = (name: string, rows: readonly string[]) => writeFileSync(join(imports.home, name), FORMATS.lines(rows))
+
+test('a file of --rest that ends in a copy of the input passes as the remainder, but its replacement does not', async () => {
+  const rows = copies('ann', 50)
+  write('rows.txt', rows)
+  for (let i = 0; i < 2; i++) assert.is(await imports.runWithRest('rows.txt', 'rows.txt', { count: 5 }), 'sent')
+  write('other.txt', payments(0, 50))
+  await imports.runWithRest('other.txt', 'other.txt', { count: 10 })
+  write('other.txt', payments(0, 50))
+  assert.match(await imports.runWithRest('other.txt', 'other.txt'), /10 of its 50 rows/)
+  assert.is(await imports.runWithRest('rows.txt', 'rows.txt'), 'sent')
+  assertEffects([...rows, ...payments(0, 10)])
+})
+
+test('a rejected row that stays signed takes effect once, whether --rest or --only-new sends it first', async () => {
+  for (const first of [0, 100]) {
+    const rows = payments(first, 10)
+    write('rows.txt', rows)
+    await imports.runWithRest('rows.txt', 'rest.txt', { doubted: payments(first + 3, 1) })
+    if (first > 0) assert.is(await imports.run(rows, ONLY_NEW), 'sent')
+    assert.match(await imports.runWithRest('rest.txt', 'rest.txt'), first > 0 ? REFUSAL : /^sent$/)
+    assert.is(await imports.run(rows, ONLY_NEW), 'sent')
+  }
+  assertEffects([...payments(0, 10), ...payments(100, 10)])
+})
+
+test('an uncertain row counts once, although the file of --rest sends it again after it was looked up', async () => {
+  await imports.run(copies('ann', 5), { isRest: true, kill: { run: 0, executed: 5 } })
+  const [name = ''] = readdirSync(join(imports.folder.path, 'imports', 'open')).filter((one) => one.endsWith('.json'))
+  const { open } = JSON.parse(readFileSync(join(imports.folder.path, 'imports', 'open', name), 'utf8')) as ImportRecord
+  const path = join(imports.home, 'rows.txt')
+  const rest = await RetryFile.open(path, path)
+  await rest.begin(Readable.from([open.map(({ turn, transaction }) => [turn, { transaction }])]))
+  assert.is(await imports.runWithRest('rows.txt', 'rows.txt'), 'sent')
+  await imports.run(copies('ann', 8), ONLY_NEW)
+  assertEffects(copies('ann', 8))
+})
+
+test('a renamed file of --rest keeps its data version, and has the rows that remain', async () => {
+  write('rows.txt', copies('ann', 12))
+  await imports.runWithRest('rows.txt', 'rest.txt', { count: 8 })
+  renameSync(join(imports.home, 'rest.txt'), join(imports.home, 'renamed.txt'))
+  imports.dataVersion = 2
+  assert.match(await imports.runWithRest('renamed.txt', 'next.txt'), /dataVersion 1, .* version 2/)
+  imports.dataVersion = 1
+  assert.is(await imports.runWithRest('renamed.txt', 'next.txt'), 'sent')
+  assert.match(await imports.runWithRest('renamed.txt', 'next.txt'), REFUSAL)
+  assertEffects(copies('ann', 12))
+})
+
+const KEYS = { format: 'keys' } as const
+const KEYS_REFUSAL = /differ only in their keys.* add --again/
+
+test('--only-new does not guess among rows that differ only in their keys', async () => {
+  const onlyNew = { ...KEYS, ...ONLY_NEW }
+  await imports.run(payments(0, 10), KEYS)
+  for (const rows of [['ann', ...payments(0, 10)], payments(100, 10)])
+    assert.match(await imports.run(rows, onlyNew), KEYS_REFUSAL)
+  imports.declined.add('payee-12')
+  for (const count of [10, 11, 15]) assert.is(await imports.run(payments(0, count), onlyNew), 'sent')
+  assert.match(await imports.run(payments(0, 15), onlyNew), KEYS_REFUSAL)
+  imports.declined.clear()
+  assert.is(await imports.run(['payee-12'], { ...KEYS, flag: 'again' }), 'sent')
+  assertEffects(payments(0, 15))
+})
+
+test('rows that differ only in their keys resume only in their order', async () => {
+  const rows = payments(0, 50)
+  await imports.run(rows, { ...KEYS, kill: { run: 1, executed: 5 } })
+  assert.match(await imports.run(rows.toReversed(), KEYS), KEYS_REFUSAL)
+  assert.is(await imports.run(rows, KEYS), 'resumed')
   assertEffects(rows)
 })
 

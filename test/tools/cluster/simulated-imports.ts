@@ -8,12 +8,16 @@ import { MusigError } from '../../../src/lib/base/errors.js'
 import type { TransactionLine } from '../../../src/lib/protocol/machines/transaction-file-parser.js'
 import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
 import type { ImportJournal } from '../../../src/lib/tools/cluster/import/import-journal.js'
+import { ImportProgress } from '../../../src/lib/tools/cluster/import/import-progress.js'
 import type { RepeatFlag } from '../../../src/lib/tools/cluster/import/import-record.js'
 import { ImportSource } from '../../../src/lib/tools/cluster/import/import-source.js'
+import { InputCheck } from '../../../src/lib/tools/cluster/import/input-check.js'
 import { openInputFile } from '../../../src/lib/tools/cluster/import/input-file.js'
 import { openJournal } from '../../../src/lib/tools/cluster/import/open-journal.js'
 import { RetryFile } from '../../../src/lib/tools/cluster/import/retry-file.js'
 import type { Outcome } from '../../../src/lib/tools/cluster/import/retrying-submitter.js'
+import type { Step } from '../../../src/lib/tools/cluster/import/run-planner.js'
+import type { Senders } from '../../../src/lib/tools/cluster/import/sender-keys.js'
 import type { Fate, Tracer } from '../../../src/lib/tools/cluster/import/uncertain-rows.js'
 
 const MACHINE = 'sha256:ab/5/keyed'
@@ -31,6 +35,9 @@ export const FORMATS = {
     ),
   texts: (rows: readonly string[]) =>
     rows.map((to) => `${JSON.stringify({ deps: [to], payload: `{ "to": "${to}", "op": "pay" }` })}\n`).join(''),
+  /** Only its key says what a row does. */
+  keys: (rows: readonly string[]) =>
+    rows.map((to) => `${JSON.stringify({ deps: [to], payload: { op: 'pay' } })}\n`).join(''),
 }
 
 export interface Attempt {
@@ -84,7 +91,8 @@ export class SimulatedImports {
     writeFileSync(join(this.home, name), FORMATS[format](rows))
     const file = await openInputFile(join(this.home, name))
     try {
-      const source = await ImportSource.open(file, { deps: 'auto', table: { fields: [], numbers: [] } })
+      const deps = format === 'keys' ? undefined : 'auto'
+      const source = await ImportSource.open(file, { deps, table: { fields: [], numbers: [] } })
       const { folder, tracer, dataVersion } = this
       const request = { folder, source, machine: MACHINE, tracer, dataVersion, flag, checkedFirst: 100 }
       const journal = await openJournal({
@@ -105,14 +113,53 @@ export class SimulatedImports {
     }
   }
 
+  /**
+   * Imports a file as it is, and writes the file of `--rest`. It checks one run ahead, and is interrupted after `count`
+   * rows. The signers reject the rows of `doubted` without ruling out their execution.
+   */
+  async runWithRest(name: string, restName: string, { count = Infinity, doubted = [''] } = {}): Promise<string> {
+    const file = await openInputFile(join(this.home, name))
+    try {
+      const source = await ImportSource.open(file, { deps: 'auto', table: { fields: [], numbers: [] } })
+      const rest = await RetryFile.open(join(this.home, restName), join(this.home, name))
+      const { folder, tracer, dataVersion, senderKey } = this
+      const parts = { source, machine: MACHINE, rest, signal: undefined }
+      const request = { ...parts, folder, tracer, dataVersion, senderKey, flag: undefined, checkedFirst: RUN_LENGTH }
+      const journal = await openJournal(request)
+      const senders = { given: {}, of: () => ({}), isUnknown: () => false } as unknown as Senders
+      const progress = new ImportProgress(rest, senders)
+      const check = new InputCheck({ ...parts, senders, selection: journal.selection, progress, onChecked() {} })
+      await check.begin(RUN_LENGTH)
+      const items: TransactionLine[] = []
+      for await (const group of journal.remaining(source.read(MACHINE))) items.push(...group)
+      for (const item of items.slice(0, count)) {
+        const step = stepOf(item, null)
+        await check.reach(item.line)
+        await journal.saveRun([step])
+        await progress.saveSigned(item, step.transaction)
+        const result = doubted.includes(JSON.parse(fromUtf8(item.content.payload) ?? '').to)
+          ? { status: 'rejected', definite: false }
+          : { status: 'executed', receipt: { ok: this.execute(step.transaction), reason: 'declined' } }
+        const outcome = { txId: '00'.repeat(32), result } as unknown as Outcome
+        journal.noteOutcome(item, outcome, false)
+        await progress.saveOutcome(item, outcome)
+      }
+      await progress.finish(count >= items.length)
+      await journal.finish(check.isComplete)
+      return 'sent'
+    } catch (error) {
+      if (!(error instanceof MusigError)) throw error
+      return error.message
+    } finally {
+      await file.close()
+    }
+  }
+
   async #send(journal: ImportJournal, items: TransactionLine[], { kill }: Attempt): Promise<string> {
     for (const transaction of this.#held.splice(0)) this.execute(transaction)
     for (let run = 0; items.length > 0; run++) {
       const expiry = run === kill?.run && kill.isExpired ? 1 : null
-      const steps = items.splice(0, RUN_LENGTH).map((item) => {
-        const fresh = { client: null, nonce: Uint8Array.from(randomBytes(16)), expiry, signature: null }
-        return { row: { item, turn: 0, attempts: 0 }, transaction: { ...fresh, ...item.content } }
-      })
+      const steps = items.splice(0, RUN_LENGTH).map((item) => stepOf(item, expiry))
       await journal.saveRun(steps)
       if (run === kill?.run) {
         const transactions = steps.map(({ transaction }) => transaction)
@@ -140,15 +187,20 @@ export class SimulatedImports {
     return 'killed'
   }
 
-  execute({ nonce, payload }: Transaction): boolean {
+  execute({ nonce, deps, payload }: Transaction): boolean {
     const known = this.#receipts.get(toHex(nonce))
     if (known !== undefined) return known
-    const { to } = JSON.parse(fromUtf8(payload) ?? '')
+    const { to = deps[0] } = JSON.parse(fromUtf8(payload) ?? '')
     const isOk = !this.declined.has(to)
     if (isOk) this.effects.set(to, (this.effects.get(to) ?? 0) + 1)
     this.#receipts.set(toHex(nonce), isOk)
     return isOk
   }
+}
+
+function stepOf(item: TransactionLine, expiry: number | null): Step & { transaction: Transaction } {
+  const fresh = { client: null, nonce: Uint8Array.from(randomBytes(16)), expiry, signature: null }
+  return { row: { item, turn: 0, attempts: 0 }, transaction: { ...fresh, ...item.content } }
 }
 
 export function countsOf(rows: readonly string[]): Map<string, number> {

@@ -1,11 +1,19 @@
 /** Reads an input to recognise it: its first rows, the imports with whose rows it begins, and all its fingerprints. */
+import { createHash } from 'node:crypto'
 import type { Id } from '../../../base/bytes.js'
 import { MusigError } from '../../../base/errors.js'
 import type { TransactionLine } from '../../../protocol/machines/transaction-file-parser.js'
 import type { ImportRecord } from './import-record.js'
 import type { ImportSource } from './import-source.js'
 import { InputRows, NO_FINGERPRINT } from './input-rows.js'
-import { extendDigest, type Fingerprint, type Fingerprinter, fingerprinterFor } from './row-fingerprints.js'
+import { countDistinct } from './row-comparison.js'
+import {
+  extendDigest,
+  extendKeysDigest,
+  type Fingerprint,
+  type Fingerprinter,
+  fingerprinterFor,
+} from './row-fingerprints.js'
 import type { Tracer } from './uncertain-rows.js'
 
 const FIRST_ROWS = 32
@@ -23,6 +31,9 @@ export class ImportInput {
   readonly fingerprintOf: Fingerprinter
   /** The ids of transactions that can never be executed. A row that has one of them needs a new transaction. */
   readonly voidIds = new Set<Id>()
+  /** Set for a file of `--rest`: the ids of the transactions whose effects other records count. */
+  countedIds: Set<Id> | undefined
+  #digest: string | undefined
   #rows: Promise<InputRows> | undefined
 
   constructor(private readonly parts: InputParts) {
@@ -32,6 +43,56 @@ export class ImportInput {
   /** Whether the row is a complete transaction that is to be sent as it is. */
   keepsItsId({ content }: TransactionLine): boolean {
     return 'nonce' in content && !(this.voidIds.size > 0 && this.voidIds.has(this.parts.tracer.idOf(content)))
+  }
+
+  /**
+   * Whether the row is a complete transaction that stands for a rejected row of an earlier import. That row counts as
+   * new, so its id alone does not keep it from taking effect twice.
+   */
+  wasRejected({ content }: TransactionLine): boolean {
+    return 'nonce' in content && this.countedIds?.has(this.parts.tracer.idOf(content)) === false
+  }
+
+  /** Returns the SHA-256 of the input's bytes. */
+  async digest(): Promise<string> {
+    if (this.#digest !== undefined) return this.#digest
+    const hash = createHash('sha256')
+    for await (const chunk of this.parts.source.file.chunks()) {
+      this.parts.signal?.throwIfAborted()
+      hash.update(chunk)
+    }
+    this.#digest = hash.digest('hex')
+    return this.#digest
+  }
+
+  /** Whether two equal rows list different keys. The keys may then decide what a row does. */
+  async hasRowsThatDifferInKeys(): Promise<boolean> {
+    const countWith = async (fingerprintOf: Fingerprinter) => {
+      const listed: Fingerprinter = (item) =>
+        item.findsDeps || 'nonce' in item.content ? NO_FINGERPRINT : fingerprintOf(item)
+      const rows = await InputRows.collect(this.#mapGroups(listed))
+      try {
+        return countDistinct(rows)
+      } finally {
+        await rows.close()
+      }
+    }
+    // All rows of a table have the same keys, or keys that follow from their payloads.
+    if (this.parts.source.unit === 'row') return false
+    const plain = await countWith(this.fingerprintOf)
+    return plain > 0 && plain < (await countWith((item) => extendKeysDigest(this.fingerprintOf(item), item)))
+  }
+
+  /** Whether the input begins with the keys that each of these imports has sent. */
+  async beginsWithKeysOf(imports: readonly ImportRecord[]): Promise<boolean> {
+    const wanted = imports.flatMap(({ keys }) => keys ?? []).sort((a, b) => b.count - a.count)
+    let [count, digest] = [0, '']
+    for await (const item of this.items()) {
+      if (wanted.length === 0) break
+      digest = extendKeysDigest(digest, item)
+      for (count++; wanted.at(-1)?.count === count; ) if (wanted.pop()?.digest !== digest) return false
+    }
+    return wanted.length === 0
   }
 
   async firstRows(): Promise<Fingerprint[]> {
@@ -48,7 +109,8 @@ export class ImportInput {
 
   /** Returns the imports whose rows so far are the first rows of the input, in the same order. */
   async findBegun(all: readonly ImportRecord[], [first]: readonly Fingerprint[]): Promise<ImportRecord[]> {
-    const imports = all.filter(({ firstRows }) => (firstRows[0] ?? first) === first)
+    // A rejected row is no longer compared once the import has sent it again.
+    const imports = all.filter(({ firstRows }) => first === NO_FINGERPRINT || (firstRows[0] ?? first) === first)
     const wanted = Math.max(0, ...imports.map(({ count }) => count))
     const digests = new Set(imports.map(({ digest }) => digest))
     const found = new Set<string>()
@@ -74,7 +136,7 @@ export class ImportInput {
   }
 
   #comparedAs(item: TransactionLine): Fingerprint {
-    return this.keepsItsId(item) ? NO_FINGERPRINT : this.fingerprintOf(item)
+    return this.keepsItsId(item) && !this.wasRejected(item) ? NO_FINGERPRINT : this.fingerprintOf(item)
   }
 
   async *#mapGroups<T>(map: (item: TransactionLine) => T): AsyncGenerator<T[]> {

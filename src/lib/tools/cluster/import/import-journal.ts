@@ -14,7 +14,7 @@ import { addApplied, type ImportRecord, type OpenRow } from './import-record.js'
 import type { ImportRecords } from './import-records.js'
 import type { RetryFile } from './retry-file.js'
 import type { Outcome } from './retrying-submitter.js'
-import { extendDigest, type Fingerprint } from './row-fingerprints.js'
+import { extendDigest, extendKeysDigest, type Fingerprint } from './row-fingerprints.js'
 import type { RowSelection } from './row-selection.js'
 import { isSigned, type Step } from './run-planner.js'
 import { hasExpired, settleUncertainRows, type Tracer, transactionOf } from './uncertain-rows.js'
@@ -26,10 +26,10 @@ interface JournalParts {
   records: ImportRecords
   record: ImportRecord
   release(): Promise<void>
-  input: Pick<ImportInput, 'fingerprintOf'>
+  input: Pick<ImportInput, 'fingerprintOf' | 'wasRejected'>
   selection: RowSelection
   /** The file of `--rest`. It has the progress, so the journal only records the rows. */
-  rest: Pick<RetryFile, 'left' | 'isFinished' | 'isSource'> | undefined
+  rest: Pick<RetryFile, 'left' | 'digest' | 'isFinished' | 'isSource'> | undefined
   tracer: Tracer
   /** The ids of earlier imports whose uncertain rows this one may send. */
   watched: readonly string[]
@@ -49,6 +49,8 @@ interface RowPlace {
   /** The digests of the rows before it, and of those up to and including it. */
   before: string
   digest: string
+  /** The digest of the keys up to and including its own. */
+  keys: string
 }
 
 export class ImportJournal {
@@ -61,7 +63,7 @@ export class ImportJournal {
   readonly #resumedAt: number
   readonly #places = new WeakMap<TransactionLine, RowPlace>()
   readonly #resumed = new WeakSet<TransactionLine>()
-  readonly #read = { count: 0, digest: '', lastSelected: -1, isAtEnd: false }
+  readonly #read = { count: 0, digest: '', keys: '', lastSelected: -1, isAtEnd: false }
 
   constructor(private readonly parts: JournalParts) {
     const { record, selection } = parts
@@ -93,6 +95,7 @@ export class ImportJournal {
     for (const written of group) {
       const [turn, before, fingerprint] = [read.count++, read.digest, this.parts.input.fingerprintOf(written)]
       read.digest = extendDigest(before, fingerprint)
+      read.keys = extendKeysDigest(read.keys, written)
       const open = this.#open.get(turn)
       if (turn < this.#resumedAt && !open) continue
       const item = open?.transaction
@@ -102,7 +105,7 @@ export class ImportJournal {
         this.#open.delete(turn)
         continue
       }
-      this.#places.set(item, { turn, fingerprint, before, digest: read.digest })
+      this.#places.set(item, { turn, fingerprint, before, digest: read.digest, keys: read.keys })
       if (open) this.#resumed.add(item)
       read.lastSelected = turn
       yield item
@@ -125,10 +128,16 @@ export class ImportJournal {
       const { item } = step.row
       const row = this.#reach(item)
       // After a kill, a row whose search has failed could otherwise succeed on top of the later ones.
-      if (!step.transaction) this.noteOutcome(item, step.outcome, false)
-      else row.transaction = toJson(transactionCodec, step.transaction)
-      // Only the import that signs a transaction records its effect, or two records would count it.
-      if (step.transaction && !isSigned(step.row)) row.fingerprint = this.#placeOf(item).fingerprint
+      if (!step.transaction) {
+        this.noteOutcome(item, step.outcome, false)
+        continue
+      }
+      row.transaction = toJson(transactionCodec, step.transaction)
+      const { turn, fingerprint, keys } = this.#placeOf(item)
+      if (turn >= (this.#record.keys?.count ?? 0)) this.#record.keys = { count: turn + 1, digest: keys }
+      // The import that signs a transaction records its effect, and no other, unless it has seen it rejected.
+      if (!isSigned(step.row) || (this.parts.input.wasRejected(item) && !hasExpired(step.transaction)))
+        row.fingerprint = fingerprint
     }
     await this.parts.records.save(this.#snapshot())
   }
@@ -169,7 +178,7 @@ export class ImportJournal {
       const last = {
         ...record,
         firstRows: record.firstRows.slice(0, 1),
-        rest: record.rest && { ...record.rest, left },
+        rest: record.rest && { ...record.rest, left, digest: rest?.digest },
         isFinished: !isResumable,
       }
       // The outcomes are saved first, because the lock of the folder may take a while.

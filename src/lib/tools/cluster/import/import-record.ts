@@ -29,17 +29,30 @@ export interface ImportRecord {
   latest: Fingerprint[]
   /** Set if the import may have applied more or fewer rows than are recorded. */
   isInexact?: boolean | undefined
-  /** The file of `--rest`, which then has the progress, and its number of rows at the end. */
-  rest?: { path: string; left?: number | undefined } | undefined
+  /** The ids of the uncertain rows that turned out to be applied. The file of `--rest` may still have them. */
+  foundIds?: Id[] | undefined
+  /** The file of `--rest`, which then has the progress. */
+  rest?: RestFile | undefined
+  /** That file, once a later import may have applied its rows. */
+  formerRest?: RestFile | undefined
   /** The public key of the sender. */
   sender: string
   /** How many of the first rows have had their turn, and the digest of these rows. */
   count: number
   digest: string
+  /** The keys of the rows up to the last one that was sent, which `digest` does not cover. */
+  keys?: { count: number; digest: string } | undefined
   open: OpenRow[]
   /** How many rows were declined or rejected, and the numbers of the first ones. */
   unsuccessful: { count: number; lines: number[] }
   isFinished: boolean
+}
+
+export interface RestFile {
+  path: string
+  /** Its number of rows at the end of the import, and the digest of its bytes. */
+  left?: number | undefined
+  digest?: string | undefined
 }
 
 /** A row that has had its turn, but has no outcome. */

@@ -10,7 +10,14 @@ import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import { SampledRecords } from './formats/sampled-records.js'
 import { ImportInput, type InputParts } from './import-input.js'
 import { ImportJournal } from './import-journal.js'
-import { type ImportRecord, newRecord, type OpenRow, type RepeatFlag, uncertainRowsOf } from './import-record.js'
+import {
+  type ImportRecord,
+  newRecord,
+  type OpenRow,
+  type RepeatFlag,
+  type RestFile,
+  uncertainRowsOf,
+} from './import-record.js'
 import { ImportRecords, RECENT, type RecordList } from './import-records.js'
 import * as refusals from './refusals.js'
 import { findRepeated, findSmallSequels, historyOf } from './repeated-imports.js'
@@ -83,7 +90,7 @@ class Opening {
     const since = repeated.findLastIndex((record) => record.flag === 'again')
     const inexact = repeated.slice(Math.max(0, since)).findLast(({ isInexact }) => isInexact)
     const vague = inexact ?? (since < 0 ? similar : undefined)
-    if (vague && flag !== 'again') throw refusals.repeatsInexactImport(source.name, vague)
+    if (vague && flag !== 'again') throw refusals.repeatsInexactImport(source.name, this.#forAdvice(vague))
     if (flag === 'again') await sampled.discardUnfinished()
     return this.#begin(repeated)
   }
@@ -91,20 +98,41 @@ class Opening {
   /** A file of `--rest` has the rows that remain, even if they equal rows that took effect. */
   async #findWriter(): Promise<void> {
     const { input, request } = this
-    const writer = this.list.all.findLast(({ rest }) => rest !== undefined && rest.path === request.source.file.path)
-    // A file that has more rows than were left in it has been replaced.
-    if (!writer || (await input.rows()).count > (writer.rest?.left ?? Number.POSITIVE_INFINITY)) return
-    // A kill leaves that number unknown, but it also leaves the notes in the file.
-    if (!writer.isFinished && writer.rest?.left === undefined && !request.source.hasNotes) return
+    const { all } = this.list
+    const files = all.flatMap(({ rest, formerRest }) => rest ?? formerRest ?? [])
+    const digest = files.some((file) => file.digest) ? await input.digest() : undefined
+    const hasPath = (file: RestFile | undefined) => file !== undefined && file.path === request.source.file.path
+    const hasContent = (file: RestFile | undefined) => digest !== undefined && file?.digest === digest
+    if (!files.some((file) => hasPath(file) || hasContent(file))) return
+    const atPath = all.findLast(({ rest }) => hasPath(rest))
+    const writer = atPath && !(await this.#isReplaced(atPath)) ? atPath : all.findLast(({ rest }) => hasContent(rest))
     this.#writer = writer
-    this.#refuseIfRunning([writer])
-    const series = this.list.all.filter((record) => record.series === writer.series)
-    for (const record of series) await this.#settle(record)
-    await this.#dropUnsentRows(writer)
-    for (const { voidId } of series.flatMap(({ open }) => open)) if (voidId) input.voidIds.add(voidId)
-    if (input.voidIds.size === 0) return
+    if (writer) {
+      this.#refuseIfRunning([writer])
+      const series = all.filter((record) => record.series === writer.series)
+      for (const record of series) await this.#settle(record)
+      await this.#dropUnsentRows(writer)
+      for (const { voidId } of series.flatMap(({ open }) => open)) if (voidId) input.voidIds.add(voidId)
+    }
+    const uncertainIds = all.flatMap(uncertainRowsOf).map((row) => request.tracer.idOf(transactionOf(row)))
+    input.countedIds = new Set([...uncertainIds, ...all.flatMap(({ foundIds = [] }) => foundIds)])
     await input.close()
     this.firstRows = await input.firstRows()
+  }
+
+  /** Whether another file has taken the place of the import's file of `--rest`. */
+  async #isReplaced({ rest, isFinished, isInexact }: ImportRecord): Promise<boolean> {
+    if (rest?.left !== undefined) return (await this.input.rows()).count > rest.left
+    // A record of 0.11.0 tells nothing about the file.
+    if (isInexact && isFinished) return false
+    // The number of rows is unknown only if the file was left with its notes, or with a copy of the input.
+    const { hasNotes, canBeCopied } = this.request.source
+    return !hasNotes && canBeCopied
+  }
+
+  /** Advice to submit the file of `--rest` does not help if that is the refused input. */
+  #forAdvice<T extends Pick<ImportRecord, 'rest'>>(record: T): T {
+    return record.rest?.path === this.request.source.file.path ? { ...record, rest: undefined } : record
   }
 
   /** A kill between the two saves of a run leaves transactions in the record that the file lacks, and nobody has sent. */
@@ -125,6 +153,7 @@ class Opening {
     this.#refuseIfRunning([record])
     // `--only-new` also sends the rows that have failed, whereas a resumed import has passed them.
     if (flag === 'only-new' && record.flag !== flag) return undefined
+    if (!(await this.input.beginsWithKeysOf([record])) && (await this.input.hasRowsThatDifferInKeys())) return undefined
     const others = await this.#findRepeated(this.list.all.filter((other) => other !== record))
     if (others.some(({ number }) => !record.flag || number > record.number)) return undefined
     if (rest) throw refusals.resumesWithoutRest(record)
@@ -167,7 +196,7 @@ class Opening {
     } satisfies Partial<ImportRecord>)
     // Resuming one of these, or submitting its file of `--rest` unchecked, would now repeat this import.
     for (const earlier of repeated.filter(({ isFinished, rest }) => !isFinished || rest))
-      await records.save(Object.assign(earlier, { isFinished: true, rest: undefined }))
+      await records.save(Object.assign(earlier, { isFinished: true, rest: undefined, formerRest: earlier.rest }))
     if (flag && latest) await records.saveFlaggedRows(record, selection.flaggedRows(await this.input.rows(), flag))
     await records.save(record)
     const earlier = this.#writer ? list.all.filter(({ series }) => series === record.series) : repeated
@@ -217,6 +246,7 @@ class Opening {
     if (resumed) history.push({ type: 'skipped', rows: records.flaggedRowsOf(resumed) })
     const fingerprints = uncertain.map(({ fingerprint }) => fingerprint)
     const known = findKnownRows(await this.input.rows(), history, fingerprints)
+    if (known.appliedCount + known.uncertain.size > 0) await this.#refuseGuessedKeys(imports)
     const rows = new Map([...known.uncertain].map(([turn, i]) => [turn, present(uncertain[i], 'an uncertain row')]))
     const needed = new Set<OpenRow>(rows.values())
     for (const record of imports) {
@@ -227,6 +257,17 @@ class Opening {
       if (unknown) throw unknown
     }
     return new RowSelection(this.input, known, new Map([...rows].map(([turn, row]) => [turn, transactionOf(row)])))
+  }
+
+  /** Of equal rows, the first ones count as applied. With different keys, those must be the very rows that were. */
+  async #refuseGuessedKeys(imports: readonly ImportRecord[]): Promise<void> {
+    const { input, request } = this
+    const latest = imports.at(-1)
+    const hasAppliedAll = ({ unsuccessful, open, keys, applied }: ImportRecord) =>
+      unsuccessful.count === 0 && open.length === 0 && (keys !== undefined || applied === 0)
+    if (!latest || (imports.every(hasAppliedAll) && (await input.beginsWithKeysOf(imports)))) return
+    if (await input.hasRowsThatDifferInKeys())
+      throw refusals.differsOnlyInKeys(request.source.name, this.#forAdvice(latest))
   }
 
   async #settle(record: ImportRecord): Promise<void> {
@@ -259,7 +300,12 @@ class Opening {
     if (repeated.some((record) => lastUse - record.lastUse > RECENT.imports / 100))
       for (const record of repeated) await this.records.save({ ...record, lastUse })
     const latest = present(repeated.at(-1), 'a repeated import')
-    throw refusals.repeatsImport(this.request.source.name, latest, selection.skipped, (await this.input.rows()).count)
+    throw refusals.repeatsImport(
+      this.request.source.name,
+      this.#forAdvice(latest),
+      selection.skipped,
+      (await this.input.rows()).count,
+    )
   }
 
   #isMigrated({ dataVersion }: ImportRecord): boolean {

@@ -33,6 +33,12 @@ function restAdvice({ rest }: Pick<ImportRecord, 'rest'>): string {
   return `; submit those that remain of that import with --batch ${file} --rest ${file}`
 }
 
+export function differsOnlyInKeys(name: string, earlier: ImportRecord): MusigError {
+  return refusal(
+    `${name} has the payloads of ${describeImport(earlier)}, so nothing was sent; some of its rows differ only in their keys, and the record does not tell which of them were already imported, so --only-new cannot help${restAdvice(earlier)}; keep only the rows that are new or have failed, and add --again`,
+  )
+}
+
 export function hasUnknownRows(earlier: ImportRecord, lines: string, lookup: string, recordPath: string): MusigError {
   return refusal(
     `${describeImport(earlier)} has sent ${lines}, which expired, and the cluster cannot tell whether they took effect; read the values that they would have changed, or look up the first with “${lookup}”; then remove all rows that took effect from the input, ${startOver(earlier, recordPath)} to import the others`,

@@ -4,6 +4,7 @@
  * signed, so that it cannot execute twice. Any other is stored unsigned, so that it cannot expire.
  * The file is valid at every moment, because the command may be killed.
  */
+import { createHash } from 'node:crypto'
 import { constants, createReadStream } from 'node:fs'
 import { open, rm, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -30,6 +31,8 @@ export class RetryFile {
   #saving = Promise.resolve()
   /** The number of lines in the finished file. */
   left = 0
+  /** The SHA-256 of the finished file, unless that was removed. */
+  digest: string | undefined
   isFinished = false
 
   /** `isSource` says whether the retry file is also the input file. */
@@ -90,19 +93,23 @@ export class RetryFile {
   async finish(edit = (line: string, _index: number) => line): Promise<void> {
     await this.#saving
     const groups = this.#currentLines()
+    const hash = createHash('sha256')
     let left = 0
     async function* text(): AsyncGenerator<string> {
       let index = 0
       for await (const lines of groups) {
         const kept = lines.map((line) => edit(line, index++)).filter((line) => line !== '')
         left += kept.length
-        yield kept.map((line) => `${line}\n`).join('')
+        const part = kept.map((line) => `${line}\n`).join('')
+        hash.update(part)
+        yield part
       }
     }
     await writePrivateFile(this.path, text(), { replace: true })
     this.left = left
     this.isFinished = true
     if (left === 0) await this.remove()
+    else this.digest = hash.digest('hex')
   }
 
   remove(): Promise<void> {

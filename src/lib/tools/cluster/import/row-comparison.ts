@@ -44,6 +44,15 @@ export function countApplied(
   return counts
 }
 
+export function countDistinct(input: ComparedInput): number {
+  let count = 0
+  for (const table of tablesOf(input, ROWS_PER_PART)) {
+    table.replay([{ type: 'applied', rows: input.fingerprints }])
+    count += table.applied.usedSlots().length
+  }
+  return count
+}
+
 export function findKnownRows(
   input: ComparedInput,
   history: readonly HistoryStep[],

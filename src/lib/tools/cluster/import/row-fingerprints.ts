@@ -56,6 +56,11 @@ export function extendDigest(before: string, fingerprint: Fingerprint): string {
   return hash('sha256', before + fingerprint).slice(0, FINGERPRINT_DIGITS)
 }
 
+/** Like `extendDigest`, but for the keys that the rows list. */
+export function extendKeysDigest(before: string, { content, findsDeps }: TransactionLine): string {
+  return findsDeps ? before : extendDigest(before, JSON.stringify(content.deps))
+}
+
 export function bytesOf(fingerprints: readonly Fingerprint[]): Buffer {
   return Buffer.from(fingerprints.join(''), 'hex')
 }

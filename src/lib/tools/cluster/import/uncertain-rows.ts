@@ -41,6 +41,7 @@ export async function settleUncertainRows(record: ImportRecord, tracer: Tracer):
     const fate = fates[i] as Fate
     if (fate === 'applied') {
       addApplied(record, row.fingerprint)
+      record.foundIds = [...(record.foundIds ?? []), tracer.idOf(transactionOf(row))]
       record.open.splice(record.open.indexOf(row), 1)
     } else if (fate === 'void')
       Object.assign(row, { voidId: tracer.idOf(transactionOf(row)), transaction: undefined, fingerprint: undefined })
