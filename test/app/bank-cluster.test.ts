@@ -98,7 +98,7 @@ test('a back end that is killed, and misses a retention period, books each event
     const sending = payoutsFrom(expected.length, 100).map(async (event) => {
       const outcome = await service.submit('change', { steps: [event] }, AS_STAFF)
       assert.ok(outcome.ok, JSON.stringify(outcome))
-      expected[Number(outcome.result) - 1] = `${clusterId}:${outcome.result} ${event.ref}`
+      expected[Number(outcome.result) - 1] = `${clusterId}:${String(outcome.result).padStart(15, '0')} ${event.ref}`
       return outcome.txId
     })
     return String((await Promise.all(sending))[0])
@@ -147,7 +147,7 @@ test('a reader outlasts an outage, ends with its signal or its client, and never
   await service.submit('change', { steps: [event] }, AS_STAFF)
   assert.equal((await first.next()).value, {
     number: 1,
-    cursor: `${(await page.client.manifest()).clusterId}:1`,
+    cursor: `${(await page.client.manifest()).clusterId}:000000000000001`,
     event,
   })
   for (const { lies } of proxies) lies.respond = () => Promise.reject(new Error('the signer is down'))

@@ -13,8 +13,9 @@ export interface EventPosition {
 
 const CURSOR_FORM = /^([0-9a-f]{64}):(\d{1,15})$/
 
+/** Without the zeros, a database's greatest cursor would be that of event 9 after event 10, which would be handled again. */
 export function cursorOf(clusterId: string, number: number): string {
-  return `${clusterId}:${number}`
+  return `${clusterId}:${String(number).padStart(15, '0')}`
 }
 
 /** Reads the option `after`. Throws a `RangeError` unless it is a cursor or an event's number. */
