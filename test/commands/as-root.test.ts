@@ -1,7 +1,7 @@
 // runs in CI
 /** Root runs commands in the folders of another user, as with `sudo -E`, and that user can use all that they leave. */
 import { spawnSync } from 'node:child_process'
-import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync, statSync } from 'node:fs'
+import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -49,8 +49,15 @@ if (
     const rootsFolder = join(bench.folder, 'etc')
     mkdirSync(rootsFolder, { mode: 0o700 })
     musig(0, 'access', 'add', 'erin', '--file', join(rootsFolder, 'access.json'))
-    musig(0, 'keys', 'gen', '--insecure', '--name', 'ann', '--out', 'deep/keys')
+    const passphrase = bench.file('passphrase.txt', 'a passphrase that is long enough\n')
+    chownSync(passphrase, USER, USER)
+    chmodSync(passphrase, 0o600)
+    musig(0, 'keys', 'gen', '--passphrase-file', passphrase, '--name', 'ann', '--out', 'deep/keys')
     musig(0, 'manifest', 'create', 'bank', 'deep/keys/ann.pub.json=wss://ann.example:7000', '--out', 'public')
+    // With a home folder of its own, as after plain `sudo`, the command stays root.
+    const keys = ['--keys', 'deep/keys', '--passphrase-file', passphrase, '--home', join(rootsFolder, 'home')]
+    musig(0, 'deploy', 'systemd', 'public/bank.cluster.tar', '--out', 'deployed', ...keys)
+    rmSync(join(rootsFolder, 'home'), { recursive: true })
     musig(0, 'machine', 'new', 'shop', '--package', '1.0.0')
     assert.is(statSync(join(bench.folder, 'erin.token')).uid, USER)
     assert.equal(filesOfOthers().sort(), ['etc', 'etc/access.json'])

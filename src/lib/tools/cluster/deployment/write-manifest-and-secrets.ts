@@ -21,6 +21,7 @@ import { deriveOperatorTokens } from '../../../node/keys/operator-tokens.js'
 import { isSameAddress, socketOf } from '../../../node/process/validate-advertised-addresses.js'
 import { credentialFor } from '../../../protocol/contract/credentials.js'
 import { manifestToJson } from '../../../protocol/model/manifest.js'
+import { giveToOwnerOfFolder } from '../../../system/file-owner.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../../system/private-files.js'
 import { writeJson } from '../cluster-folder.js'
 import type { ClusterInputs, SignerAddress } from './cluster-inputs.js'
@@ -208,7 +209,10 @@ export async function writeSecrets(
         await writePrivateFile(join(draft, CUSTOMERS_TOKEN), `${derived.pages}\n`)
     }
   }
-  if (given) await writeFile(join(folder, 'passphrase'), given.bytes, { mode: 0o600, flag: 'wx' })
+  if (given) {
+    await writeFile(join(folder, 'passphrase'), given.bytes, { mode: 0o600, flag: 'wx' })
+    giveToOwnerOfFolder(join(folder, 'passphrase'))
+  }
   return { token, hasPassphrase: given !== undefined, opened }
 }
 
