@@ -104,8 +104,8 @@ export function keptKeyFile(folder: ClusterFolder, id: Id): string {
 export async function keepClientKey(home: string, folder: ClusterFolder, isRemote: boolean): Promise<KeptKey> {
   const path = folder.resolve(CLIENT_KEY_FILE)
   if (!existsSync(path)) return { keptKey: null, keptKeyFile: null }
-  // Users remove a cluster when their disk is full, and the copy needs room.
-  await rm(folder.resolve('logs'), { recursive: true, force: true })
+  // Users remove a cluster when their disk is full, and the copy needs more room than the logs may free.
+  for (const name of ['logs', 'peers', 'signers']) await rm(folder.resolve(name), { recursive: true, force: true })
   const file = await copyToKeptKeys(path, folder)
   const keptKey = isRemote || file === null ? await saveToKeyring(home, path) : null
   return { keptKey, keptKeyFile: file }
