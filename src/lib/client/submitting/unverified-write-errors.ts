@@ -20,6 +20,7 @@ import {
   isResponse,
   mayHaveLapsed,
   mayHaveTakenEffect,
+  withoutOverloadClaim,
   withProblem,
 } from '../connections/retry-policy.js'
 import { UnknownOutcome } from '../platform/http-response.js'
@@ -102,8 +103,9 @@ export function errorWithoutResult(
   const common = commonest(reported, (error) => (error as MusigError).code) as MusigError | undefined
   const agreeing = reported.filter(([, error]) => common && hasCode(error, common.code)).map(([signer]) => signer)
   // The first attempt's error describes all the signers that it tried.
-  const error = outcome instanceof MusigError && (!common || outcome.code === common.code) ? outcome : common
-  if (!error) return all[0] ?? clientClosedError(true)
+  const chosen = outcome instanceof MusigError && (!common || outcome.code === common.code) ? outcome : common
+  if (!chosen) return all[0] ?? clientClosedError(true)
+  const error = withoutOverloadClaim(chosen)
   const problem = withLies(UnknownOutcome.wordingOf(error).problem)
   if (!error.definite)
     return lies.size > 0 ? withProblem(error, problem, error instanceof Unproved ? 'TIMED_OUT' : error.code) : error
