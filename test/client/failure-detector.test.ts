@@ -8,6 +8,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { FailureDetector } from '../../src/lib/client/connections/failure-detector.js'
+import { ConnectionFailed } from '../../src/lib/client/connections/http-call.js'
 import { SignerSelector } from '../../src/lib/client/submitting/signer-selection.js'
 import { TransactionSender } from '../../src/lib/client/submitting/transaction-sender.js'
 
@@ -110,6 +111,10 @@ test('a failover does not wait for the probe of a second silent signer', async (
 
 test('a frozen signer is left after one missed probe, however slow the writes and the other signers are', async () => {
   let missedProbes = 0
+  let hangUp = () => {}
+  const frozen = new Promise<never>((_, reject) => {
+    hangUp = () => reject(new ConnectionFailed('reset', true))
+  })
   const sender = new TransactionSender({
     signers: () => [0, 1],
     selector: new SignerSelector(
@@ -121,8 +126,7 @@ test('a frozen signer is left after one missed probe, however slow the writes an
       else await later(100)
       return signer !== 0
     }),
-    post: async (signer) =>
-      signer === 0 ? new Promise(() => {}) : { results: [{ txId: 'a' }], shared: [], receipts: [] },
+    post: async (signer) => (signer === 0 ? frozen : { results: [{ txId: 'a' }], shared: [], receipts: [] }),
     checkSigner: () => {},
     onExecuted: () => {},
     describeSigners: () => 'a signer',
@@ -131,6 +135,8 @@ test('a frozen signer is left after one missed probe, however slow the writes an
   const [payload, nonce] = [new Uint8Array(), Uint8Array.of(1)]
   const transaction = { deps: ['k'], payload, client: null, nonce, expiry: null, signature: null }
   const { via } = await sender.submit(transaction, { to: 0, timeoutMs: 600_000, wait: 'executed', again: false })
+  // The probes of a signer with an open request would keep the process from exiting.
+  hangUp()
   sender.close()
   assert.equal({ via, missedProbes }, { via: 1, missedProbes: 1 })
 })
