@@ -30,3 +30,16 @@ export function maxMessageBytes(n: number): number {
 export function maxOrderBytes(n: number): number {
   return maxMessageBytes(n) - 512
 }
+
+/**
+ * The maximum number of undecided batches that a signer has in flight, even if the manifest's
+ * `window` is larger. This is half of what receivers allow per proposer (root signer). The margin
+ * is needed because receivers learn of decisions later than the proposer, and so count more batches
+ * as undecided.
+ */
+const MAX_UNDECIDED = LIMITS.undecidedPerInitiator / 2
+
+/** Returns the maximum number of undecided batches that a signer may have in flight. */
+export function windowOf({ window }: { readonly window: number }): number {
+  return Math.min(window, MAX_UNDECIDED)
+}

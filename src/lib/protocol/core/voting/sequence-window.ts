@@ -6,9 +6,8 @@
  */
 import type { Id } from '../../../base/bytes.js'
 import { getOrAdd } from '../../../base/collections.js'
-import { maxUnexecutedPerRoot } from '../../model/cluster-size-limits.js'
+import { maxUnexecutedPerRoot, windowOf } from '../../model/cluster-size-limits.js'
 import type { Batch } from '../../model/transaction.js'
-import { windowOf } from '../batching/queue-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /** An honest root signer skips numbers only after it has lost its store, so a skip is rarely excused. */
