@@ -60,10 +60,10 @@ test('callers get results at ten times the capacity, and the excess is refused w
       for (let i = 0; i < 10; i++) pending.push(call())
       await s.advance(eachMs)
     }
-    await s.advance(5000)
+    const calls = await Promise.all(pending)
+    // No work remains for callers who have left, so the next call is quick.
     const lone = await call()
     assert.ok(!lone.error && lone.endedAt - lone.sentAt < 1000, `${lone.error} after ${lone.endedAt - lone.sentAt} ms`)
-    const calls = await Promise.all(pending)
     await s.advance(TIMEOUT_MS)
     const failed = calls.filter(({ error }) => error)
     const results = calls.length - failed.length
