@@ -26,8 +26,9 @@ export function unconfirmedWarnings(summary: ExportSummary): string[] {
 }
 
 /** Returns the warning about an export that is not enough to start a cluster, or none. */
-export function missingCodeWarnings({ machine, hasCode }: ExportSummary): string[] {
-  if (hasCode || !isMachineFile(machine)) return []
+export function missingCodeWarnings({ machine, hasCode, confirmation }: ExportSummary): string[] {
+  // Initial values are no backup, and the cluster's archive has the application beside them.
+  if (hasCode || !isMachineFile(machine) || confirmation?.needed === 0) return []
   return [
     `the export does not contain its application, ${displayName(machine)}; keep exactly that file, because a new cluster needs it as --machine`,
   ]
