@@ -7,7 +7,7 @@ import { newTransaction } from '../../src/index.js'
 import { LiveCluster } from './live-cluster.js'
 
 const cluster = new LiveCluster()
-const UP = 'cluster up -n 9 --pack 9 --tolerance 1/3 --retention 1d --machine append --fanout auto'.split(' ')
+const UP = 'cluster up -n 11 --pack 11 --tolerance 1/3 --retention 1d --machine append --fanout auto'.split(' ')
 
 test.before(async () => void (await cluster.good(UP)))
 test.after(() => cluster.end())
