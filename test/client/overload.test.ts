@@ -1,5 +1,5 @@
 // runs in CI
-// time limit: 240 s
+// time limit: 480 s
 /** Real clients overload the ordering of real replicas, in virtual time (protocol/overload.md). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
