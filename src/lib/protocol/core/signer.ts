@@ -228,8 +228,7 @@ export class Signer implements Steppable {
     if ((event.type === 'tick' || event.type === 'message') && event.time !== undefined) this.#ctx.setClock(event.time)
     this.#ctx.waitingSince = event.waitingSince
     this.#ctx.unreadSince = event.unreadSince
-    this.#ctx.timers.run(Math.min(this.#ctx.now, event.waitingSince ?? this.#ctx.now))
-    this.#ctx.waits.run(this.#ctx.heardUntil)
+    this.#runTimers()
     this.#handleEvent(event)
     const { self } = this.#ctx
     for (let own = this.#ctx.takeOwnMessage(); own; own = this.#ctx.takeOwnMessage()) this.#receive(self, own)
@@ -238,6 +237,17 @@ export class Signer implements Steppable {
     if (rollback) this.#startOver(rollback)
     else if (this.components.epochTransition.isDue) this.#beginEpoch()
     return this.#ctx.takeEffects()
+  }
+
+  /** Runs timers and waits in the order of their due times, so that a timeout cannot overtake an earlier accept. */
+  #runTimers(): void {
+    const { timers, waits, heardUntil, now, waitingSince = now } = this.#ctx
+    for (;;) {
+      const [timerAt = Number.POSITIVE_INFINITY, waitAt = Number.POSITIVE_INFINITY] = [timers.next, waits.next]
+      if (waitAt <= Math.min(timerAt, heardUntil)) waits.runNext()
+      else if (timerAt <= Math.min(now, waitingSince)) timers.runNext()
+      else return
+    }
   }
 
   /** Stops this instance. The driver builds a new one from the records to run the next epoch. */

@@ -53,12 +53,15 @@ export class Timers {
 
   /** Runs all timers that are due, earliest first. */
   run(now: number): void {
-    for (let next = this.next; next !== undefined && next <= now; next = this.next) {
-      const timer = this.#queue.pop()
-      if (!timer) return
-      this.#timers.delete(timer.name)
-      timer.ring()
-    }
+    for (let next = this.next; next !== undefined && next <= now; next = this.next) this.runNext()
+  }
+
+  /** Runs the earliest timer, if one is set. */
+  runNext(): void {
+    const timer = this.next === undefined ? undefined : this.#queue.pop()
+    if (!timer) return
+    this.#timers.delete(timer.name)
+    timer.ring()
   }
 }
 
