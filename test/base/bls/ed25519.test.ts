@@ -7,6 +7,7 @@ import { sha512 } from '@noble/hashes/sha2.js'
 import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { isLinkKeyWellFormed, isLinkSignatureWellFormed } from '../../../src/lib/base/bls/input-validation.js'
 import { nobleEd25519 } from '../../../src/lib/base/bls/noble-backend.js'
 import { concat, fromHex, toHex } from '../../../src/lib/base/bytes.js'
 import { loadLibsodiumEd25519, nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
@@ -145,6 +146,24 @@ test('keys with y at or above p, or off the curve, are rejected by all backends'
       }
     }
   }
+})
+
+test('a key or an R is well formed exactly if its y is below p and belongs to no point of small order', () => {
+  const yOf = (point: Uint8Array) => decode(point) % 2n ** 255n
+  const special = fc.constantFrom(...TORSION, encode(P), encode(P + 18n), encode(2n ** 256n - 1n))
+  const points = fc.oneof(
+    special,
+    fc.tuple(special, fc.nat(255)).map(([point, bit]) => flipped(point, bit)),
+    fc.uint8Array({ minLength: 32, maxLength: 32 }),
+  )
+  fc.assert(
+    fc.property(points, points, (point, rest) => {
+      const expected = yOf(point) < P && !TORSION.map(yOf).includes(yOf(point))
+      assert.equal([isLinkKeyWellFormed(point), isLinkSignatureWellFormed(concat(point, rest))], [expected, expected])
+      assert.not.ok(isLinkKeyWellFormed(concat(point, rest)) || isLinkSignatureWellFormed(point))
+    }),
+    { seed: freshSeed(), numRuns: 1000 },
+  )
 })
 
 test.run()
