@@ -179,4 +179,14 @@ test('quick signers with large batches are not held to the first capacity', () =
   assert.equal(sizesOf(batches()).slice(0, 2), [384, 1024])
 })
 
+test('a signer does not wait for more callers than its next batch may take', () => {
+  const { submit, run, batches } = sharedMachine({ eachMs: 22 })
+  submit(0, 120)
+  run(2800)
+  submit(0, 110)
+  run(300)
+  // The first batch is decided after 2,940 ms, which leaves a capacity of 102.
+  assert.equal(sizesOf(batches()), [120, 102])
+})
+
 test.run()

@@ -35,10 +35,11 @@ function afterBatch({
   return { cluster, submit, proposedAt, sizes: () => batches().map(({ txIds }) => txIds.length) }
 }
 
-test('a saturated signer waits for nine tenths of the transactions that it has just seen, and for at most 80', () => {
+test('a saturated signer waits for nine tenths of the transactions that it has just seen, and for at most 400', () => {
   for (const [size, expected] of [
     [20, 27],
-    [200, 80],
+    [200, 189],
+    [500, 400],
   ] as const) {
     const { submit, sizes } = afterBatch({ size })
     submit(expected - 11)
@@ -57,6 +58,12 @@ test('the wait ends after six commit latencies, or 400 ms after the last proposa
     assert.ok(cluster.runUntil(() => sizes().length === 2))
     assert.equal([sizes(), cluster.now - proposedAt], [[20, 10], intervalMs])
   }
+})
+
+test('a batch that is already efficient waits for only two commit latencies', () => {
+  const { cluster, sizes, proposedAt } = afterBatch({ size: 200, queued: 100 })
+  assert.ok(cluster.runUntil(() => sizes().length === 2))
+  assert.equal([sizes(), cluster.now - proposedAt], [[200, 100], 30])
 })
 
 test('a signer with spare time or few transactions does not wait', () => {

@@ -299,7 +299,7 @@ export class BatchProposer {
     // Behind another batch, the batching timer applies, and a wait would make it start again. So
     // would each batch of another signer, if it could begin a wait for transactions that are queued.
     const mayWait = this.#inFlight.size === 0 && (isOwn || queued === 0)
-    if (measured && mayWait) this.#pacing.onBatchCommitted(measured, queued)
+    if (measured && mayWait) this.#pacing.onBatchCommitted(measured, queued, this.#latency.capacity)
     if (isOwn || this.#isHolding || this.#isPaused) this.#proposeIfDue(this.#inFlight.size === 0)
   }
 
