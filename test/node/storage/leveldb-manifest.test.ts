@@ -106,4 +106,15 @@ test('zeros in the middle are damage, however many they are, and so is a file th
   await rejects(reader.read(), /is cut short/)
 })
 
+test('a table that has passed the background check is found damaged in every later pass', async () => {
+  const reader = new ManifestReader(folder)
+  const scrub = () => scrubDatabase(reader, () => {})
+  await scrub()
+  await scrub()
+  const path = join(folder, `${String(tablesOnDisk()[0]).padStart(6, '0')}.ldb`)
+  writeFileSync(path, readFileSync(path).fill('x', KIB, KIB + 1), { flag: 'r+' })
+  await rejects(scrub, /checksum/)
+  await rejects(scrub, /checksum/)
+})
+
 test.run()

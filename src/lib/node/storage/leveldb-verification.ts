@@ -6,6 +6,7 @@
  */
 
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 import { readFileSync, statSync } from '../../system/disk.js'
 import { systemCode } from '../../system/private-files.js'
 import { asDamage, fileName, namesIn, parseFile } from './leveldb-files.js'
@@ -51,12 +52,21 @@ export async function liveTables(manifest: ManifestReader): Promise<LiveTable[]>
   return tables
 }
 
+/**
+ * The CRC32 of each table whose blocks have been verified. A table never changes, so a later pass only
+ * compares this sum, which Node computes natively. LevelDB's CRC32C has to be computed in JavaScript.
+ */
+const verifiedSums = new WeakMap<LiveTable, number>()
+
 /** Verifies one table, unless a compaction has replaced it. */
-export async function verifyLiveTable(manifest: ManifestReader, { number, size }: LiveTable): Promise<void> {
+export async function verifyLiveTable(manifest: ManifestReader, live: LiveTable): Promise<void> {
+  const { number, size } = live
   try {
     await parseFile(manifest.folder, fileName(number, 'ldb'), (table) => {
       checkSize(table.length, size)
-      verifyTable(table)
+      const sum = crc32(table)
+      if (sum !== verifiedSums.get(live)) verifyTable(table)
+      verifiedSums.set(live, sum)
     })
   } catch (error) {
     if ((await manifest.read()).tables.has(number)) throw error
