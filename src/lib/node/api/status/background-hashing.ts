@@ -18,6 +18,8 @@ const POLL_INTERVAL_MS = 250
  * a signer under load mostly waits for the others, and the next batch would undo its hashing.
  */
 const BUSY_SHARE = 0.1
+/** The process stays busy for this many checks, because the pause between two large batches can outlast one. */
+const BUSY_POLLS = 4
 /**
  * How long hashing runs before it yields, in milliseconds, and (below) how long if short slices do
  * not keep up with the batches.
@@ -41,7 +43,8 @@ let stopPolling: CancelTimer | undefined
 let lastUtilization = performance.eventLoopUtilization()
 /** The time spent on hashing since `lastUtilization`. */
 let hashingMs = 0
-let isBusy = false
+/** The number of checks for which the process still counts as busy. */
+let busyPolls = 0
 let isWorking = false
 
 /** Works on the given tasks in the background. Returns a function that stops it. */
@@ -59,7 +62,7 @@ export function hashInBackground(own: readonly HashingTask[]): () => void {
 /** Hashes until no task lacks too many hashes, yielding to other work in between. */
 async function poll(): Promise<void> {
   const { active, idle } = performance.eventLoopUtilization(lastUtilization)
-  isBusy = active - hashingMs >= BUSY_SHARE * (active + idle)
+  busyPolls = active - hashingMs >= BUSY_SHARE * (active + idle) ? BUSY_POLLS : Math.max(0, busyPolls - 1)
   lastUtilization = performance.eventLoopUtilization()
   hashingMs = 0
   if (isWorking) return
@@ -76,7 +79,7 @@ async function poll(): Promise<void> {
 }
 
 function isDue({ work, maxUnhashed }: HashingTask): boolean {
-  return (work()?.unhashed ?? 0) > (isBusy ? maxUnhashed : 0)
+  return (work()?.unhashed ?? 0) > (busyPolls > 0 ? maxUnhashed : 0)
 }
 
 /** Hashes for one time slice, and returns whether nothing is left. */
