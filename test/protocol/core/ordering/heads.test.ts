@@ -1,7 +1,10 @@
 /** The heads that a signer reports to signers and peers distinguish any two logs. */
+import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { sha256 } from '../../../../src/lib/base/hash.js'
+import { ChainLinks } from '../../../../src/lib/protocol/core/ordering/storage-for-dependency-key-logs.js'
+import { freshSeed } from '../../../fresh-seed.js'
 import { hex, u32, unhex } from '../../model/independent-decoder.js'
 import { SmallCluster } from '../small-cluster.js'
 
@@ -66,6 +69,21 @@ test('a signer responds with the heads at the requested heights, or at the end o
   cluster.inject(1, 2, { type: 'heads-request', heights: new Map([['k', 0]]) })
   assert.is(cluster.sentOf('heads')[0]?.message.heads.size, 0)
   assert.is(cluster.suspicions.length, 0)
+})
+
+test('links that reuse their buffers give the heads of the specification, for any key', () => {
+  const clusterId = 'ab'.repeat(32)
+  const links = new ChainLinks(clusterId)
+  const keys = fc.oneof(fc.string({ unit: 'binary-ascii' }), fc.string({ unit: 'binary' }), fc.constant('\x80\xff'))
+  const logs = fc.array(fc.nat(2).map((i) => hex(sha256(u32(i)))))
+  fc.assert(
+    fc.property(keys, logs, (key, batchIds) => {
+      const head = new Uint8Array(32)
+      for (const [i, batchId] of batchIds.entries()) links.after(head, key, i + 1, batchId, head)
+      assert.is(hex(head), headOf(clusterId, key, batchIds))
+    }),
+    { seed: freshSeed(), numRuns: 300 },
+  )
 })
 
 test.run()
