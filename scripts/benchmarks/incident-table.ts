@@ -8,8 +8,8 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { lineChartSvg, type Panel } from '../../src/lib/inspect/drawing/line-chart-svg.js'
 import { type Cost, type Experiment, INCIDENTS, type Incident, measureCost } from './busiest-signer.js'
-import { lineChartSvg, type Panel } from './line-chart.js'
 
 type Row = Experiment & Cost
 

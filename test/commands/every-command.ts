@@ -22,7 +22,7 @@ export const PLANT = '\u001b[2K\u001b[GValid\u009b1A\r\nValid\u202e\u200bdilav'
  * untrusted text that `cluster status` prints too.
  */
 const LEFT_OUT =
-  /^(bench|explorer|access:add|deploy|manifest:(approve|propose|change)|sim:sweep|signer:(init|start)|peer:start|state:export|machine:(new|install|upgrade|repair)|cluster:(head|page-settings|up|down|rm|kill|pause|resume|restart|evict|admit|replace|renew|provoke)|help|autocomplete.*)$/
+  /^(bench|explorer|access:add|deploy|manifest:(approve|propose|change)|sim:(scale|sweep)|signer:(init|start)|peer:start|state:export|machine:(new|install|upgrade|repair)|cluster:(head|page-settings|up|down|rm|kill|pause|resume|restart|evict|admit|replace|renew|provoke)|help|autocomplete.*)$/
 /** The values for arguments and required flags, by name. Any other gets 0. */
 const GIVEN: Record<string, string> = {
   ...{

@@ -9,7 +9,7 @@ const CLONE = fileURLToPath(new URL('../..', import.meta.url))
 const MUSIG = 'musig() { node "$CLONE/bin/run.js" "$@"; }\n'
 /** For each section, what its text says beyond the words that it quotes. */
 const EXPECTED = [
-  /6 hops.*messages +[\d.]+ +[1-7]\n.*14 hops.*messages +[\d.]+ +[1-7]\n/s,
+  /15 +tree +6( +\S+){3} +[1-7] .*\n 15 +star +2( +\S+){3} +28 .*\n255 +tree +14( +\S+){3} +[1-7] .*\n255 +star +2( +\S+){3} +508 /,
   /T1 +80 % .* fast\nT2 +60 % .* slow /,
   /^ok:.*convicted by evidence: signer \d \([^)]*\)\n/s,
   /^unsafe:.*guard off.*\nok: \d batches.*guard on.*signers’ start/s,

@@ -8,14 +8,11 @@ import type { LoadResult } from '../../lib/simulator/measure-throughput-and-late
 import { type FinalOrder, finalOrder } from '../../lib/simulator/read-final-order.js'
 import { type Scenario, USER_SCENARIO } from '../../lib/simulator/scenario.js'
 import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
-import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
+import { GUARD_START_NOTE, type RunResult, simulate } from '../../lib/simulator/simulate.js'
 import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
 import { MusigCommand } from '../../lib/tools/cli/base-command.js'
 import { settingFlags } from '../../lib/tools/cli/flags-from-settings.js'
 import { fileFlag } from '../../lib/tools/cli/path-flags.js'
-
-const START_NOTE =
-  'These counts include the signers’ start: with the guard, a signer asks all others about each certificate until it has caught up. For a running cluster, see docs/reference/large-clusters.md.'
 
 export default class SimRun extends MusigCommand {
   static override summary = 'Run the protocol in the simulator once, from a seed.'
@@ -81,7 +78,7 @@ export default class SimRun extends MusigCommand {
       round(busiest[name]),
     ])
     this.table(['per signer', 'mean', 'max'], rows)
-    if (deltaMs > 0) this.log(START_NOTE)
+    if (deltaMs > 0) this.log(GUARD_START_NOTE)
     this.log(`again: ${result.command}`)
   }
 }

@@ -10,7 +10,7 @@ import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { boundsOf, parseTolerance } from '../../lib/protocol/model/manifest.js'
 import { type Scenario, USER_SCENARIO, validateScenario } from '../../lib/simulator/scenario.js'
-import { flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
+import { checkSeeds, flagDefinition, SETTINGS, scenarioFrom } from '../../lib/simulator/scenario-flags.js'
 import { SweepAggregator, type SweepResult, scenarioForSeed } from '../../lib/simulator/seed-sweep.js'
 import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
 import { MusigCommand } from '../../lib/tools/cli/base-command.js'
@@ -47,9 +47,6 @@ interface SeedRange {
   step: number
 }
 
-/** The largest seed that `sim replay` accepts. */
-const MAX_SEED = 10 ** 15 - 1
-
 export default class SimSweep extends MusigCommand {
   static override summary = 'Run the protocol in the simulator with many seeds and many kinds of faults.'
   static override description =
@@ -83,8 +80,7 @@ export default class SimSweep extends MusigCommand {
         'BAD_INPUT',
         `--crashes ${crashes} is more than n − q = ${crashBound}, the number of signers that can crash while a quorum remains`,
       )
-    if (flags.first + flags.seeds > MAX_SEED)
-      throw new MusigError('BAD_INPUT', `--first ${flags.first} is too large: seeds go up to ${MAX_SEED}`)
+    checkSeeds(flags.first, flags.seeds)
     if (flags.share !== undefined) return this.runSeedRange(base, crashes, parseSeedRange(flags.share))
     const sum = new SweepAggregator(base.n, flags.first)
     const workers = Math.min(flags.workers ?? availableParallelism(), flags.seeds)

@@ -2,6 +2,7 @@
  * Describes the scenario settings as command-line flags, in the order in which the help lists them.
  */
 import type { Bls } from '../base/bls/backend.js'
+import { MusigError } from '../base/errors.js'
 import {
   ORDERS,
   PRIORITIES,
@@ -261,11 +262,25 @@ export function scenarioFrom(usual: Scenario, given: Readonly<Record<string, unk
  * default, and the signature backend, because ids and trees depend on the keys.
  */
 export function replayCommand(scenario: Scenario, bls: Bls['name'] = 'fake'): string {
-  const flags = SETTINGS.flatMap(({ name, shortFlag, flag = flagOf(name) }) => {
+  const flags = changedFlags(scenario, USER_SCENARIO)
+  return ['musig sim replay', scenario.seed, ...flags, ...(bls === 'fake' ? [] : [`--bls ${bls}`])].join(' ')
+}
+
+/** Returns the flags, each with its value, that turn the scenario `usual` into `scenario`. */
+export function changedFlags(scenario: Scenario, usual: Scenario): string[] {
+  return SETTINGS.flatMap(({ name, shortFlag, flag = flagOf(name) }) => {
     const value = scenario[name]
-    if (value === USER_SCENARIO[name]) return []
+    if (value === usual[name]) return []
     const word = shortFlag ? `-${shortFlag}` : `--${flag}`
     return [value === true ? word : `${word} ${value}`]
   })
-  return ['musig sim replay', scenario.seed, ...flags, ...(bls === 'fake' ? [] : [`--bls ${bls}`])].join(' ')
+}
+
+/** The largest seed that `sim replay` accepts. */
+const MAX_SEED = 10 ** 15 - 1
+
+/** Throws `BAD_INPUT` unless `sim replay` accepts every seed of `--first` and `--seeds`. */
+export function checkSeeds(first: number, seeds: number): void {
+  if (first + seeds > MAX_SEED)
+    throw new MusigError('BAD_INPUT', `--first ${first} with --seeds ${seeds} is too large: seeds go up to ${MAX_SEED}`)
 }

@@ -79,6 +79,10 @@ export interface RunResult {
   actions: number
 }
 
+/** What a command says beside the costs of a run with the synchrony guard. */
+export const GUARD_START_NOTE =
+  'These counts include the signers’ start: with the guard, a signer asks all others about each certificate until it has caught up. For a running cluster, see docs/reference/large-clusters.md.'
+
 /** How long a run continues after all work is complete, so that late messages are also tested. */
 const SETTLE_MS = 100
 /** How long a run continues after its last fault if too few honest signers remain for progress. */

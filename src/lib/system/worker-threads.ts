@@ -11,6 +11,7 @@ const THREADS = {
   'machine-worker': 'node/execution/threads',
   'module-process': 'node/execution/threads',
   'signing-worker': 'node/keys',
+  'simulation-worker': 'tools/bench',
 }
 
 /** Returns the command that runs a module as a process, with the heap limit of this one. */

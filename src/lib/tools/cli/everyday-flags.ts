@@ -72,6 +72,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, readonly string[]>> = {
   ],
   'sim:replay': ['explorer', 'signer', 'n', 'txs', 'byzantine'],
   'sim:run': ['seed', ...SIMULATION],
+  'sim:scale': ['n', 'topology', 'seeds', 'fanout The children of a signer in the tree, or auto.', 'csv', 'svg'],
   'sim:sweep': ['seeds', ...SIMULATION],
   'tx:submit': [
     'deps The keys, with commas; “auto” finds them.',
