@@ -2,6 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../../../src/lib/base/errors.js'
+import { Attack } from '../attack.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const DELTA_MS = 100
@@ -73,5 +74,42 @@ test('a link that waits for its turn holds back neither other timers nor the fas
   cluster.run(cluster.manifest.timing.recoveryTimeoutMs * 4)
   assert.ok(cluster.sentOf('sync').length > 0)
 })
+
+test('a timeout does not overtake an accept that was due before it', () => {
+  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS })
+  const { cluster } = story
+  const batch = story.batch(4)
+  story.arrive(batch, story.honest)
+  story.order(story.orderOfVotes(batch, story.votes(batch, [0, 1, 3, 4])), [0])
+  const now = cluster.now + 4 * cluster.manifest.timing.recoveryTimeoutMs
+  const sent = present(cluster.signers[0], 'a signer')
+    .step({ type: 'tick', now })
+    .flatMap((effect) => (effect.type === 'send' ? effect.message.type : []))
+  assert.equal([...new Set(sent.filter((type) => type === 'accept' || type === 'timeout'))], ['accept', 'timeout'])
+})
+
+test('a conflict is decided although a flood holds back every wait for as long as it can', () => {
+  const cluster = new SmallCluster({ n: 5, fanout: 4, deltaMs: DELTA_MS })
+  cluster.run(6000)
+  for (const signer of cluster.signers) {
+    const step = present(signer, 'a signer').step.bind(signer)
+    present(signer, 'a signer').step = (event) => step({ ...event, unreadSince: event.now - 5000 })
+  }
+  cluster.delay = ({ from, to, message }) => (message.type === 'propose' && to % 2 !== from ? 2 * HOP_MS : HOP_MS)
+  assert.ok(cluster.settle(...[0, 1].map((root) => cluster.propose(root, ['k']).id)))
+  assert.ok(cluster.sentOf('notice').length > 0)
+})
+
+for (const isUnread of [false, true])
+  test(`VOTE-5: a silent child is ${isUnread ? 'not suspected while its vote may lie unread' : 'suspected'}`, () => {
+    const cluster = new SmallCluster({ n: 4, fanout: 3 })
+    const root = present(cluster.signers[0], 'a signer')
+    const [step, unreadSince] = [root.step.bind(root), isUnread ? cluster.now : undefined]
+    root.step = (event) => step({ ...event, unreadSince })
+    cluster.delay = ({ from }) => (from === 3 ? undefined : HOP_MS)
+    cluster.propose(0, ['k'])
+    cluster.run(2 * cluster.manifest.timing.hopTimeoutMs)
+    assert.is(cluster.suspicions.length > 0, !isUnread)
+  })
 
 test.run()

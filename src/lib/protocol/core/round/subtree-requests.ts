@@ -241,6 +241,8 @@ export class SubtreeRequests {
     const { dueAt } = round.aggregatorOf(phase)
     this.ctx.timers.set(`${phase} ${round.batch.id} ${signer}`, lateAt, () => {
       if (!dueAt.has(signer) || this.ctx.now < this.ctx.delaysExcusedUntil || !this.#isAnswerable(round, phase)) return
+      // The response may lie unread here, behind junk that an attacker has had the child relay.
+      if (this.ctx.heardUntil < lateAt) return
       if (phase === 'vote') this.ctx.suspect(signer, 'late-vote', 'late in 1b', round.batch.id)
       else this.ctx.suspect(signer, 'late-accept', 'late in 3a', round.batch.id)
     })
