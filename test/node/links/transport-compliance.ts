@@ -82,6 +82,17 @@ export function transportCompliance(test: Test, linked: (n: number) => MeshOptio
     assert.equal([arrived, b.transport.metrics.disconnects], [100, 1])
   })
 
+  test('a ping ends behind the earlier frames, and also if the transport stops meanwhile', async () => {
+    const { nodes } = await mesh(2)
+    const [a, b] = nodes
+    assert.ok(a && b)
+    const ping = () => new Promise((resolve) => b.transport.ping?.(0, 600_000, () => resolve(b.received.length)))
+    for (let i = 0; i < 100; i++) a.transport.send(1, new Uint8Array(50_000).fill(1))
+    await sleep(1)
+    assert.is(await ping(), 100)
+    await Promise.all([ping(), b.transport.stop()])
+  })
+
   test('either end can reopen a link, also both at once', async () => {
     const { nodes } = await mesh(2)
     for (const [round, ends] of [[0], [1], [0, 1]].entries()) {

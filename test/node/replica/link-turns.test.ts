@@ -1,113 +1,12 @@
 /** One signer's frames get a bounded share of a driver's time, and none is lost (LINK-27, LINK-28, MSG-7). */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { list, object, text, toCbor, uint } from '../../../src/lib/base/codec.js'
-import { Driver } from '../../../src/lib/node/replica/driver.js'
 import { LinkTurns } from '../../../src/lib/node/replica/link-turns.js'
-import type { Effect, Event } from '../../../src/lib/protocol/core/events-and-effects.js'
-import { encodeMessage, type Message, messageCodec } from '../../../src/lib/protocol/model/message.js'
-import type { Clock } from '../../../src/lib/system/clock.js'
-import { RecordingTransport } from '../memory-ports.js'
-
-const CLUSTER = '11'.repeat(32)
-const N = 7
-const FLOODER = 6
-const codec = messageCodec(CLUSTER)
-const RECORD: Effect = { type: 'persist', record: { type: 'promise', batchId: CLUSTER, ballot: 1 } }
-
-/** Time passes only by the cost of steps, and by a millisecond in each turn of the event loop. */
-class WorkClock implements Clock {
-  ms = 0
-  /** The cost of reading the time, with which decoding takes time too. */
-  readingMs = 0
-  /** The part of the time in which the process did not run. */
-  frozenMs = 0
-  readonly #timers = new Set<{ at: number; fire: () => void }>()
-
-  now = () => (this.ms += this.readingMs)
-  wallMs = () => this.ms
-  processorMs = () => this.ms - this.frozenMs
-  nextTurn = () => nextTurn()
-
-  setTimer(delayMs: number, fire: () => void) {
-    const timer = { at: this.ms + delayMs, fire }
-    this.#timers.add(timer)
-    return () => void this.#timers.delete(timer)
-  }
-
-  async run(ms: number, eachTurn = () => {}): Promise<void> {
-    for (const end = this.ms + ms; this.ms < end; this.ms++) {
-      for (const timer of [...this.#timers]) if (timer.at <= this.ms && this.#timers.delete(timer)) timer.fire()
-      eachTurn()
-      await nextTurn()
-    }
-  }
-}
-
-/** A signer whose step for a SYNC takes `executed` milliseconds, and stores a record if `from` is 1. */
-async function setUp(clock = new WorkClock(), turns?: LinkTurns) {
-  const events: Event[] = []
-  const usedMs = Array<number>(N).fill(0)
-  const steppable = {
-    wakeAt: undefined,
-    awaitsUnreadFrames: false,
-    step(event: Event): Effect[] {
-      events.push(event)
-      if (event.type !== 'message' || event.message.type !== 'sync') return []
-      clock.ms += event.message.executed
-      usedMs[event.from] = (usedMs[event.from] ?? 0) + event.message.executed
-      return event.message.from === 1 ? [RECORD] : []
-    },
-  }
-  const [paused, catchUps, refused] = [new Set<number>(), [] as (() => void)[], [] as string[]]
-  const reported: number[] = []
-  const transport = Object.assign(new RecordingTransport(), {
-    pause: (signer: number) => void paused.add(signer),
-    resume(signer: number, _limitMs: number, caughtUp: () => void) {
-      paused.delete(signer)
-      catchUps.push(caughtUp)
-    },
-  })
-  const driver = new Driver({
-    ...{ steppable, transport, clock, turns, clusterId: CLUSTER, peersFrom: N },
-    store: { append: async () => {} },
-    executed() {},
-    failed: (error) => assert.unreachable(error.message),
-    observers: [{ undecodable: (_, reason) => refused.push(reason), invalidFrame: (from) => reported.push(from) }],
-  })
-  await driver.start()
-  const receive = (from: number, message: Message) => transport.handlers?.message(from, encodeMessage(codec, message))
-  const work = (from: number, ms: number, stores = false) =>
-    receive(from, { type: 'sync', executed: ms, digest: CLUSTER, from: Number(stores) })
-  for (let signer = 1; signer < N; signer++) work(signer, 0)
-  const flood = (from: number) => {
-    for (let i = 0; i < 20 && !paused.has(from); i++) work(from, 10)
-  }
-  const unreadSince = () => {
-    driver.tick()
-    return events.at(-1)?.unreadSince
-  }
-  return {
-    reported,
-    clock,
-    steppable,
-    transport,
-    events,
-    usedMs,
-    paused,
-    catchUps,
-    refused,
-    receive,
-    work,
-    flood,
-    unreadSince,
-  }
-}
-
-function shareOf({ usedMs, clock }: { usedMs: number[]; clock: WorkClock }, signer: number): number {
-  return (usedMs[signer] ?? 0) / clock.ms
-}
+import type { Signing } from '../../../src/lib/node/storage/interfaces.js'
+import type { Message } from '../../../src/lib/protocol/model/message.js'
+import type { Transaction } from '../../../src/lib/protocol/model/transaction.js'
+import { CLUSTER, FLOODER, N, setUp, shareOf, WorkClock } from './turns-fixture.js'
 
 for (const flooders of [[FLOODER], [5, FLOODER]])
   test(`${flooders.length} flooding signers get a small share each while there is other work`, async () => {
@@ -229,6 +128,67 @@ test('a wait also gets its frames if they lie behind those for another signer of
   waiting.steppable.awaitsUnreadFrames = true
   await clock.run(1500, () => other.work(1, 0, true))
   assert.is(waiting.usedMs[FLOODER], 1)
+})
+
+test('GUARD-49: one pack of costly requests holds back the waits for a limited time', async () => {
+  const signer = await setUp()
+  signer.steppable.awaitsUnreadFrames = true
+  for (let i = 0; i < 4096; i++) signer.work(FLOODER, 50)
+  await signer.clock.run(8000)
+  assert.is(signer.unreadSince(), signer.clock.ms - 5000)
+})
+
+test('GUARD-49: a frame counts as unread since it entered the queue of a shared process', async () => {
+  const { clock, transport, work, unreadSince } = await setUp()
+  work(FLOODER, 300)
+  transport.waitingSince = clock.ms - 200
+  work(FLOODER, 0)
+  transport.waitingSince = undefined
+  assert.is(unreadSince(), clock.ms - 200)
+})
+
+test('costly requests that have waited behind client signatures take turns too, and stay in order', async () => {
+  let verified = () => {}
+  const verifyAhead: Signing['verifyAhead'] = (_clusterId, _transactions, done) => {
+    verified = done
+    return true
+  }
+  const signer = await setUp(undefined, undefined, { signing: { sign() {}, verify() {}, verifyAhead } })
+  void signer.driver.submit([{} as Transaction])
+  for (let i = 0; i < 1000; i++) signer.work(FLOODER, 10)
+  signer.transport.handlers?.disconnected(FLOODER)
+  verified()
+  signer.transport.handlers?.connected(FLOODER)
+  await signer.clock.run(5000, () => signer.work(1, 0, true))
+  assert.ok(shareOf(signer, FLOODER) < 0.2, `${shareOf(signer, FLOODER)}`)
+  await signer.clock.run(12_000)
+  assert.equal(
+    [signer.usedMs[FLOODER], ...signer.events.slice(-2).map(({ type }) => type)],
+    [10_000, 'disconnected', 'connected'],
+  )
+})
+
+/** Returns how many of 100 short requests are handled at once, and how many responses of 1 MiB they get. */
+async function askForMegabytes(deltaMs: number): Promise<{ handled: number; sent: number }> {
+  const { clock, steppable, transport, receive } = await setUp(undefined, undefined, { deltaMs })
+  const bytes = new Uint8Array(1024 * 1024)
+  let handled = 0
+  steppable.step = () => [
+    { type: 'send', to: FLOODER, message: { type: 'part', snapshot: CLUSTER, at: handled++, bytes } },
+  ]
+  for (let i = 0; i < 100; i++) receive(FLOODER, { type: 'fetch', ids: [] })
+  const atOnce = handled
+  steppable.step = () => []
+  await clock.run(5)
+  return { handled: atOnce, sent: transport.sent.length }
+}
+
+test('a sender pays for the size of the responses that it asks for', async () => {
+  assert.ok((await askForMegabytes(0)).handled < 80)
+})
+
+test('the responses that wait for a signer are limited, even while it takes no turns', async () => {
+  assert.equal(await askForMegabytes(50), { handled: 100, sent: 31 })
 })
 
 function certificateWith(votes: number): Message {

@@ -30,8 +30,8 @@ import { type CancelTimer, type Clock, systemClock } from '../../system/clock.js
 import type { Signing, Store, Transport } from '../storage/interfaces.js'
 import { FrameDecoder, namesType } from './frame-decoder.js'
 import { Inbox } from './inbox.js'
-import { IncomingLinks } from './incoming-links.js'
-import { inOneStep, LinkTurns } from './link-turns.js'
+import { IncomingLinks, MS_PER_BYTE } from './incoming-links.js'
+import { type GuardedLinks, inOneStep, LinkTurns } from './link-turns.js'
 import { Saturation } from './saturation.js'
 
 /** A signer's response to a submitted transaction. */
@@ -72,6 +72,8 @@ export interface DriverOptions {
   transport: Transport
   /** The turns of the signers' links, if other drivers in this process share them. */
   turns?: LinkTurns | undefined
+  /** The bound Δ of the synchrony guard. Default: 0, for no guard. */
+  deltaMs?: number
   /** Required if the steppable signs and verifies votes on a background thread. */
   signing?: Signing | undefined
   /** The inputs that may wait for the signing threads to verify client signatures. Default: all. */
@@ -125,6 +127,9 @@ const RESPONSE_STEP_BYTES = 128 * 1024
 /** Peers are not served while this many bytes of responses to them wait for an append. */
 const MAX_HELD_RESPONSE_BYTES = 1024 * 1024
 
+/** One append waits for at most this many bytes of responses to a signer. Its link would take only half (LINK-20). */
+const MAX_SIGNER_RESPONSE_BYTES = 32 * 1024 * 1024
+
 /** An estimate of the time that a signing thread takes to verify one client signature. */
 const MS_PER_CLIENT_SIGNATURE = 0.05
 
@@ -175,6 +180,8 @@ export class Driver {
    */
   readonly #heldResponses = new Map<Message, Uint8Array>()
   #heldResponseBytes = 0
+  /** For each signer, the size of the responses among the queued effects. */
+  readonly #queuedResponseBytes = new Map<number, number>()
   #flushing: Promise<void> | undefined
   /** Ends the delay of the queued records. Undefined unless a write is being delayed. */
   #endWriteDelay: (() => void) | undefined
@@ -201,10 +208,13 @@ export class Driver {
     this.#observers = options.observers ?? []
     this.#decoder = new FrameDecoder(options, this.#messages, this.#maxMessageBytes)
     this.#turns = options.turns ?? new LinkTurns(this.#clock)
+    const { transport, deltaMs = 0 } = options
+    const ping: GuardedLinks['ping'] = transport.ping?.bind(transport) ?? ((_signer, _limitMs, ended) => ended())
     this.#incoming = new IncomingLinks({
       clock: this.#clock,
       turns: this.#turns,
-      transport: options.transport,
+      transport,
+      guard: deltaMs > 0 ? { deltaMs, ping } : undefined,
       isAwaited: () => this.#hasEnded || options.steppable.awaitsUnreadFrames === true,
       onPaused: (signer) => this.#notifyObservers((observer) => observer.linkPaused?.(signer)),
     })
@@ -348,9 +358,16 @@ export class Driver {
     // The sender pays in advance, or it could fill the inbox before its first batch proved useless.
     const advanceMs = MS_PER_CLIENT_SIGNATURE * (transactions?.filter(({ signature }) => signature).length ?? 0)
     if (advanceMs > 0) this.#turns.charge(from, advanceMs)
-    this.#whenVerified(transactions, frame.length, () => {
+    const stepAndRefund = () => {
       if (storesRecord(step()) && advanceMs > 0) this.#turns.charge(from, -advanceMs)
-    })
+    }
+    this.#whenVerified(transactions, frame.length, () => this.#afterInbox(from, stepAndRefund))
+  }
+
+  /** An input enters the inbox before its cost is known. Thousands of costly ones would otherwise leave it in one go. */
+  #afterInbox(from: number, step: () => void): void {
+    if (this.#isSignerLink(from)) this.#turns.addAhead(from, step)
+    else step()
   }
 
   get #mayMessagesWait(): boolean {
@@ -361,7 +378,7 @@ export class Driver {
     const step = () => this.#step({ type, now: this.#clock.now(), signer })
     // If the messages of a link bypass the inbox, as those of a peer do, its changes must too.
     const mayWait = this.#mayMessagesWait && signer < (this.#options.peersFrom ?? Number.POSITIVE_INFINITY)
-    this.#inTurn(signer, 0, inOneStep(mayWait ? () => this.#inbox.add(step) : step))
+    this.#inTurn(signer, 0, inOneStep(mayWait ? () => this.#inbox.add(() => this.#afterInbox(signer, step)) : step))
   }
 
   /** Takes a step in its turn, once the signing threads have verified these transactions. */
@@ -466,7 +483,9 @@ export class Driver {
     const reports: Effect[] = []
     for (const effect of effects) {
       if (effect.type === 'report-sent') reports.push(effect)
-      else if (!isImmediate(effect)) this.#queuedEffects.push(effect)
+      else if (isImmediate(effect)) continue
+      else if (effect.type !== 'send' || effect.to !== sender || this.#admitResponse(sender, effect.message))
+        this.#queuedEffects.push(effect)
     }
     // A report goes behind every message of its step, and waits for the disk only if one of them does.
     if (reports.length > 0 && effects.some(isQueuedMessage)) this.#queuedEffects.push(...reports.splice(0))
@@ -475,8 +494,6 @@ export class Driver {
     else this.#notifyObservers((observer) => observer.recordStep?.(event, effects))
     for (const effect of effects) {
       if (effect.type === 'send' && effect.isPassedOn) this.#send(effect.to, effect.message)
-      // A short request can ask for megabytes, so its response is encoded while its sender pays.
-      else if (effect.type === 'send' && effect.to === sender) this.#frameOf(effect.message)
       else if (effect.type === 'sign') this.#sign(effect)
       else if (effect.type === 'verify') this.#verify(effect)
     }
@@ -486,6 +503,19 @@ export class Driver {
     if (this.#endWriteDelay && !this.#canWait()) this.#endWriteDelay()
     if (this.#queuedEffects.length > 0 && !this.#flushing) this.#flushing = this.#flush()
     return effects
+  }
+
+  /**
+   * A short request can ask for megabytes, so its sender pays now for encoding and writing the response.
+   * Returns whether the response may be queued.
+   */
+  #admitResponse(signer: number, message: Message): boolean {
+    const { length } = this.#frameOf(message)
+    this.#turns.charge(signer, MS_PER_BYTE * length)
+    const bytes = this.#queuedResponseBytes.get(signer) ?? 0
+    if (bytes > 0 && bytes + length > MAX_SIGNER_RESPONSE_BYTES) return false
+    this.#queuedResponseBytes.set(signer, bytes + length)
+    return true
   }
 
   #reportSent(effects: readonly Effect[]): void {
@@ -515,6 +545,7 @@ export class Driver {
         if (this.#canWait()) await this.#delayWrite()
         const turn = this.#queuedEffects
         this.#queuedEffects = []
+        this.#queuedResponseBytes.clear()
         await this.#performEffects(turn)
       }
     } catch (error) {

@@ -46,6 +46,7 @@ export class EpochRunner {
       clusterId: role.journal.manifest.clusterId,
       transport: parts.links,
       turns: parts.links.turns,
+      deltaMs: role.journal.manifest.deltaMs,
       mostSigners: role.journal.epochs.manifests.reduce((most, { n }) => Math.max(most, n), 0),
       waitingInputs: waitingInputsOf(role.journal.manifest),
       time: () => role.timeMs / 1000,

@@ -5,7 +5,7 @@
 import { getOrAdd } from '../../base/collections.js'
 import type { Clock } from '../../system/clock.js'
 import type { Transport } from '../storage/interfaces.js'
-import type { LinkTurns } from './link-turns.js'
+import type { GuardedLinks, LinkTurns } from './link-turns.js'
 
 /** A link is paused while its waiting frames exceed this size. */
 const MAX_WAITING_BYTES = 256 * 1024
@@ -13,11 +13,11 @@ const MAX_WAITING_BYTES = 256 * 1024
 const ENTRY_BYTES = 512
 /** Estimates for the time that the socket, TLS and the framing have taken before a frame arrives here. */
 const MS_PER_FRAME = 0.02
-const MS_PER_BYTE = 2 / (1024 * 1024)
+export const MS_PER_BYTE: number = 2 / (1024 * 1024)
 /**
- * For how long at most the frames that a pause has left with their sender count as unread. A
- * Byzantine sender could otherwise hold back the waits of the guard for ever. The time suffices to
- * decode a full send queue.
+ * For how long at most a frame counts as unread. A Byzantine sender could otherwise hold back the
+ * waits of the guard for ever with a flood, or for minutes with one pack of costly requests. The time
+ * suffices to decode a full send queue.
  */
 const MAX_UNREAD_MS = 5000
 
@@ -35,7 +35,8 @@ interface Link {
 export interface IncomingLinksOptions {
   clock: Clock
   turns: LinkTurns
-  transport: Pick<Transport, 'pause' | 'resume'>
+  transport: Pick<Transport, 'pause' | 'resume' | 'waitingSince'>
+  guard: GuardedLinks | undefined
   /** Whether the signer cannot go on until the unread frames are handled. */
   isAwaited: () => boolean
   onPaused: (signer: number) => void
@@ -50,9 +51,11 @@ export class IncomingLinks {
 
   /** Takes the steps that handle a frame of `bytes` bytes, or a change of its link, in the sender's turns. */
   add(from: number, bytes: number, steps: Iterator<void>): void {
-    const { clock, turns, isAwaited } = this.options
+    const { clock, turns, transport, isAwaited, guard } = this.options
     const link = getOrAdd(this.#links, from, (): Link => ({ bytes: 0, arrivals: [], isPaused: false, pauses: 0 }))
-    link.arrivals.push(this.#heldBackSince(link) ?? clock.now())
+    // In a shared process, the frame may have waited in the process's queue before.
+    const arrivedAt = transport.waitingSince ?? clock.now()
+    link.arrivals.push(Math.min(arrivedAt, this.#heldBackSince(link) ?? arrivedAt))
     link.bytes += bytes + ENTRY_BYTES
     const step = (): boolean => {
       if (!steps.next().done) return false
@@ -62,7 +65,7 @@ export class IncomingLinks {
       if (link.isPaused && link.bytes <= MAX_WAITING_BYTES / 2) this.#resume(from, link)
       return true
     }
-    turns.add(from, { step, isAwaited })
+    turns.add(from, { step, isAwaited, guard })
     if (link.arrivals.length > 0) this.#behind.add(link)
     if (!link.isPaused && link.bytes > MAX_WAITING_BYTES) this.#pause(from, link)
   }
@@ -75,13 +78,12 @@ export class IncomingLinks {
       if (since === undefined) this.#behind.delete(link)
       else earliest = Math.min(since, earliest ?? since, this.#heldBackSince(link) ?? since)
     }
-    return earliest
+    return earliest === undefined ? undefined : Math.max(earliest, this.options.clock.now() - MAX_UNREAD_MS)
   }
 
   #heldBackSince(link: Link): number | undefined {
     if (!link.heldBack) return undefined
-    const limit = this.options.clock.now() - MAX_UNREAD_MS
-    if (link.isPaused || link.heldBack.resumedAt > limit) return Math.max(link.heldBack.since, limit)
+    if (link.isPaused || link.heldBack.resumedAt > this.options.clock.now() - MAX_UNREAD_MS) return link.heldBack.since
     link.heldBack = undefined
     return undefined
   }

@@ -5,6 +5,8 @@
  * other time is charged to the sender of the frame. A sender within its share has its frames handled
  * at once. One that is over its share waits while there is other work, and otherwise gets one slice
  * in each turn of the event loop. Nothing is dropped, and a sender's frames stay in order.
+ *
+ * With the guard, a sender waits only after it has been late without waiting (LINK-29).
  */
 import { getOrAdd } from '../../base/collections.js'
 import { type Clock, sleep } from '../../system/clock.js'
@@ -30,6 +32,19 @@ const READING_INTERVAL_MS = 10
  * a multiple of the decoding time, later and on other threads, where it cannot be measured.
  */
 const GARBAGE_FACTOR = 2
+/** Within the guard's bound, a ping is answered after this many Δ. It may have to wait for an earlier one (LINK-10). */
+const PONG_DELTAS = 4
+/** A pong that is this much overdue is given up, or one lost ping would leave its sender late for ever. */
+const PONG_PATIENCE_MS = 5000
+/** Pings count as work, so two signers that are over their shares could otherwise keep each other there. */
+const PING_INTERVAL_MS = 10
+
+/** The links of a signer that runs the synchrony guard. */
+export interface GuardedLinks {
+  readonly deltaMs: number
+  /** Calls `ended` behind the frames that precede the pong, or once there will be no pong within `limitMs`. */
+  ping(signer: number, limitMs: number, ended: () => void): void
+}
 
 /** A frame or a change of a link, which is handled in one or more steps. */
 export interface LinkTask {
@@ -40,6 +55,7 @@ export interface LinkTask {
    * of one receiver share this function.
    */
   readonly isAwaited: () => boolean
+  readonly guard?: GuardedLinks | undefined
 }
 
 /** Returns work that needs only one step. */
@@ -68,7 +84,20 @@ interface Sender {
   /** A task stays first while it runs. */
   first?: QueuedTask | undefined
   last?: QueuedTask | undefined
+  /** The steps that go before the tasks. */
+  readonly ahead: (() => void)[]
+  /** Whether the sender is being served, or waits for its turn. */
+  isActive: boolean
+  pingedAt: number
+  /** Undefined once the latest ping has ended. */
+  pongDueAt?: number | undefined
 }
+
+function hasWork({ first, ahead }: Sender): boolean {
+  return first !== undefined || ahead.length > 0
+}
+
+const isNeverAwaited = (): boolean => false
 
 function countTask({ receivers }: Sender, { isAwaited }: LinkTask, change: 1 | -1): void {
   const count = (receivers.get(isAwaited) ?? 0) + change
@@ -96,13 +125,24 @@ export class LinkTurns {
     const { last } = sender
     sender.last = { task }
     countTask(sender, task, 1)
-    if (last) {
-      last.next = sender.last
-      return
-    }
-    sender.first = sender.last
-    if (!this.#isOverShare(sender)) this.#serve(sender)
-    if (sender.first) void this.#serveInTurns(sender)
+    if (last) last.next = sender.last
+    else sender.first = sender.last
+    this.#activate(sender)
+  }
+
+  /** Runs the rest of a task that has left the line, before the sender's later tasks. `step` measures itself. */
+  addAhead(from: number, step: () => void): void {
+    const sender = this.#senderOf(from)
+    sender.ahead.push(step)
+    this.#activate(sender)
+  }
+
+  #activate(sender: Sender): void {
+    if (sender.isActive) return
+    sender.isActive = true
+    if (!this.#isOverShare(sender) || this.#isPunctual(sender)) this.#serve(sender)
+    if (hasWork(sender)) void this.#serveInTurns(sender)
+    else sender.isActive = false
   }
 
   /** Runs `work`, and charges its time to the payer that its result names. Measurements may be nested. */
@@ -132,7 +172,14 @@ export class LinkTurns {
   }
 
   #senderOf(index: number): Sender {
-    return getOrAdd(this.#senders, index, () => ({ index, usedMs: new RecentUsage(), receivers: new Map() }))
+    return getOrAdd(this.#senders, index, () => ({
+      index,
+      usedMs: new RecentUsage(),
+      receivers: new Map(),
+      ahead: [],
+      isActive: false,
+      pingedAt: Number.NEGATIVE_INFINITY,
+    }))
   }
 
   /**
@@ -149,6 +196,30 @@ export class LinkTurns {
     return 3 * busier < this.#senders.size
   }
 
+  /**
+   * Whether the guard still relies on a sender that would otherwise have to wait. An attacker can spend
+   * an honest relay's share, and the relay cannot tell that its NOTICE is unread. So the sender is pinged
+   * and served at once. Only a late pong shows that the bound Δ fails on this link even without turns.
+   */
+  #isPunctual(sender: Sender): boolean {
+    const guard = sender.first?.task.guard
+    if (!guard) return false
+    const now = this.clock.now()
+    if (sender.pongDueAt === undefined && now >= sender.pingedAt + PING_INTERVAL_MS) {
+      const limitMs = PONG_DELTAS * guard.deltaMs
+      sender.pingedAt = now
+      sender.pongDueAt = now + limitMs
+      const step = (): boolean => {
+        sender.pongDueAt = undefined
+        return true
+      }
+      guard.ping(sender.index, limitMs + PONG_PATIENCE_MS, () =>
+        this.add(sender.index, { step, isAwaited: isNeverAwaited, guard }),
+      )
+    }
+    return now <= (sender.pongDueAt ?? now)
+  }
+
   #mustWait(sender: Sender): boolean {
     const otherWorkAt = this.#latestPayer === sender.index ? this.#earlierWorkAt : this.#latestWorkAt
     const hasOtherWork = this.clock.now() - otherWorkAt < OTHER_WORK_MS
@@ -160,25 +231,38 @@ export class LinkTurns {
       await this.clock.nextTurn()
       while (this.#mustWait(sender)) await sleep(this.clock, SLICE_MS, undefined, true)
       this.#serve(sender)
-    } while (sender.first)
+    } while (hasWork(sender))
+    sender.isActive = false
   }
 
   /** Within its share, a sender may go beyond the slice. Its queue could otherwise grow while the turns are long. */
   #serve(sender: Sender): void {
     const endsAt = this.clock.now() + SLICE_MS
-    while (sender.first) {
-      const { task } = sender.first
-      const startedAt = this.clock.now()
-      const isFinished = this.measure(
-        () => task.step(),
-        () => sender.index,
-      )
-      if (isFinished) {
-        sender.first = sender.first.next
-        countTask(sender, task, -1)
-      } else this.charge(sender.index, GARBAGE_FACTOR * Math.min(LONG_STEP_MS, this.clock.now() - startedAt))
-      if (!sender.first) sender.last = undefined
-      else if (this.clock.now() >= endsAt && (!isFinished || this.#isOverShare(sender))) return
+    for (;;) {
+      const isFinished = this.#step(sender)
+      if (!hasWork(sender)) return
+      if (this.clock.now() >= endsAt && (!isFinished || this.#isOverShare(sender)) && !this.#isPunctual(sender)) return
     }
+  }
+
+  /** Takes the sender's next step, and returns false if that leaves a task unfinished. */
+  #step(sender: Sender): boolean {
+    const ahead = sender.ahead.shift()
+    if (ahead || !sender.first) {
+      ahead?.()
+      return true
+    }
+    const { task } = sender.first
+    const startedAt = this.clock.now()
+    const isFinished = this.measure(
+      () => task.step(),
+      () => sender.index,
+    )
+    if (isFinished) {
+      sender.first = sender.first.next
+      if (!sender.first) sender.last = undefined
+      countTask(sender, task, -1)
+    } else this.charge(sender.index, GARBAGE_FACTOR * Math.min(LONG_STEP_MS, this.clock.now() - startedAt))
+    return isFinished
   }
 }

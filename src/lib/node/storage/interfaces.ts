@@ -74,6 +74,8 @@ export interface Transport {
   pause?(signer: number): void
   /** Calls `caughtUp` behind the frames that the signer has sent so far, unless they take more than `limitMs`. */
   resume?(signer: number, limitMs: number, caughtUp: () => void): void
+  /** Calls `ended` behind the frames that precede a pong, or once none will come within `limitMs`, even after a stop. */
+  ping?(signer: number, limitMs: number, ended: () => void): void
   /** How many signers of the cluster share this process. */
   readonly signersInProcess?: number | undefined
   /** The time on the system clock at which the oldest frame arrived that is not handled yet. */
