@@ -136,9 +136,10 @@ function readAutoLine(
 ): Omit<TransactionLine, 'line'> {
   const isOperation = !isComplete(json) && (json.payload === undefined || 'op' in json)
   const line = readLine(canSearch && isOperation && 'op' in json ? { payload: json } : json, machine)
-  const saved = { ...(line.json as JsonObject), deps: 'auto' }
-  if (canSearch) return { ...line, json: saved, findsDeps: true }
-  if (isOperation || 'nonce' in line.content) return line
+  if (!canSearch && (isOperation || 'nonce' in line.content)) return line
+  // This object is already a copy. In Node 20, a spread with a further field is slower than parsing the row.
+  const saved = Object.assign(line.json as JsonObject, { deps: 'auto' })
+  if (canSearch) return { content: line.content, json: saved, findsDeps: true }
   if (machine.machine !== 'ledger' && machine.machine !== 'documents')
     throw new MusigError('BAD_INPUT', 'this state machine does not say which keys it uses; list them in “deps”')
   return {

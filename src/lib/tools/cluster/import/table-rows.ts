@@ -22,9 +22,18 @@ const STARTS_WITH_QUOTE = /^\s*"/
 
 /** Yields the rows in groups. The caller must stop at the first problem. */
 export async function* splitRows(text: AsyncIterable<string>, dialect: Dialect): AsyncGenerator<Row[]> {
-  const { parse } = await import('csv-parse')
+  const { Parser } = await import('csv-parse')
   const rows: Row[] = []
-  const parser = parse({
+  // The option `on_record` would double the time, because the parser copies its statistics for each call.
+  class RowParser extends Parser {
+    override push(parsed: { record: string[]; raw: string } | null): boolean {
+      if (parsed === null) return super.push(null)
+      const problem = findProblem(parsed.record, parsed.raw, dialect)
+      rows.push(problem === undefined ? { cells: parsed.record } : { problem })
+      return true
+    }
+  }
+  const parser = new RowParser({
     delimiter: dialect.delimiters,
     ltrim: dialect.skipsSpaces,
     record_delimiter: '\n',
@@ -33,12 +42,6 @@ export async function* splitRows(text: AsyncIterable<string>, dialect: Dialect):
     relax_quotes: true,
     raw: true,
     ignore_last_delimiters: MAX_CELLS + 1,
-    on_record: (parsed: unknown) => {
-      const { record: cells, raw } = parsed as { record: string[]; raw: string }
-      const problem = findProblem(cells, raw, dialect)
-      rows.push(problem === undefined ? { cells } : { problem })
-      return undefined
-    },
   })
   // The callbacks of `write` and `end` get the error too.
   parser.on('error', () => {})
