@@ -1,5 +1,6 @@
 // runs in CI
 /** The records of imports follow the data through a migration, and into a cluster from an export. */
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -41,6 +42,10 @@ test('a cluster from an export knows the rows up to the export, although the old
   await cluster.refused(grown, 2, 'ALREADY_EXISTS', /5 of its 6 rows were already imported, and 1 is new/)
   await cluster.good([...grown, '--only-new'])
   assert.is(await total(), 115)
+})
+
+test('git does not take the records of a removed cluster', () => {
+  assert.ok(existsSync(join(cluster.home, 'kept-imports', '.gitignore')))
 })
 
 test('an import is not continued after a migration, and the advice imports the converted rows', async () => {

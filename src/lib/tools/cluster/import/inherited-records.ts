@@ -9,6 +9,7 @@ import type { Id } from '../../../base/bytes.js'
 import { MusigError } from '../../../base/errors.js'
 import type { Manifest } from '../../../protocol/model/manifest.js'
 import { makePrivateFolder, writePrivateFile } from '../../../system/private-files.js'
+import { makeSecretFolder } from '../../../system/secret-folder.js'
 import { type ClusterFolder, clustersOf } from '../cluster-folder.js'
 import { copySampledRecords, hasSampledRecords } from './formats/sampled-records.js'
 import { type ImportRecord, uncertainRowsOf } from './import-record.js'
@@ -132,6 +133,8 @@ export async function keepImports(folder: ClusterFolder): Promise<void> {
   if (id === undefined || !hasRecords || !existsSync(join(records.folder, 'exports'))) return
   const kept = new ImportRecords({ path: join(homeOf(folder), KEPT_FOLDER, id) })
   await rm(kept.folder, { recursive: true, force: true })
+  // The records have the payloads that were in flight.
+  await makeSecretFolder(join(homeOf(folder), KEPT_FOLDER))
   await makePrivateFolder(dirname(kept.folder))
   await rename(records.folder, kept.folder)
 }
