@@ -332,6 +332,37 @@ test('a renamed file of --rest keeps its data version, and has the rows that rem
   assertEffects(copies('ann', 12))
 })
 
+test('a file that replaces that of --rest is compared, even if it has no more rows than were left', async () => {
+  const rows = payments(0, 14)
+  write('rows.txt', rows)
+  await imports.runWithRest('rows.txt', 'rest.txt', { count: 4 })
+  write('rest.txt', rows.slice(0, 10))
+  assert.match(await imports.runWithRest('rest.txt', 'rest.txt'), /4 of its 10 rows/)
+  await imports.run(rows, ONLY_NEW)
+  assertEffects(rows)
+})
+
+test('an edited file of --rest has the rows that remain, although they equal rows that took effect', async () => {
+  write('rows.txt', [...copies('ann', 12), 'bad'])
+  await imports.runWithRest('rows.txt', 'rest.txt', { count: 8 })
+  write('rest.txt', ['bob', ...copies('ann', 4)])
+  assert.is(await imports.runWithRest('rest.txt', 'rest.txt'), 'sent')
+  assertEffects(['bob', ...copies('ann', 12)])
+  assert.equal(readdirSync(join(imports.folder.path, 'imports', 'rows')), [])
+})
+
+test('a file of --rest keeps its data version although it was renamed and edited, also after a kill', async () => {
+  write('rows.txt', payments(0, 12))
+  await imports.runWithRest('rows.txt', 'rest.txt', { count: 8 })
+  await imports.run(payments(100, 50), { isRest: true, kill: { run: 0, executed: 5 } })
+  imports.dataVersion = 2
+  for (const rows of [['ann', ...payments(9, 3)], payments(120, 30)]) {
+    assert.match(await imports.run(rows, { name: 'edited.txt' }), /dataVersion 1, .* version 2, .* add --again/)
+    assert.is(await imports.run(rows, { name: 'edited.txt', flag: 'again' }), 'sent')
+  }
+  assert.is(await imports.run(['payee-8', ...payments(200, 3)], { name: 'daily.txt' }), 'sent')
+})
+
 const KEYS = { format: 'keys' } as const
 const KEYS_REFUSAL = /differ only in their keys.* add --again/
 
@@ -346,6 +377,20 @@ test('--only-new does not guess among rows that differ only in their keys', asyn
   imports.declined.clear()
   assert.is(await imports.run(['payee-12'], { ...KEYS, flag: 'again' }), 'sent')
   assertEffects(payments(0, 15))
+})
+
+test('a known payload with another key is not skipped, whereas one with a further key or none is', async () => {
+  const credit = (amount: number, ...deps: string[]) => JSON.stringify({ deps, payload: { amount } })
+  const credits = (...more: string[]) => payments(0, 20).map((to, amount) => credit(amount, to, ...more))
+  const attempt = { format: 'written' } as const
+  await imports.run(credits(), { ...attempt, kill: { run: 0, executed: RUN_LENGTH } })
+  for (const flag of [undefined, 'only-new'] as const)
+    for (const rows of [credits().with(3, credit(3, 'ann')), [credit(3, 'ann')]])
+      assert.match(await imports.run(rows, { ...attempt, flag }), KEYS_REFUSAL)
+  assert.is(await imports.run(credits('total'), attempt), 'resumed')
+  const found = credits().map((_, amount) => JSON.stringify({ deps: 'auto', payload: { amount } }))
+  for (const rows of [credits().toReversed(), found]) assert.match(await imports.run(rows, attempt), /none is new/)
+  assertEffects(payments(0, 20))
 })
 
 test('rows that differ only in their keys resume only in their order', async () => {
@@ -392,7 +437,7 @@ test('a cluster from an export inherits the rows that the export includes, and r
 
 test('a comparison in many parts finds the same rows as one in a single table', () => {
   const random = new SeededRandom(seed)
-  const list = (length: number) => Array.from({ length }, () => hash('sha256', `${random.upTo(3000)}`).slice(0, 24))
+  const list = (length: number) => Array.from({ length }, () => hash('sha256', `${random.upTo(3000)}`).slice(0, 32))
   const [rows, applied] = [list(5000), list(4000)]
   const input = { count: rows.length, fingerprints: () => [wordsOf(rows.slice(0, 999)), wordsOf(rows.slice(999))] }
   const history = [{ type: 'applied' as const, rows: () => [wordsOf(applied)] }]

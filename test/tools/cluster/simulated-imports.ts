@@ -35,6 +35,8 @@ export const FORMATS = {
     ),
   texts: (rows: readonly string[]) =>
     rows.map((to) => `${JSON.stringify({ deps: [to], payload: `{ "to": "${to}", "op": "pay" }` })}\n`).join(''),
+  /** The rows are lines of JSON already. */
+  written: (rows: readonly string[]) => rows.join('\n'),
   /** Only its key says what a row does. */
   keys: (rows: readonly string[]) =>
     rows.map((to) => `${JSON.stringify({ deps: [to], payload: { op: 'pay' } })}\n`).join(''),

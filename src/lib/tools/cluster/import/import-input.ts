@@ -6,13 +6,16 @@ import type { TransactionLine } from '../../../protocol/machines/transaction-fil
 import type { ImportRecord } from './import-record.js'
 import type { ImportSource } from './import-source.js'
 import { InputRows, NO_FINGERPRINT } from './input-rows.js'
-import { countDistinct } from './row-comparison.js'
+import { countDistinct, listsOtherKeys } from './row-comparison.js'
 import {
   extendDigest,
   extendKeysDigest,
   type Fingerprint,
   type Fingerprinter,
+  type Fingerprints,
   fingerprinterFor,
+  listsKeys,
+  withoutKeyMask,
 } from './row-fingerprints.js'
 import type { Tracer } from './uncertain-rows.js'
 
@@ -37,7 +40,7 @@ export class ImportInput {
   #rows: Promise<InputRows> | undefined
 
   constructor(private readonly parts: InputParts) {
-    this.fingerprintOf = fingerprinterFor(parts.machine)
+    this.fingerprintOf = fingerprinterFor(parts.machine, parts.source.unit === 'row')
   }
 
   /** Whether the row is a complete transaction that is to be sent as it is. */
@@ -65,11 +68,17 @@ export class ImportInput {
     return this.#digest
   }
 
-  /** Whether two equal rows list different keys. The keys may then decide what a row does. */
-  async hasRowsThatDifferInKeys(): Promise<boolean> {
-    const countWith = async (fingerprintOf: Fingerprinter) => {
-      const listed: Fingerprinter = (item) =>
-        item.findsDeps || 'nonce' in item.content ? NO_FINGERPRINT : fingerprintOf(item)
+  /**
+   * Whether the keys may decide what a row does: two equal rows list different ones, or a row lists other keys than an
+   * equal one among the `earlier` rows.
+   */
+  async hasRowsThatDifferInKeys(earlier: readonly Fingerprints[]): Promise<boolean> {
+    if (listsOtherKeys(await this.rows(), earlier)) return true
+    const countAs = async (identify: (fingerprint: Fingerprint, item: TransactionLine) => Fingerprint) => {
+      const listed: Fingerprinter = (item) => {
+        const fingerprint = this.#comparedAs(item)
+        return listsKeys(fingerprint) ? identify(fingerprint, item) : NO_FINGERPRINT
+      }
       const rows = await InputRows.collect(this.#mapGroups(listed))
       try {
         return countDistinct(rows)
@@ -77,10 +86,7 @@ export class ImportInput {
         await rows.close()
       }
     }
-    // All rows of a table have the same keys, or keys that follow from their payloads.
-    if (this.parts.source.unit === 'row') return false
-    const plain = await countWith(this.fingerprintOf)
-    return plain > 0 && plain < (await countWith((item) => extendKeysDigest(this.fingerprintOf(item), item)))
+    return (await countAs((row) => row)) < (await countAs((row, item) => extendKeysDigest(row, item, row)))
   }
 
   /** Whether the input begins with the keys that each of these imports has sent. */
@@ -89,7 +95,7 @@ export class ImportInput {
     let [count, digest] = [0, '']
     for await (const item of this.items()) {
       if (wanted.length === 0) break
-      digest = extendKeysDigest(digest, item)
+      digest = extendKeysDigest(digest, item, this.fingerprintOf(item))
       for (count++; wanted.at(-1)?.count === count; ) if (wanted.pop()?.digest !== digest) return false
     }
     return wanted.length === 0
@@ -108,9 +114,11 @@ export class ImportInput {
   }
 
   /** Returns the imports whose rows so far are the first rows of the input, in the same order. */
-  async findBegun(all: readonly ImportRecord[], [first]: readonly Fingerprint[]): Promise<ImportRecord[]> {
+  async findBegun(all: readonly ImportRecord[], [first = '']: readonly Fingerprint[]): Promise<ImportRecord[]> {
     // A rejected row is no longer compared once the import has sent it again.
-    const imports = all.filter(({ firstRows }) => first === NO_FINGERPRINT || (firstRows[0] ?? first) === first)
+    const imports = all.filter(
+      ({ firstRows }) => first === NO_FINGERPRINT || withoutKeyMask(firstRows[0] ?? first) === withoutKeyMask(first),
+    )
     const wanted = Math.max(0, ...imports.map(({ count }) => count))
     const digests = new Set(imports.map(({ digest }) => digest))
     const found = new Set<string>()

@@ -95,7 +95,7 @@ export class ImportJournal {
     for (const written of group) {
       const [turn, before, fingerprint] = [read.count++, read.digest, this.parts.input.fingerprintOf(written)]
       read.digest = extendDigest(before, fingerprint)
-      read.keys = extendKeysDigest(read.keys, written)
+      read.keys = extendKeysDigest(read.keys, written, fingerprint)
       const open = this.#open.get(turn)
       if (turn < this.#resumedAt && !open) continue
       const item = open?.transaction

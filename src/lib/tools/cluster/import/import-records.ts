@@ -122,12 +122,21 @@ export class ImportRecords {
   }
 
   flaggedCount({ id, flag }: ImportRecord): number {
-    const status = flag && statSync(this.#flaggedPath(id), { throwIfNoEntry: false })
-    return status ? Math.floor(status.size / FINGERPRINT_BYTES) : 0
+    return flag ? countIn(this.#flaggedPath(id)) : 0
   }
 
   saveFlaggedRows({ id }: ImportRecord, rows: Fingerprints): Promise<void> {
     return writeFingerprints(this.#flaggedPath(id), rows)
+  }
+
+  /** The rows that an import with `--rest` had to send. Those that it has not applied are in that file. */
+  givenRowsOf({ id }: ImportRecord): Fingerprints {
+    const path = this.#givenPath(id)
+    return () => readFingerprintFile(path, countIn(path))
+  }
+
+  saveGivenRows({ id }: ImportRecord, rows: Fingerprints): Promise<void> {
+    return writeFingerprints(this.#givenPath(id), rows)
   }
 
   /** Takes over a record of another cluster. */
@@ -139,13 +148,15 @@ export class ImportRecords {
 
   async discard({ id }: ImportRecord): Promise<void> {
     const records = [false, true].map((isFinished) => this.pathOf({ id, isFinished }))
-    for (const path of [...records, this.#rowsPath(id), this.#flaggedPath(id)]) await rm(path, { force: true })
+    const rows = [this.#rowsPath(id), this.#flaggedPath(id), this.#givenPath(id)]
+    for (const path of [...records, ...rows]) await rm(path, { force: true })
   }
 
   /** Needs the folder's lock. Removes the records that are no longer recent. */
   async prune({ all, running }: RecordList): Promise<void> {
     const seriesSizes = new Map<string, number>()
     const mostSkipped = new Map<string, number>()
+    const lastWriters = new Map(all.filter(({ rest }) => rest).map(({ series, id }) => [series, id]))
     let [imports, rows] = [0, 0]
     for (const record of all.toSorted((a, b) => b.lastUse - a.lastUse || b.number - a.number)) {
       const { id, series, flag } = record
@@ -161,6 +172,10 @@ export class ImportRecords {
       const skipped = flag === 'only-new' ? this.flaggedCount(record) : 0
       if (skipped > (mostSkipped.get(series) ?? 0)) mostSkipped.set(series, skipped)
       else if (skipped > 0 && record.isFinished) await rm(this.#flaggedPath(id), { force: true })
+      // Each attempt at a large input would otherwise keep the fingerprints of all its remaining rows.
+      const given = (record.rest ?? record.formerRest) ? countIn(this.#givenPath(id)) : 0
+      if (lastWriters.get(series) === id && record.rest?.left !== 0) rows += given
+      else if (given > 0) await rm(this.#givenPath(id), { force: true })
       imports++
       rows += record.applied + this.flaggedCount(record)
     }
@@ -195,6 +210,15 @@ export class ImportRecords {
   #flaggedPath(id: string): string {
     return join(this.folder, 'rows', `${id}.flagged`)
   }
+
+  #givenPath(id: string): string {
+    return join(this.folder, 'rows', `${id}.given`)
+  }
+}
+
+/** Returns the number of fingerprints in a file, which need not exist. */
+function countIn(path: string): number {
+  return Math.floor((statSync(path, { throwIfNoEntry: false })?.size ?? 0) / FINGERPRINT_BYTES)
 }
 
 function writeFingerprints(path: string, rows: Fingerprints): Promise<void> {

@@ -7,6 +7,7 @@ import {
   FINGERPRINT_BYTES,
   type Fingerprint,
   type Fingerprints,
+  listsKeys,
   readFingerprints,
 } from './row-fingerprints.js'
 
@@ -17,6 +18,8 @@ export class InputRows {
   /** The number of rows, and of those among them that have a fingerprint. */
   count = 0
   compared = 0
+  /** Whether any of them has a key mask. */
+  listsKeys = false
   readonly fingerprints: Fingerprints = () => readFingerprints(this.file.fd, this.count)
 
   private constructor(private readonly file: FileHandle) {}
@@ -29,6 +32,7 @@ export class InputRows {
         await rows.file.writeFile(bytesOf(group)).catch(throwNoRoom)
         rows.count += group.length
         for (const fingerprint of group) if (fingerprint !== NO_FINGERPRINT) rows.compared++
+        rows.listsKeys ||= group.some(listsKeys)
       }
       return rows
     } catch (error) {

@@ -20,9 +20,17 @@ import {
 } from './import-record.js'
 import { ImportRecords, RECENT, type RecordList } from './import-records.js'
 import * as refusals from './refusals.js'
-import { findRepeated, findSmallSequels, historyOf } from './repeated-imports.js'
+import {
+  exceedsRest,
+  findRepeated,
+  findSmallSequels,
+  findWriterOfRows,
+  historyOf,
+  possibleRowsOf,
+} from './repeated-imports.js'
 import type { RetryFile } from './retry-file.js'
 import { findKnownRows, type HistoryStep } from './row-comparison.js'
+import type { Fingerprints } from './row-fingerprints.js'
 import { RowSelection } from './row-selection.js'
 import { LineRanges } from './tally.js'
 import { type Fate, hasExpired, settleUncertainRows, type Tracer, transactionOf } from './uncertain-rows.js'
@@ -48,7 +56,7 @@ export async function openJournal(request: JournalRequest): Promise<ImportJourna
     // A malformed first row is refused before anything is recorded.
     const firstRows = await input.firstRows()
     // Other imports need not wait while a large input is read.
-    if (!records.isEmpty) await input.rows()
+    if (!records.isEmpty || request.rest) await input.rows()
     return await records.locked(async () =>
       new Opening(request, records, input, firstRows, await records.list()).open(),
     )
@@ -105,7 +113,8 @@ class Opening {
     const hasContent = (file: RestFile | undefined) => digest !== undefined && file?.digest === digest
     if (!files.some((file) => hasPath(file) || hasContent(file))) return
     const atPath = all.findLast(({ rest }) => hasPath(rest))
-    const writer = atPath && !(await this.#isReplaced(atPath)) ? atPath : all.findLast(({ rest }) => hasContent(rest))
+    const isRemainder = atPath && (hasContent(atPath.rest) || !(await this.#isReplaced(atPath)))
+    const writer = isRemainder ? atPath : all.findLast(({ rest }) => hasContent(rest))
     this.#writer = writer
     if (writer) {
       this.#refuseIfRunning([writer])
@@ -121,8 +130,12 @@ class Opening {
   }
 
   /** Whether another file has taken the place of the import's file of `--rest`. */
-  async #isReplaced({ rest, isFinished, isInexact }: ImportRecord): Promise<boolean> {
-    if (rest?.left !== undefined) return (await this.input.rows()).count > rest.left
+  async #isReplaced(writer: ImportRecord): Promise<boolean> {
+    const { rest, isFinished, isInexact } = writer
+    if (rest?.left !== undefined) {
+      const input = await this.input.rows()
+      return input.count > rest.left || exceedsRest({ records: this.records, input }, writer, this.list.all)
+    }
     // A record of 0.11.0 tells nothing about the file.
     if (isInexact && isFinished) return false
     // The number of rows is unknown only if the file was left with its notes, or with a copy of the input.
@@ -153,7 +166,7 @@ class Opening {
     this.#refuseIfRunning([record])
     // `--only-new` also sends the rows that have failed, whereas a resumed import has passed them.
     if (flag === 'only-new' && record.flag !== flag) return undefined
-    if (!(await this.input.beginsWithKeysOf([record])) && (await this.input.hasRowsThatDifferInKeys())) return undefined
+    if (await this.#mayDifferInKeys([record], possibleRowsOf(this.records, record), true)) return undefined
     const others = await this.#findRepeated(this.list.all.filter((other) => other !== record))
     if (others.some(({ number }) => !record.flag || number > record.number)) return undefined
     if (rest) throw refusals.resumesWithoutRest(record)
@@ -182,7 +195,7 @@ class Opening {
     if (flag === 'again' && interrupted) throw refusals.isAlreadyAgain(interrupted, records.pathOf(interrupted))
     const selection = await this.#select(flag === 'again' ? [] : repeated)
     if (latest && !flag) return this.#refuseRepeat(repeated, selection)
-    const continued = flag === 'again' ? undefined : (latest ?? this.#writer)
+    const continued = flag === 'again' ? undefined : (latest ?? this.#writer ?? (await this.#findMigratedWriter()))
     if (continued && this.#isMigrated(continued))
       await this.#refuseMigrated(continued, (turn) => !selection.skips(turn))
     const record = newRecord(this.#nextNumber(), source.name, toHex(senderKey))
@@ -198,9 +211,17 @@ class Opening {
     for (const earlier of repeated.filter(({ isFinished, rest }) => !isFinished || rest))
       await records.save(Object.assign(earlier, { isFinished: true, rest: undefined, formerRest: earlier.rest }))
     if (flag && latest) await records.saveFlaggedRows(record, selection.flaggedRows(await this.input.rows(), flag))
+    if (rest) await records.saveGivenRows(record, selection.newRows(await this.input.rows()))
     await records.save(record)
     const earlier = this.#writer ? list.all.filter(({ series }) => series === record.series) : repeated
     return this.#journalOf(record, selection, earlier)
+  }
+
+  /** A file of `--rest` keeps its data version, even if it was both renamed and edited. */
+  async #findMigratedWriter(): Promise<ImportRecord | undefined> {
+    const writers = this.list.all.filter((record) => record.rest && this.#isMigrated(record))
+    if (writers.length === 0) return undefined
+    return findWriterOfRows({ records: this.records, input: await this.input.rows() }, writers)
   }
 
   async #journalOf(record: ImportRecord, selection: RowSelection, earlier: ImportRecord[]): Promise<ImportJournal> {
@@ -246,7 +267,7 @@ class Opening {
     if (resumed) history.push({ type: 'skipped', rows: records.flaggedRowsOf(resumed) })
     const fingerprints = uncertain.map(({ fingerprint }) => fingerprint)
     const known = findKnownRows(await this.input.rows(), history, fingerprints)
-    if (known.appliedCount + known.uncertain.size > 0) await this.#refuseGuessedKeys(imports)
+    if (known.appliedCount + known.uncertain.size > 0) await this.#refuseGuessedKeys(imports, history)
     const rows = new Map([...known.uncertain].map(([turn, i]) => [turn, present(uncertain[i], 'an uncertain row')]))
     const needed = new Set<OpenRow>(rows.values())
     for (const record of imports) {
@@ -260,14 +281,25 @@ class Opening {
   }
 
   /** Of equal rows, the first ones count as applied. With different keys, those must be the very rows that were. */
-  async #refuseGuessedKeys(imports: readonly ImportRecord[]): Promise<void> {
-    const { input, request } = this
+  async #refuseGuessedKeys(imports: readonly ImportRecord[], history: readonly HistoryStep[]): Promise<void> {
     const latest = imports.at(-1)
     const hasAppliedAll = ({ unsuccessful, open, keys, applied }: ImportRecord) =>
       unsuccessful.count === 0 && open.length === 0 && (keys !== undefined || applied === 0)
-    if (!latest || (imports.every(hasAppliedAll) && (await input.beginsWithKeysOf(imports)))) return
-    if (await input.hasRowsThatDifferInKeys())
-      throw refusals.differsOnlyInKeys(request.source.name, this.#forAdvice(latest))
+    const skipped = history.filter(({ type }) => type === 'skipped').map(({ rows }) => rows)
+    const earlier = [...skipped, ...imports.flatMap((record) => possibleRowsOf(this.records, record))]
+    if (latest && (await this.#mayDifferInKeys(imports, earlier, imports.every(hasAppliedAll))))
+      throw refusals.differsOnlyInKeys(this.request.source.name, this.#forAdvice(latest))
+  }
+
+  /** `trustsPrefix` says that an input which begins with the keys that these imports have sent is beyond doubt. */
+  async #mayDifferInKeys(
+    imports: readonly ImportRecord[],
+    earlier: readonly Fingerprints[],
+    trustsPrefix: boolean,
+  ): Promise<boolean> {
+    const { input } = this
+    if (!(await input.rows()).listsKeys || (trustsPrefix && (await input.beginsWithKeysOf(imports)))) return false
+    return input.hasRowsThatDifferInKeys(earlier)
   }
 
   async #settle(record: ImportRecord): Promise<void> {

@@ -35,7 +35,7 @@ function restAdvice({ rest }: Pick<ImportRecord, 'rest'>): string {
 
 export function differsOnlyInKeys(name: string, earlier: ImportRecord): MusigError {
   return refusal(
-    `${name} has the payloads of ${describeImport(earlier)}, so nothing was sent; some of its rows differ only in their keys, and the record does not tell which of them were already imported, so --only-new cannot help${restAdvice(earlier)}; keep only the rows that are new or have failed, and add --again`,
+    `${name} has the payloads of ${describeImport(earlier)}, so nothing was sent; some of its rows differ only in their keys from one another or from imported rows, and the record does not tell which of them are new, so --only-new cannot help${restAdvice(earlier)}; keep only the rows that are new or have failed, and add --again`,
   )
 }
 

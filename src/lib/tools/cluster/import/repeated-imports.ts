@@ -6,8 +6,8 @@ import { getOrAdd } from '../../../base/collections.js'
 import { type ImportRecord, uncertainRowsOf } from './import-record.js'
 import type { ImportRecords } from './import-records.js'
 import type { InputRows } from './input-rows.js'
-import { countApplied, type HistoryStep } from './row-comparison.js'
-import { type Fingerprint, wordsOf } from './row-fingerprints.js'
+import { countApplied, findKnownRows, type HistoryStep } from './row-comparison.js'
+import { type Fingerprint, type Fingerprints, filterRows, wordsOf } from './row-fingerprints.js'
 
 /** The rows of a smaller import, such as a monthly fee, may well recur among other rows. */
 export const MIN_IMPORT_SIZE = 5
@@ -71,6 +71,46 @@ export function findSmallSequels(
     small.map(({ history }) => history),
   )
   return small.filter(({ applied }, i) => 2 * (counts[i] ?? 0) > applied).map(({ record }) => record)
+}
+
+/**
+ * Whether the input has a row that a series may have applied, and has it more often than the file of `--rest` that the
+ * `writer` has left. An edit of that file adds no such rows, whereas a file that has replaced it would repeat them.
+ */
+export function exceedsRest(
+  { records, input }: Pick<Comparison, 'records' | 'input'>,
+  writer: ImportRecord,
+  all: readonly ImportRecord[],
+): boolean {
+  const left = findKnownRows(input, leftRowsOf(records, writer), [])
+  const fingerprints = filterRows(input.fingerprints, (turn) => !left.isApplied(turn))
+  const members = all.filter(({ series }) => series === writer.series)
+  const { history } = unitOfSeries(records, writer.series, members)
+  const [common = 0] = countApplied({ count: input.count - left.appliedCount, fingerprints }, [history])
+  return common > 0
+}
+
+/** Returns the last import that has left most of the input's rows in its file of `--rest`. */
+export function findWriterOfRows(
+  { records, input }: Pick<Comparison, 'records' | 'input'>,
+  writers: readonly ImportRecord[],
+): ImportRecord | undefined {
+  const counts = countApplied(
+    input,
+    writers.map((writer) => leftRowsOf(records, writer)),
+  )
+  return writers.findLast((_, i) => 2 * (counts[i] ?? 0) > input.compared)
+}
+
+/** Returns a history that counts the rows which an import has left unsigned in its file of `--rest`. */
+function leftRowsOf(records: ImportRecords, writer: ImportRecord): HistoryStep[] {
+  const removed = possibleRowsOf(records, writer).map((rows): HistoryStep => ({ type: 'removed', rows }))
+  return [{ type: 'applied', rows: records.givenRowsOf(writer) }, ...removed]
+}
+
+/** Returns the rows that an import has applied, or may have applied. */
+export function possibleRowsOf(records: ImportRecords, record: ImportRecord): Fingerprints[] {
+  return unitOfImport(records, record).history.map(({ rows }) => rows)
 }
 
 /** `common` is the number of the input's rows that the unit has applied. */

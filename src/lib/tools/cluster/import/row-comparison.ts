@@ -6,6 +6,8 @@ import { FINGERPRINT_WORDS, type Fingerprint, type Fingerprints, wordsOf } from 
 
 /** The table for this many rows takes 32 MiB. */
 const ROWS_PER_PART = 600_000
+/** The word of a fingerprint that has its key mask. */
+const KEY_MASK = FINGERPRINT_WORDS - 1
 
 /**
  * One step in the history of some imports.
@@ -13,9 +15,10 @@ const ROWS_PER_PART = 600_000
  * - `applied`: each of the rows has taken effect once more.
  * - `skipped`: the rows had taken effect at least this often, by imports whose records may be gone.
  * - `forgotten`: the user has asked for the rows again, so what they did before no longer counts.
+ * - `removed`: each of the rows counts once less.
  */
 export interface HistoryStep {
-  type: 'applied' | 'skipped' | 'forgotten'
+  type: 'applied' | 'skipped' | 'forgotten' | 'removed'
   rows: Fingerprints
 }
 
@@ -51,6 +54,21 @@ export function countDistinct(input: ComparedInput): number {
     count += table.applied.usedSlots().length
   }
   return count
+}
+
+/**
+ * Whether a row of the input equals an earlier one, but each of the two lists a key that the other lacks. That is no
+ * correction of a row that took effect, because the row had all the keys that it needed.
+ */
+export function listsOtherKeys(input: ComparedInput, earlier: readonly Fingerprints[]): boolean {
+  let isFound = false
+  for (const table of tablesOf(input, ROWS_PER_PART))
+    for (const rows of earlier)
+      table.visit(rows, (slot, _, keyMask) => {
+        const own = table.keyMaskAt(slot)
+        isFound ||= (own & ~keyMask) !== 0 && (keyMask & ~own) !== 0
+      })
+  return isFound
 }
 
 export function findKnownRows(
@@ -119,18 +137,25 @@ class RowTable {
       for (let at = 0; at < chunk.length; at += FINGERPRINT_WORDS) {
         const slot = this.#slotOf(chunk, at)
         if (slot < 0) continue
-        for (let i = 0; i < FINGERPRINT_WORDS; i++) this.#words[slot * FINGERPRINT_WORDS + i] = chunk[at + i] as number
+        const keyMask = (chunk[at + KEY_MASK] as number) | (this.#occurrences[slot] === 0 ? 0 : this.keyMaskAt(slot))
+        for (let i = 0; i < KEY_MASK; i++) this.#words[slot * FINGERPRINT_WORDS + i] = chunk[at + i] as number
+        this.#words[slot * FINGERPRINT_WORDS + KEY_MASK] = keyMask
         this.#occurrences[slot] = (this.#occurrences[slot] as number) + 1
       }
   }
 
+  /** Returns the mask of all keys that the input lists for a row. */
+  keyMaskAt(slot: number): number {
+    return this.#words[slot * FINGERPRINT_WORDS + KEY_MASK] as number
+  }
+
   /** Calls `onFound` for each of the rows that this part of the input has. */
-  visit(rows: Fingerprints, onFound: (slot: number, index: number) => void): void {
+  visit(rows: Fingerprints, onFound: (slot: number, index: number, keyMask: number) => void): void {
     let index = 0
     for (const chunk of rows())
       for (let at = 0; at < chunk.length; at += FINGERPRINT_WORDS, index++) {
         const slot = this.#slotOf(chunk, at)
-        if (slot >= 0 && this.#occurrences[slot] !== 0) onFound(slot, index)
+        if (slot >= 0 && this.#occurrences[slot] !== 0) onFound(slot, index, chunk[at + KEY_MASK] as number)
       }
   }
 
@@ -143,6 +168,7 @@ class RowTable {
       this.visit(rows, (slot) => {
         if (type === 'applied') return applied.set(slot, applied.get(slot) + 1)
         if (type === 'forgotten') return applied.set(slot, 0)
+        if (type === 'removed') return applied.set(slot, Math.max(0, applied.get(slot) - 1))
         skipped.set(slot, skipped.get(slot) + 1)
         applied.set(slot, Math.max(applied.get(slot), skipped.get(slot)))
       })

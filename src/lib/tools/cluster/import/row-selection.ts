@@ -4,7 +4,7 @@ import type { Transaction } from '../../../protocol/model/transaction.js'
 import type { ImportInput } from './import-input.js'
 import type { RepeatFlag } from './import-record.js'
 import type { ComparedInput, KnownRows } from './row-comparison.js'
-import { FINGERPRINT_WORDS, type Fingerprints } from './row-fingerprints.js'
+import { type Fingerprints, filterRows } from './row-fingerprints.js'
 
 export class RowSelection {
   /** `earlier` has, by turn, the transactions of other imports that may have applied a row. */
@@ -40,14 +40,12 @@ export class RowSelection {
 
   /** Returns the rows to which a flag applies. */
   flaggedRows({ fingerprints }: ComparedInput, flag: RepeatFlag): Fingerprints {
-    if (flag === 'again') return fingerprints
-    const skips = (turn: number) => this.skips(turn)
-    return function* () {
-      let start = 0
-      for (const chunk of fingerprints()) {
-        yield chunk.filter((_, at) => skips(start + Math.floor(at / FINGERPRINT_WORDS)))
-        start += chunk.length / FINGERPRINT_WORDS
-      }
-    }
+    return flag === 'again' ? fingerprints : filterRows(fingerprints, (turn) => this.skips(turn))
+  }
+
+  /** Returns the rows that no other import has applied, or may have applied. */
+  newRows({ fingerprints }: ComparedInput): Fingerprints {
+    if (!this.changesRows) return fingerprints
+    return filterRows(fingerprints, (turn) => !this.skips(turn) && !this.earlier.has(turn))
   }
 }
