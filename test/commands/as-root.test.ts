@@ -63,6 +63,21 @@ if (
     assert.equal(filesOfOthers().sort(), ['etc', 'etc/access.json'])
   })
 
+  test('root gives a user no keys whose passphrase stays in its own home', () => {
+    const [home, passphrase] = [join(bench.folder, 'etc', 'home'), join(bench.folder, 'passphrase.txt')]
+    const words = ['keys', 'gen', '--out', 'locked', '--home', home]
+    const { status, stderr } = spawnSync(process.execPath, [BIN, ...words], {
+      cwd: bench.folder,
+      env,
+      encoding: 'utf8',
+    })
+    assert.is(status, 2)
+    assert.match(stderr, /run the command as that user, or give\s+--passphrase-file/)
+    musig(0, ...words, '--passphrase-file', passphrase)
+    musig(0, 'keys', 'gen', '--name', 'bob', '--out', 'open')
+    musig(USER, 'keys', 'prove', 'bob', '--keys', 'open')
+  })
+
   test('the owner of a folder in which everybody may write does not receive root’s secrets', () => {
     const shared = join(bench.folder, 'shared')
     mkdirSync(shared)
@@ -71,6 +86,6 @@ if (
     musig(0, 'keys', 'gen', '--insecure', '--name', 'own', '--out', 'shared/keys')
     assert.is(statSync(join(shared, 'keys', 'own.json')).uid, 0)
   })
-} else skipped(3, 'it needs root, and an installation that other users can read')
+} else skipped(4, 'it needs root, and an installation that other users can read')
 
 test.run()

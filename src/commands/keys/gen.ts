@@ -26,6 +26,7 @@ import { Keyring, type PublicKeyFile, publicKeyFields, publicKeyFile } from '../
 import { insecureKey, type KeyFile, type KeyKind, openSecret } from '../../lib/node/keys/keystore.js'
 import { LIMITS } from '../../lib/protocol/model/protocol-limits.js'
 import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
+import { findOtherOwner, isRoot } from '../../lib/system/file-owner.js'
 import { isInside } from '../../lib/system/is-inside.js'
 import { readPrivateFile, writePrivateFile } from '../../lib/system/private-files.js'
 import { MusigCommand } from '../../lib/tools/cli/base-command.js'
@@ -264,6 +265,12 @@ async function protectionOf(
     throw new MusigError(
       'BAD_INPUT',
       `no passphrase was given, and a generated one would be stored with the keys, in ${ring.folder}; give --passphrase-file or another --out`,
+    )
+  const owner = isRoot() ? findOtherOwner(ring.folder) : undefined
+  if (owner && owner.uid !== findOtherOwner(home)?.uid)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the keys in ${ring.folder} would belong to user ${owner.uid}, who could not read their generated passphrase in ${home}; run the command as that user, or give --passphrase-file`,
     )
   privateFolder(home)
   const passphrase = existing ? await readNewPassphrase(existing, prompt) : await generatePassphrase(path)

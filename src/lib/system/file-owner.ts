@@ -2,8 +2,18 @@
  * Lets root give what it creates in another user's folder to that user. After a command with `sudo`,
  * the user could otherwise neither read a private file there, nor empty a new folder.
  */
-import { lchownSync, mkdirSync, readdirSync, type Stats, statSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import {
+  closeSync,
+  constants,
+  existsSync,
+  lchownSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  type Stats,
+  statSync,
+} from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
 
 export type Owner = Pick<Stats, 'uid' | 'gid'>
 
@@ -24,12 +34,37 @@ export function otherOwnerOf(folder: string): Owner | undefined {
 
 /** Gives a new file or folder to the owner of the folder that contains it. Does nothing unless root calls it. */
 export function giveToOwnerOfFolder(path: string): void {
-  const owner = isRoot() ? otherOwnerOf(dirname(resolve(path))) : undefined
+  if (!isRoot()) return
   try {
-    if (owner) lchownSync(path, owner.uid, owner.gid)
+    withFixedFolder(dirname(resolve(path)), (folder) => {
+      const owner = otherOwnerOf(folder)
+      if (owner) lchownSync(join(folder, basename(resolve(path))), owner.uid, owner.gid)
+    })
   } catch {
     // Some file systems have fixed owners, and root in a container may not be allowed to change one.
   }
+}
+
+/**
+ * Calls `use` with a path that keeps naming this folder, where the system has such paths. The folder's owner could
+ * otherwise put a link to /etc in its place between two steps, and receive a file there.
+ */
+function withFixedFolder(folder: string, use: (path: string) => void): void {
+  const descriptor = openSync(folder, constants.O_RDONLY | constants.O_DIRECTORY)
+  try {
+    const fixed = `/proc/self/fd/${descriptor}`
+    use(existsSync(fixed) ? fixed : folder)
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+/** Like `otherOwnerOf`, for the nearest parent of a folder that is missing. */
+export function findOtherOwner(path: string): (Owner & { folder: string }) | undefined {
+  let folder = resolve(path)
+  while (!existsSync(folder)) folder = dirname(folder)
+  const owner = otherOwnerOf(folder)
+  return owner && { uid: owner.uid, gid: owner.gid, folder }
 }
 
 /** Like `giveToOwnerOfFolder`, for a folder with all its content. Follows no symbolic links. */

@@ -2,7 +2,7 @@
 
 import { lchown, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { isRoot, otherOwnerOf } from '../../../system/file-owner.js'
+import { giveAllToOwnerOfFolder, isRoot, otherOwnerOf } from '../../../system/file-owner.js'
 
 /** The user and group of the image. */
 const NOBODY = 65_534
@@ -24,6 +24,8 @@ export function composeUser(draft: string): string {
 export async function giveMountsTo(user: unknown, draft: string): Promise<void> {
   const [, uid, gid = uid] = /^(\d+)(?::(\d+))?$/.exec(String(user)) ?? []
   if (process.getuid?.() !== 0 || uid === undefined) return
+  // That user can change the draft meanwhile, so its paths may lead anywhere.
+  if (otherOwnerOf(draft)?.uid === Number(uid)) return giveAllToOwnerOfFolder(draft)
   for (const path of await readdir(draft, { recursive: true }))
     if (MOUNTED.test(path)) await lchown(join(draft, path), Number(uid), Number(gid))
 }
