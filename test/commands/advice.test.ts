@@ -137,13 +137,19 @@ test('the cluster is partitioned', async () => {
 
 test('a transaction times out', async () => {
   await success('cluster partition 0,1,2/3,4,5,6')
-  const advice = adviceIn(await failure('tx open bob 5 --timeout 1000'))
+  let [advice, attempts] = ['', 0]
+  // A busy signer may not have proposed the transaction by the timeout. It then drops it, and nobody executes it.
+  await until('a signer keeps a transaction beyond its timeout', async () => {
+    advice = adviceIn(await failure(`tx open bob${attempts} 5 --timeout ${1000 * ++attempts}`))
+    const { stdout } = await bench.here([...advice.split(' '), '--json'])
+    return Boolean(JSON.parse(stdout).batchId)
+  })
   await success('cluster heal')
   let shown = ''
   const isExecuted = async () => {
     const { stdout, stderr } = await bench.here(advice.split(' '))
     shown = stdout + stderr
-    return /executed/.test(stdout)
+    return /^Executed /.test(stdout)
   }
   await until(() => `musig ${advice} shows the execution, but it says: ${shown}`, isExecuted, 60_000, 500)
 })
