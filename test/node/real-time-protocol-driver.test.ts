@@ -472,4 +472,19 @@ test('stop waits for work in progress', async () => {
   assert.equal(sent(), ['1:1'])
 })
 
+test('a message about results is quiet, unless its step has an effect', async () => {
+  const calls: string[] = []
+  const observer = { recordStep: () => calls.push('step'), recordQuietMessage: () => calls.push('quiet') }
+  const { driver, steppable, transport, receive } = await setUp([observer])
+  const share = encodeMessage(codec, { type: 'result-share', request: idOf(1), summaries: [], signature: null })
+  for (const effects of [[], [send(1)]]) {
+    steppable.script.push(effects)
+    transport.handlers?.message(2, share)
+  }
+  receive()
+  await until('the three messages', () => calls.length === 4)
+  assert.equal(calls.slice(1), ['quiet', 'step', 'step'])
+  await driver.stop()
+})
+
 test.run()

@@ -24,6 +24,7 @@ import {
   type SnapshotRequest,
 } from '../../protocol/model/message.js'
 import { LIMITS } from '../../protocol/model/protocol-limits.js'
+import { isResultMessage } from '../../protocol/model/result-messages.js'
 import type { Batch, Transaction } from '../../protocol/model/transaction.js'
 import { type DurableRecord, encodedRecords, recordCodec } from '../../protocol/model/write-ahead-log-records.js'
 import { type CancelTimer, type Clock, systemClock } from '../../system/clock.js'
@@ -41,8 +42,8 @@ export type Reply = Extract<Effect, { type: 'reply' }>
 export interface DriverObserver {
   /** Called after each step, before any effect of the step is performed. */
   recordStep?(event: Event, effects: readonly Effect[]): void
-  /** Called instead for a NOTICE without effects, of which each slow round brings n − 1. */
-  recordQuietNotice?(event: Event): void
+  /** Called instead for a NOTICE or a message about results, if its step has no effects. */
+  recordQuietMessage?(event: Event): void
   /** Called before a batch is passed on for execution, or when it is about to be decided. */
   willExecute?(batch: Batch): void
   /** Called with the encoded size of each record that is about to be written. */
@@ -145,6 +146,14 @@ function transactionsToVerify(message: Message): readonly Transaction[] | undefi
 /** Whether an effect is performed in its step, without waiting for any record. */
 function isImmediate(effect: Effect): boolean {
   return effect.type === 'send' ? effect.isPassedOn === true : effect.type === 'sign' || effect.type === 'verify'
+}
+
+/**
+ * Whether most observers have no use for a message. Each slow round brings n − 1 notices, and each proof
+ * up to n − 1 shares, which the core ignores. The observers would check the node's whole state after each.
+ */
+function isQuiet(message: Message): boolean {
+  return message.type === 'notice' || isResultMessage(message)
 }
 
 function storesRecord(effects: readonly Effect[]): boolean {
@@ -489,8 +498,8 @@ export class Driver {
     }
     // A report goes behind every message of its step, and waits for the disk only if one of them does.
     if (reports.length > 0 && effects.some(isQueuedMessage)) this.#queuedEffects.push(...reports.splice(0))
-    if (effects.length === 0 && event.type === 'message' && event.message.type === 'notice')
-      this.#notifyObservers((observer) => observer.recordQuietNotice?.(event))
+    if (effects.length === 0 && event.type === 'message' && isQuiet(event.message))
+      this.#notifyObservers((observer) => observer.recordQuietMessage?.(event))
     else this.#notifyObservers((observer) => observer.recordStep?.(event, effects))
     for (const effect of effects) {
       if (effect.type === 'send' && effect.isPassedOn) this.#send(effect.to, effect.message)

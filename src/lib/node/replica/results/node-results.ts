@@ -225,6 +225,10 @@ export class NodeResults implements DriverObserver {
     })
   }
 
+  recordQuietMessage(event: Event): void {
+    this.recordStep(event)
+  }
+
   /** Ends all requests. Resolves when a divergence that was found is stored. */
   async stop(): Promise<void> {
     this.#isStopped = true
