@@ -1,6 +1,7 @@
 /**
  * Signers that are short of processor time must not multiply their work. Clients turn to further
  * signers then, and every further batch with the same transaction conflicts with the others.
+ * Signers that keep up must not pay for that when another one is frozen or censors a write.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -12,6 +13,7 @@ import { Attack } from '../attack.js'
 import { batchOf, HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const PRODUCTION = { tolerance: '1/3', timeBoundMs: 10_000, priority: 'epoch' } as const
+const SLOW_HOP_MS = 200
 const HOUR_MS = 3_600_000
 
 /** Returns the root signer of each batch that contains a transaction. */
@@ -39,11 +41,18 @@ function addBacklog(cluster: SmallCluster, index: number, since: (now: number) =
   }
 }
 
-test('a signer does not propose a transaction that has arrived in a batch a moment ago', () => {
+/** Delays every message, and lets the signers measure that. */
+function slowDown(cluster: SmallCluster): void {
+  cluster.delay = () => SLOW_HOP_MS
+  for (let i = 0; i < 3; i++) assert.ok(cluster.settle(cluster.propose(2, [`slow ${i}`]).id))
+}
+
+test('a slow signer does not propose a transaction that has arrived in a batch a moment ago', () => {
   const cluster = new SmallCluster({ n: 4, fanout: 3, ...PRODUCTION })
+  slowDown(cluster)
   const transaction = cluster.transaction(['k'])
   cluster.submit(0, transaction)
-  cluster.run(HOP_MS)
+  cluster.run(SLOW_HOP_MS)
   cluster.submit(1, transaction)
   untilExecuted(cluster, transaction)
   assert.equal(rootsOf(cluster, transaction), [0])
@@ -90,16 +99,16 @@ test('after an untimely batch, few of the 30 signers that hold its transaction p
 
 test('while a batch stays undecided, few of the signers that hold its transaction propose it', () => {
   const cluster = new SmallCluster({ n: 16, fanout: 15, ...PRODUCTION })
-  cluster.delay = ({ message }) => (message.type === 'propose' || message.type.startsWith('heads') ? 100 : undefined)
+  cluster.delay = ({ message }) => (message.type === 'propose' || message.type.startsWith('heads') ? 150 : undefined)
   const transaction = cluster.transaction(['k'])
   cluster.submit(0, transaction)
   cluster.run(500)
   for (let signer = 1; signer < 16; signer++) cluster.submit(signer, transaction)
-  cluster.run(1.5 * cluster.manifest.timing.recoveryTimeoutMs)
+  cluster.run(1.3 * cluster.manifest.timing.recoveryTimeoutMs)
   assert.equal(rootsOf(cluster, transaction), [0, 1])
 })
 
-test('one untimely batch does not make the signers duplicate the later batches of its root signer', () => {
+test('one untimely batch does not make slow signers duplicate the later batches of its root signer', () => {
   const cluster = new SmallCluster({ n: 4, fanout: 3, ...PRODUCTION })
   const [first, later] = [cluster.transaction(['k']), cluster.transaction(['k'])]
   cluster.clockErrorsMs.set(0, -HOUR_MS)
@@ -108,9 +117,10 @@ test('one untimely batch does not make the signers duplicate the later batches o
   untilExecuted(cluster, first)
   assert.equal(rootsOf(cluster, first), [0, 0])
   cluster.run(1000)
-  cluster.delay = ({ message }) => (message.type === 'vote' ? 400 : HOP_MS)
+  slowDown(cluster)
+  cluster.delay = ({ message }) => (message.type === 'vote' ? 400 : SLOW_HOP_MS)
   cluster.submit(0, later)
-  cluster.run(300)
+  cluster.run(SLOW_HOP_MS + 300)
   cluster.submit(1, later)
   untilExecuted(cluster, later)
   assert.equal(rootsOf(cluster, later), [0])
@@ -161,6 +171,50 @@ test('a signer cannot renew the wait for a transaction with batches that stay un
     cluster.run(0.2 * cluster.manifest.timing.recoveryTimeoutMs)
   }
   assert.equal(rootsOf(cluster, transaction), [1])
+})
+
+/**
+ * Signer 0 of seven answers no message. It spreads a batch with a transaction, which signer 6 gets
+ * after `afterMs`. With an old date, the batch will be untimely.
+ */
+function resendPastSilentSigner(attack: Attack, sequence: number, afterMs: number): Transaction {
+  const { cluster, honest } = attack
+  const transaction = cluster.transaction(['k'])
+  attack.arrive(attack.batchWith(0, sequence, transaction), honest)
+  cluster.run(afterMs)
+  cluster.submit(6, transaction)
+  return transaction
+}
+
+function withSilentSigner(): Attack {
+  const attack = new Attack({ n: 7, liars: [0], ...PRODUCTION })
+  // The others measure their response times while this batch is undecided.
+  attack.delayOf = ({ message }) => (message.type === 'vote' ? 2000 : HOP_MS)
+  const transaction = attack.cluster.transaction(['first'])
+  attack.cluster.submit(1, transaction)
+  untilExecuted(attack.cluster, transaction)
+  attack.delayOf = () => HOP_MS
+  attack.cluster.run(3000)
+  return attack
+}
+
+test('a signer that keeps up does not wait for a batch that a censoring signer has just sent', () => {
+  const attack = withSilentSigner()
+  const transaction = resendPastSilentSigner(attack, 0, HOP_MS)
+  assert.equal(rootsOf(attack.cluster, transaction), [6])
+})
+
+test('a signer that keeps up proposes as soon as an untimely batch is executed, and waits for no further one', () => {
+  const attack = withSilentSigner()
+  const { cluster } = attack
+  const first = resendPastSilentSigner(attack, 0, 300)
+  assert.equal(rootsOf(cluster, first), [])
+  assert.ok(cluster.runUntil(() => cluster.executed[6]?.at(-1)?.value.untimely === true))
+  cluster.run(0)
+  assert.equal(rootsOf(cluster, first), [6])
+  untilExecuted(cluster, first)
+  const second = resendPastSilentSigner(attack, 1, 300)
+  assert.equal(rootsOf(cluster, second), [6])
 })
 
 test('PROPOSE-13: a batch that has waited long for its share is decided without a recovery', () => {

@@ -13,14 +13,8 @@ import { isReconfiguration } from '../../model/dependency-keys.js'
 import { type Batch, sizeOf, type Transaction } from '../../model/transaction.js'
 import type { ExecutedBatch } from '../events-and-effects.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import { RemoteBatches } from './remote-batches.js'
+import { MIN_CLIENT_RETRY_MS, RemoteBatches } from './remote-batches.js'
 import type { QueuedTransaction } from './transaction-selection.js'
-
-/**
- * A transaction is not proposed before the messages that arrived this long before it are handled
- * (BATCH-16). A client waits longer than that before it turns to a second signer.
- */
-const MAX_OVERTAKEN_MS = 250
 
 export class TransactionQueue {
   /** The queued transactions, in arrival order. */
@@ -108,7 +102,7 @@ export class TransactionQueue {
   onBatchesExecuted(executed: readonly ExecutedBatch[]): void {
     const done = new Set<QueuedTransaction>()
     for (const { batch, value } of executed) {
-      this.#remote.onBatchExecuted(batch.id)
+      this.#remote.onBatchExecuted(batch.id, Boolean(value.untimely))
       if (value.untimely) {
         this.#onUntimelyBatch(batch)
         continue
@@ -142,8 +136,8 @@ export class TransactionQueue {
     const { withheld, later } = this.#remote.findWithheld(handledUntil)
     const proposable = withheld.size === 0 ? this.waiting : this.waiting.filter((waiting) => !withheld.has(waiting))
     // Submissions overtake the backlog. In a starved process, each signer that a client turns to
-    // would propose the transaction, although the first batch with it is among the waiting messages.
-    const dueAt = (proposable[0]?.since ?? handledUntil) - MAX_OVERTAKEN_MS
+    // would propose the transaction, although the first batch with it is among the waiting messages (BATCH-16).
+    const dueAt = (proposable[0]?.since ?? handledUntil) - MIN_CLIENT_RETRY_MS
     return dueAt > handledUntil ? { proposable: [], later: dueAt } : { proposable, later }
   }
 }
