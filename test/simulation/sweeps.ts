@@ -3,7 +3,7 @@ import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { isFence } from '../../src/lib/simulator/reference-ordering.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
-import { colludingSweep } from './core/colluding-sweep.js'
+import { colludingPlanOf, colludingSweep } from './core/colluding-sweep.js'
 import { simulateGeneral, simulateStaying } from './core/core-cluster.js'
 import { coreSweep, type SweepPlan, sweepOfSizes } from './core/core-sweep.js'
 import { fairOrderRun } from './core/fair-order-scenarios.js'
@@ -195,7 +195,8 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
       coreSweep(general).run(PREPARED_EVERY * index, { ...options, ...(index % 2 === 0 && { isOneThird: true }) }),
   },
   staying: stayingSweep(),
-  colluding: colludingSweep(),
+  colluding: colludingSweep((seed) => colludingPlanOf(seed, [4, 7, 10, 10, 10, 10])),
+  'colluding-large': colludingSweep((seed) => colludingPlanOf(seed, [31])),
   replicas: replicaSweep,
   timers: timerSweep,
 }

@@ -5,7 +5,16 @@ import * as assert from 'uvu/assert'
 import { type ColludingPlan, colludingSweep } from '../simulation/core/colluding-sweep.js'
 import { runSweep, type SweepOptions, type SweepSummary } from '../simulation/sweep-runner.js'
 
-const LARGE_STOCK: ColludingPlan = { n: 10, copies: 2, stock: 108, decoys: 0, hidesNumbers: false, renews: false }
+const LARGE_STOCK: ColludingPlan = {
+  n: 10,
+  dealers: 3,
+  copies: 2,
+  stock: 108,
+  numbers: 'ascending',
+  decoys: 0,
+  hidesNumbers: false,
+  renews: false,
+}
 
 function run(plan: ColludingPlan, options: Partial<SweepOptions> = {}): Promise<SweepSummary> {
   return runSweep(
@@ -16,7 +25,8 @@ function run(plan: ColludingPlan, options: Partial<SweepOptions> = {}): Promise<
 
 for (const [plan, attack] of [
   [LARGE_STOCK, 'deal far more batches than their windows allow'],
-  [{ ...LARGE_STOCK, copies: 1, stock: 15, hidesNumbers: true, renews: true }, 'adapt to the window'],
+  [{ ...LARGE_STOCK, copies: 1, stock: 15, hidesNumbers: true, renews: true }, 'try to hide their numbers'],
+  [{ ...LARGE_STOCK, copies: 1, stock: 36, numbers: 'descending', renews: true }, 'count downwards'],
 ] as const)
   test(`a write finishes although three of ten signers ${attack}`, async () => {
     const { failures, verdicts } = await run(plan)

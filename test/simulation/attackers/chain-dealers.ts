@@ -17,21 +17,32 @@ import { ATTACKED_KEY } from './stayer.js'
 export interface DealingPlan {
   /** How many honest signers get each batch. */
   copies: number
-  /** How many undecided batches each colluder keeps. */
+  /** How many of the colluders deal batches. The others only promise, so they never become suspects. */
+  dealers: number
+  /** How many undecided batches each dealer keeps. */
   stock: number
+  /**
+   * The sequence numbers of a dealer. Beyond its window, `descending` ones count down from another high
+   * number for each group. With `repeated` ones, each group gets the same numbers, which leaves evidence.
+   */
+  numbers: 'ascending' | 'descending' | 'repeated'
   /** How many batches of each group are decoys, whose recoveries take the room for early ones (TIMEOUT-13). */
   decoys: number
-  /** Whether each colluder has a batch certified above its first ones, so that their numbers stop counting. */
+  /** Whether each dealer has a batch certified above its first ones, in order to hide their numbers. */
   hidesNumbers: boolean
   /** Whether the colluders replace the batches that are decided. */
   renews: boolean
 }
 
 export class ChainDealers implements Observer {
+  readonly #dealers: number[]
   readonly #groups: number[][] = []
   readonly #batchesOf = new Map<number, Batch[]>()
+  /** For each dealer, how many batches each group has got from it. */
+  readonly #dealtBy = new Map<number, Map<number[], number>>()
   readonly #nextLinks = new Map<Id, Batch>()
   #lastLink: Batch | undefined
+  #lastGroup: number[] | undefined
   #links = 0
   #dealt = 0
 
@@ -39,6 +50,7 @@ export class ChainDealers implements Observer {
     private readonly forger: Forger,
     private readonly plan: DealingPlan,
   ) {
+    this.#dealers = forger.dice.shuffled(forger.liars).slice(0, plan.dealers)
     const honest = forger.dice.shuffled(forger.honest)
     while (honest.length >= plan.copies) this.#groups.push(honest.splice(0, plan.copies))
   }
@@ -46,38 +58,57 @@ export class ChainDealers implements Observer {
   /** Deals the chain, and shows its first batch, which has the attacked key, to all honest signers. */
   *begin(): Script {
     const { forger, plan } = this
-    const first = this.#link(forger.dice.pick(forger.liars), [ATTACKED_KEY])
+    const first = this.#link(present(this.#dealers[0], 'a dealer'), [ATTACKED_KEY])
     if (plan.hidesNumbers) {
-      this.#refill(2 * forger.manifest.window - 1)
+      yield* this.#refill(2 * forger.manifest.window - 1)
       yield* this.#certifyOneEach()
     }
-    this.#refill(plan.stock)
+    yield* this.#refill(plan.stock)
     forger.supply(first, forger.honest)
     yield 300
   }
 
   *renew(): Script {
-    for (; ; yield 500) this.#refill(this.plan.stock)
+    for (; ; yield 500) yield* this.#refill(this.plan.stock)
   }
 
-  #refill(stock: number): void {
+  *#refill(stock: number): Script {
     const { forger, plan } = this
-    const undecided = new Map(forger.liars.map((liar) => [liar, this.#undecidedOf(liar)]))
+    const undecided = new Map(this.#dealers.map((liar) => [liar, this.#undecidedOf(liar)]))
     // They take turns, so that the chain has all links that fit a window before the first that does not.
-    for (let place = 0; place < stock; place++)
+    for (let place = Math.min(...undecided.values()); place < stock; place++) {
       for (const [liar, count] of undecided) {
         if (place < count) continue
-        const group = present(this.#groups[this.#dealt % this.#groups.length], 'a group')
+        const { group, sequence } = this.#nextPlace(liar)
         const isDecoy = this.#dealt++ < plan.decoys * this.#groups.length
-        const batch = isDecoy ? this.#batch(liar, [`decoy:${this.#dealt}`]) : this.#link(liar, [])
+        const batch = isDecoy ? this.#batch(liar, [`decoy:${this.#dealt}`], sequence) : this.#link(liar, [], sequence)
         forger.supply(batch, group)
         if (isDecoy) spawn(forger.cluster, this.#requestBallot(batch, group))
       }
+      // Batches that arrive together would end their waits for lower numbers in any order (PROPOSE-7).
+      yield 1
+    }
+  }
+
+  /** Returns the group and the number of a dealer's next batch. A group with two links in a row would cut the chain. */
+  #nextPlace(liar: number): { group: number[]; sequence: number } {
+    const counts = getOrAdd(this.#dealtBy, liar, () => new Map(this.#groups.map((group) => [group, 0])))
+    const [group, count] = [...counts]
+      .filter(([one]) => one !== this.#lastGroup)
+      .reduce((least, next) => (next[1] < least[1] ? next : least))
+    counts.set(group, count + 1)
+    this.#lastGroup = group
+    const ascending = this.#batchesOf.get(liar)?.length ?? 0
+    const fitsWindow = ascending < 2 * this.forger.manifest.window
+    const descending = fitsWindow ? ascending : 2 ** 20 * (1 + this.#groups.indexOf(group)) - count
+    // The first link has the number 0, and needs room everywhere.
+    const repeated = count + Number(liar === this.#dealers[0])
+    return { group, sequence: { ascending, descending, repeated }[this.plan.numbers] }
   }
 
   *#certifyOneEach(): Script {
     const { forger } = this
-    const batches = forger.liars.map((liar) => this.#batch(liar, []))
+    const batches = this.#dealers.map((liar) => this.#batch(liar, []))
     for (const batch of batches) forger.supply(batch, forger.honest)
     yield 2 * forger.manifest.timing.sequenceWaitMs
     for (const { id } of batches) {
@@ -103,19 +134,19 @@ export class ChainDealers implements Observer {
   }
 
   /** Each link conflicts only with its neighbours, so that no honest vote reveals the rest of the chain. */
-  #link(liar: number, keys: readonly string[]): Batch {
-    const link = this.#batch(liar, [...keys, `link:${this.#links}`, `link:${++this.#links}`])
+  #link(liar: number, keys: readonly string[], sequence?: number): Batch {
+    const link = this.#batch(liar, [...keys, `link:${this.#links}`, `link:${++this.#links}`], sequence)
     if (this.#lastLink) this.#nextLinks.set(this.#lastLink.id, link)
     this.#lastLink = link
     return link
   }
 
-  #batch(liar: number, keys: string[]): Batch {
+  #batch(liar: number, keys: string[], sequence?: number): Batch {
     const { forger } = this
     const { cluster, manifest } = forger
     const { self, crypto, linkSecretKey } = forger.keysOf(liar)
     const earlier = getOrAdd(this.#batchesOf, liar, () => [])
-    const header = { epoch: manifest.epoch, initiator: self, sequence: earlier.length }
+    const header = { epoch: manifest.epoch, initiator: self, sequence: sequence ?? earlier.length }
     const body = { ...header, ...timestampAt(manifest, cluster.unixMs), transactions: [forger.transaction(keys)] }
     const batch = makeBatch(crypto.ed25519, manifest.clusterId, linkSecretKey, body)
     earlier.push(batch)

@@ -1,5 +1,5 @@
 /**
- * The sweep `colluding`. It checks how long f colluders with a chain of private batches can hold up a
+ * The sweeps `colluding` and `colluding-large`. They check how long f colluders with a chain of private batches can hold up a
  * write, also among more signers than the backstop covers (protocol/shares.md, *The window*).
  */
 import { present } from '../../../src/lib/base/errors.js'
@@ -17,6 +17,8 @@ import { stayingVariationOf } from './staying-course.js'
 import type { Variation } from './variation.js'
 
 const HOP_MS = 5
+/** The summary rounds the wait of a write up to a multiple of this. */
+const STEP_SECONDS = 5
 /** The deadline of a write, by the number of signers. */
 const BOUNDS_MS: Readonly<Record<number, number>> = { 4: 30_000, 7: 30_000, 10: 30_000, 31: 600_000 }
 
@@ -24,15 +26,23 @@ export interface ColludingPlan extends DealingPlan {
   n: number
 }
 
-function colludingPlanOf(seed: number): ColludingPlan {
+export function colludingPlanOf(seed: number, sizes: readonly number[]): ColludingPlan {
   const dice = new Dice(`colluding/${seed}`)
-  const n = dice.pick([4, 7, 10, 10, 10, 31])
+  const n = dice.pick(sizes)
   const faults = Math.floor((n - 1) / 3)
-  const hidesNumbers = dice.chance(0.4)
+  const dealers = dice.pick([faults, 1 + dice.upTo(faults - 1)])
+  // With more copies than dealers, the chain holds although a cut leaves out the dealers' promises.
+  const copies = dice.pick([1, 1 + dice.upTo(faults - 1), Math.min(faults, dealers + 1)])
+  const groups = Math.floor((n - faults) / copies)
+  const numbers = dice.pick(['ascending', 'ascending', 'descending', 'repeated'] as const)
+  const hidesNumbers = numbers === 'ascending' && dice.chance(0.4)
+  const ascending = hidesNumbers ? 15 : dice.pick([8, 8, 12, 108])
   return {
     n,
-    copies: dice.pick([1, 1 + dice.upTo(faults - 1)]),
-    stock: hidesNumbers ? 15 : dice.pick([8, 8, 12, 108]),
+    dealers,
+    copies,
+    numbers,
+    stock: { ascending, descending: 8 + 4 * groups, repeated: 7 * groups }[numbers],
     decoys: dice.pick([0, 0, 2, 8]),
     hidesNumbers,
     renews: dice.chance(0.5),
@@ -43,7 +53,13 @@ function variationFor(seed: number, { n }: ColludingPlan): Variation {
   return stayingVariationOf(seed, { n, hopMs: HOP_MS, distanceMs: 0, isMeasured: true })
 }
 
-function* colludingCourse(cluster: Cluster, seed: number, plan: ColludingPlan, scheduler: Scheduler): Script {
+function* colludingCourse(
+  cluster: Cluster,
+  seed: number,
+  plan: ColludingPlan,
+  scheduler: Scheduler,
+  onWaited: (waitedMs: number) => void,
+): Script {
   const dice = new Dice(`course/${seed}`)
   const forger = new Forger(cluster, cluster.manifest, dice)
   const dealers = new ChainDealers(forger, plan)
@@ -58,12 +74,14 @@ function* colludingCourse(cluster: Cluster, seed: number, plan: ColludingPlan, s
   yield* dealers.begin()
   if (plan.renews) spawn(cluster, dealers.renew())
   cluster.submit(dice.pick(honestHosts(cluster)), [ATTACKED_KEY])
+  const submittedAt = cluster.timeline.now
   yield* until(() => cluster.pending().length === 0, boundMs, 200)
+  onWaited(cluster.timeline.now - submittedAt)
   for (const text of cluster.pending()) cluster.report({ id: 'L1', text: `after ${boundMs / 1000} s, ${text}` })
 }
 
-/** A test passes `planOf` to repeat a run with stored settings. */
-export function colludingSweep(planOf: (seed: number) => ColludingPlan = colludingPlanOf): Sweep {
+export function colludingSweep(planOf: (seed: number) => ColludingPlan): Sweep {
+  let latestWaitMs = 0
   return coreSweep({
     description: 'Colluders that deal chains of private batches, with a deadline for a write',
     goal: 'executed batches',
@@ -74,16 +92,26 @@ export function colludingSweep(planOf: (seed: number) => ColludingPlan = colludi
       const plan = planOf(seed)
       const variation = { ...variationFor(seed, plan), scenario }
       return simulateCourse(
-        (cluster, _, scheduler) => colludingCourse(cluster, seed, plan, scheduler),
+        (cluster, _, scheduler) =>
+          colludingCourse(cluster, seed, plan, scheduler, (waitedMs) => {
+            latestWaitMs = waitedMs
+          }),
         variation,
         options,
       )
     },
     evaluate({ scenario }, { signers }) {
-      const { n, hidesNumbers, renews } = planOf(scenario.seed)
+      const { n, numbers, hidesNumbers, renews } = planOf(scenario.seed)
+      const seconds = STEP_SECONDS * Math.ceil(latestWaitMs / 1000 / STEP_SECONDS)
       return {
         count: Math.max(...signers.map(({ executed }) => executed.length)),
-        traits: { [`${n} signers`]: true, 'hidden numbers': hidesNumbers, 'a renewed stock': renews },
+        traits: {
+          [`${n} signers`]: true,
+          [`${n} signers and a wait of up to ${seconds} s`]: true,
+          [`${numbers} numbers`]: true,
+          'hidden numbers': hidesNumbers,
+          'a renewed stock': renews,
+        },
       }
     },
   })

@@ -170,6 +170,8 @@ export interface BallotUpcalls {
 export interface CertificateUpcalls {
   /** Whether this signer is catching up on so many batches that it reads other signers' logs. */
   readonly isFarBehind: boolean
+  /** Whether this signer has read an honest signer's log to its end since their link opened. */
+  readonly hasCaughtUp: boolean
 }
 
 /** The methods of log synchronization that batch admission and voting call. */

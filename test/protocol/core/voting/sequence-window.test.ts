@@ -55,19 +55,37 @@ function isolated(n: number, options: Partial<SmallClusterOptions> = {}) {
 }
 
 for (const [missingNumbersCounted, stock] of [
-  [true, 12],
+  [true, 8],
   [false, 60],
 ] as const)
   test(`SHARE-10: a root signer deals ${stock} of 60 batches ${missingNumbersCounted ? 'with' : 'without'} the window`, () => {
     const { forge, offer } = isolated(7, { rules: { missingNumbersCounted } })
-    // The window holds eight, and each of the four signers makes one exception.
     assert.is(range(0, 60).filter((sequence) => offer(forge(6, sequence), sequence % 4)).length, stock)
   })
 
-test('SHARE-10: descending numbers gain only the exception, and repeated ones nothing', () => {
+test('SHARE-10: descending numbers gain nothing', () => {
   const { admitted } = isolated(7)
-  assert.equal(admitted(6, range(0, 20).reverse()), [19, 18, 17, 16, ...range(0, 8).reverse()])
-  assert.is(admitted(5, Array(20).fill(0)).length, 8)
+  assert.equal(admitted(6, range(0, 20).reverse()), range(0, 8).reverse())
+})
+
+test('SHARE-10: a certified batch does not hide the missing numbers below it', () => {
+  const { forge, offer, certify, admitted } = isolated(7)
+  const batch = forge(6, 7)
+  assert.ok(offer(batch))
+  certify(batch)
+  assert.equal(admitted(6, range(8, 20)), [8])
+})
+
+test('SHARE-11: repeated numbers gain nothing at one signer', () => {
+  const { forge, offer, certify, admitted } = isolated(7)
+  assert.is(admitted(4, Array(20).fill(0)).length, 8)
+  const eachRepeated = range(0, 8).flatMap((sequence) => Array<number>(8).fill(sequence))
+  assert.is(admitted(5, eachRepeated.reverse()).length, 8)
+  for (const batch of range(0, 20).map((sequence) => forge(6, sequence))) {
+    assert.ok(offer(batch))
+    certify(batch)
+  }
+  assert.is(admitted(6, range(0, 20).reverse()).length, 8)
 })
 
 test('SHARE-10: committed batches leave room for the missing ones', () => {
@@ -78,47 +96,6 @@ test('SHARE-10: committed batches leave room for the missing ones', () => {
     if (offer(batch)) certify(batch)
   }
   assert.ok(range(1, 3).every((sequence) => offer(forge(30, sequence))))
-})
-
-test('SHARE-11: a root signer has no further exception until the batch of its last one is executed', () => {
-  const { cluster, forge, offer, certify } = isolated(7)
-  const [first, second] = [forge(6, 2 ** 40), forge(6, 2 ** 41)]
-  assert.equal([offer(first), offer(second)], [true, false])
-  certify(first)
-  cluster.run(250)
-  assert.ok(cluster.signers[0]?.journal.hasArrived(second.id))
-})
-
-for (const skipped of [4, 2 ** 40 + 12_345])
-  test(`SHARE-12: a root signer that has skipped ${skipped} numbers gets its whole window back, also after a restart`, () => {
-    const { cluster, forge, offer, certify, admitted } = isolated(4)
-    const first = forge(3, skipped)
-    assert.ok(offer(first))
-    certify(first)
-    assert.is(admitted(3, range(skipped + 1, skipped + 5)).length, 4)
-    cluster.crash(0)
-    cluster.restart(0)
-    assert.is(admitted(3, range(skipped + 5, skipped + 20)).length, 4)
-  })
-
-test('SHARE-12: a second skip stops counting only after ten minutes', () => {
-  const { cluster, forge, offer, certify, admitted } = isolated(7)
-  const commit = (sequence: number): void => {
-    const batch = forge(6, sequence)
-    assert.ok(offer(batch))
-    certify(batch)
-  }
-  commit(7)
-  commit(15)
-  commit(100)
-  // This one takes the exception.
-  assert.equal(admitted(6, [101]), [101])
-  const next = forge(6, 102)
-  assert.not.ok(offer(next))
-  cluster.now += 600_000
-  assert.ok(offer(next))
-  certify(next)
-  assert.equal(admitted(6, [103, 104, 105]), [103, 104, 105])
 })
 
 /** Returns the virtual time of some writes whose quorum needs a signer that has just come back. */
@@ -148,6 +125,11 @@ function restart(cluster: SmallCluster): void {
   cluster.restart(3)
 }
 
+function restartWithoutLogs(cluster: SmallCluster): void {
+  cluster.delay = ({ message }) => (['page', 'fetch-sequence'].includes(message.type) ? undefined : HOP_MS)
+  cluster.restart(3)
+}
+
 function startFromSnapshot(cluster: SmallCluster, signer = 3, source = 0): void {
   cluster.beginFrom(signer, source)
   const base = present(cluster.bases[signer], 'a snapshot')
@@ -158,10 +140,11 @@ function startFromSnapshot(cluster: SmallCluster, signer = 3, source = 0): void 
 
 for (const [how, missed, bringBack] of [
   ['returns after 20 batches', 10, restart],
+  ['is slow to catch up on 60 batches', 30, restartWithoutLogs],
   ['returns after 160 batches', 80, restart],
   ['starts from a snapshot', 20, startFromSnapshot],
 ] as const)
-  test(`SHARE-13: the window does not delay a signer that ${how}`, () => {
+  test(`SHARE-12: the window does not delay a signer that ${how}`, () => {
     assert.equal(writesAfterReturn(true, missed, bringBack), writesAfterReturn(false, missed, bringBack))
   })
 
@@ -176,40 +159,27 @@ function loseStore(cluster: SmallCluster, signer: number): void {
   assert.ok(present(cluster.signers[signer], 'the signer').journal.nextSequence(signer) > 2 ** 40)
 }
 
-test('SHARE-11: private batches of an attacker do not keep out a root signer that has skipped numbers', () => {
-  const cluster = withShares(7)
-  loseStore(cluster, 5)
-  cluster.crash(6)
-  for (const to of range(0, 6))
+/** Returns the virtual time until a signer that has just lost its store has executed four writes of its clients. */
+function writesAfterLoss(missingNumbersCounted: boolean, down: readonly number[]): number {
+  const cluster = withShares(7, { batchSize: 1, entersEpochs: true, rules: { missingNumbersCounted } })
+  loseStore(cluster, 4)
+  for (const signer of down) cluster.crash(signer)
+  // Private batches of an attacker must not make a difference either.
+  for (const to of missingNumbersCounted ? range(0, 5) : [])
     for (const sequence of range(100 + 20 * to, 108 + 20 * to))
       cluster.inject(6, to, { type: 'have', batch: forgeIn(cluster, 6, sequence), certificate: null })
-  cluster.run(2 * cluster.manifest.timing.sequenceWaitMs)
-  const txId = cluster.submit(5, cluster.transaction(['after']))
-  assert.ok(cluster.runUntil(() => cluster.signers[5]?.journal.hasExecuted(txId) === true, 10_000))
-})
+  const start = cluster.now
+  const txIds = range(0, 4).map((i) => cluster.submit(4, cluster.transaction([`k${i}`])))
+  assert.ok(cluster.runUntil(() => txIds.every((txId) => cluster.signers[4]?.journal.hasExecuted(txId)), 10_000))
+  return cluster.now - start
+}
 
-test('SHARE-11: the first batches after a skip may reach each signer in another order', () => {
-  const cluster = withShares(7, { batchSize: 1 })
-  loseStore(cluster, 4)
-  for (const signer of [5, 6]) cluster.crash(signer)
-  const { delay } = cluster
-  cluster.delay = () => undefined
-  cluster.forget()
-  cluster.submitAll(
-    4,
-    range(0, 4).map((i) => cluster.transaction([`k${i}`])),
-  )
-  cluster.run(HOP_MS)
-  const proposals = cluster.sentOf('propose').flatMap(({ to, message }) => (to === 0 ? [message] : []))
-  assert.is(proposals.length, 4)
-  cluster.delay = delay
-  for (const [to, proposal] of proposals.entries()) cluster.inject(4, to, proposal)
-  cluster.run(HOP_MS)
-  for (const proposal of proposals) for (const to of range(0, 4)) cluster.inject(4, to, proposal)
-  assert.ok(cluster.settle(...proposals.map(({ batch }) => batch.id)))
-})
+for (const down of [[6], [5, 6]])
+  test(`the window does not delay a root signer that has skipped numbers, with ${down.length} of seven down`, () => {
+    assert.is(writesAfterLoss(true, down), writesAfterLoss(false, down))
+  })
 
-test('SHARE-13: the window does not delay a signer whose snapshot has overtaken an undecided batch', () => {
+test('SHARE-12: the window does not delay a signer whose snapshot has overtaken an undecided batch', () => {
   const { cluster, forge, offer, certify, admitted } = isolated(4)
   cluster.delay = () => HOP_MS
   assert.ok(cluster.settle(cluster.propose(1, ['k']).id))

@@ -84,7 +84,11 @@ export class Certificates implements CertificateUpcalls {
   get isFarBehind(): boolean {
     // Once this signer has read an honest log, it no longer counts as far behind. Otherwise a
     // Byzantine signer could make it appear far behind by listing batches that do not exist.
-    return this.logSync.isFarBehind && !this.logSync.hasScannedLogs(requiredConfirmations(this.ctx))
+    return this.logSync.isFarBehind && !this.hasCaughtUp
+  }
+
+  get hasCaughtUp(): boolean {
+    return this.logSync.hasScannedLogs(requiredConfirmations(this.ctx))
   }
 
   /**

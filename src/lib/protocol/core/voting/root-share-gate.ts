@@ -50,11 +50,7 @@ export class RootShareGate {
 
   /** Returns whether a valid batch may be admitted now. Otherwise it is offered again later. */
   passes(batch: Batch): boolean {
-    if (this.#isExempt(batch)) return true
-    if (this.#fits(batch)) {
-      this.#window.onAllowed(batch)
-      return true
-    }
+    if (this.#isExempt(batch) || this.#fits(batch)) return true
     const waiting = getOrAdd(this.#waiting, batch.initiator, () => new Map())
     if (waiting.size >= MAX_WAITING_PER_ROOT)
       dropOldest(getOrAdd(this.#dropped, batch.initiator, () => new Set()).add(batch.id), MAX_DROPPED_PER_ROOT)
