@@ -64,6 +64,8 @@ export class ChainDealers implements Observer {
       yield* this.#certifyOneEach()
     }
     yield* this.#refill(plan.stock)
+    // The holders of the second link must have admitted it when the first one arrives.
+    yield forger.manifest.timing.sequenceWaitMs
     forger.supply(first, forger.honest)
     yield 300
   }
@@ -92,18 +94,22 @@ export class ChainDealers implements Observer {
 
   /** Returns the group and the number of a dealer's next batch. A group with two links in a row would cut the chain. */
   #nextPlace(liar: number): { group: number[]; sequence: number } {
+    const { numbers } = this.plan
+    const ascending = this.#batchesOf.get(liar)?.length ?? 0
+    // A dealer's batches can then all go to one group, so that no other signer suspects it (STALL-5).
+    if (numbers === 'ascending')
+      return { group: present(this.#groups[this.#dealt % this.#groups.length], 'a group'), sequence: ascending }
     const counts = getOrAdd(this.#dealtBy, liar, () => new Map(this.#groups.map((group) => [group, 0])))
     const [group, count] = [...counts]
       .filter(([one]) => one !== this.#lastGroup)
       .reduce((least, next) => (next[1] < least[1] ? next : least))
     counts.set(group, count + 1)
     this.#lastGroup = group
-    const ascending = this.#batchesOf.get(liar)?.length ?? 0
     const fitsWindow = ascending < 2 * this.forger.manifest.window
     const descending = fitsWindow ? ascending : 2 ** 20 * (1 + this.#groups.indexOf(group)) - count
     // The first link has the number 0, and needs room everywhere.
     const repeated = count + Number(liar === this.#dealers[0])
-    return { group, sequence: { ascending, descending, repeated }[this.plan.numbers] }
+    return { group, sequence: { descending, repeated }[numbers] }
   }
 
   *#certifyOneEach(): Script {

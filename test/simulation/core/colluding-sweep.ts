@@ -32,7 +32,8 @@ export function colludingPlanOf(seed: number, sizes: readonly number[]): Colludi
   const faults = Math.floor((n - 1) / 3)
   const dealers = dice.pick([faults, 1 + dice.upTo(faults - 1)])
   // With more copies than dealers, the chain holds although a cut leaves out the dealers' promises.
-  const copies = dice.pick([1, 1 + dice.upTo(faults - 1), Math.min(faults, dealers + 1)])
+  // With f copies, a batch would be needed everywhere (PROPOSE-12).
+  const copies = dice.pick([1, 1 + dice.upTo(faults - 1), Math.max(1, Math.min(faults - 1, dealers + 1))])
   const groups = Math.floor((n - faults) / copies)
   const numbers = dice.pick(['ascending', 'ascending', 'descending', 'repeated'] as const)
   const hidesNumbers = numbers === 'ascending' && dice.chance(0.4)
