@@ -1,7 +1,7 @@
-/** The turns of links delay no message on which the guard relies (LINK-29). */
+/** The turns of links delay no message on which the guard relies (LINK-29 and LINK-30). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { Message } from '../../../src/lib/protocol/model/message.js'
+import { decodeMessage, type Message, messageCodec } from '../../../src/lib/protocol/model/message.js'
 import { Attack } from '../../protocol/core/attack.js'
 import { HOP_MS } from '../../protocol/core/small-cluster.js'
 import { FLOODER, setUp, shareOf } from './turns-fixture.js'
@@ -83,6 +83,57 @@ test('a sender that was late is served at once again when it has caught up', asy
     signer.work(1, 0, true)
     assert.is(signer.unreadSince(), undefined)
   })
+})
+
+/**
+ * Returns the share of a sender whose messages about one batch would take most of the time, although each
+ * pong is in time, and whether any of them has waited. `supplies` says whether it responds to FETCH.
+ */
+async function pacedFlood(type: 'refuse' | 'shares', { supplies = false, isLacking = true } = {}) {
+  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS })
+  const batch = story.batch(3)
+  const { clusterId } = story.cluster.manifest
+  const signer = await setUp(undefined, undefined, { deltaMs: DELTA_MS, clusterId })
+  const { clock, steppable, transport, usedMs, receive, work, unreadSince } = signer
+  const { step } = steppable
+  steppable.lacks = () => isLacking
+  steppable.step = (event) => {
+    if (event.type === 'message' && event.message.type === type) {
+      clock.ms += 20
+      usedMs[FLOODER] = (usedMs[FLOODER] ?? 0) + 20
+    }
+    return step(event)
+  }
+  const junk: Message =
+    type === 'refuse'
+      ? { type, batchId: batch.id, ballot: 0, backings: [] }
+      : { type, batchId: batch.id, votes: [], accepts: [] }
+  let hasWaited = false
+  await clock.run(20_000, () => {
+    for (const { frame } of transport.sent.splice(0)) {
+      assert.equal(decodeMessage(messageCodec(clusterId), frame), { type: 'fetch', ids: [batch.id] })
+      if (supplies) clock.setTimer(2 * DELTA_MS, () => receive(FLOODER, { type: 'have', batch, certificate: null }))
+    }
+    if (unreadSince() === undefined) receive(FLOODER, junk)
+    else hasWaited = true
+    clock.ms += 4
+    work(1, 0, true)
+  })
+  return { share: shareOf(signer, FLOODER), hasWaited }
+}
+
+test('a flood about an invented batch gets a small share, although its pongs are in time', async () => {
+  const { share } = await pacedFlood('refuse')
+  assert.ok(share < 0.2, `${share}`)
+})
+
+test('a relay that supplies the batch never waits', async () => {
+  assert.not.ok((await pacedFlood('refuse', { supplies: true })).hasWaited)
+})
+
+test('a relay need not supply a batch that it may have pruned or turned away', async () => {
+  assert.not.ok((await pacedFlood('refuse', { isLacking: false })).hasWaited)
+  assert.not.ok((await pacedFlood('shares')).hasWaited)
 })
 
 test.run()

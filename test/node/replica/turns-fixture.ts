@@ -51,6 +51,7 @@ export async function setUp(clock = new WorkClock(), turns?: LinkTurns, more: Pa
   const steppable = {
     wakeAt: undefined,
     awaitsUnreadFrames: false,
+    lacks: (_batchId: string): boolean => true,
     step(event: Event): Effect[] {
       events.push(event)
       if (event.type !== 'message' || event.message.type !== 'sync') return []

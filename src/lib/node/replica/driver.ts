@@ -33,6 +33,7 @@ import { FrameDecoder, namesType } from './frame-decoder.js'
 import { Inbox } from './inbox.js'
 import { IncomingLinks, MS_PER_BYTE } from './incoming-links.js'
 import { type GuardedLinks, inOneStep, LinkTurns } from './link-turns.js'
+import { NamedBatches } from './named-batches.js'
 import { Saturation } from './saturation.js'
 
 /** A signer's response to a submitted transaction. */
@@ -180,6 +181,8 @@ export class Driver {
   readonly #decoder: FrameDecoder
   readonly #turns: LinkTurns
   readonly #incoming: IncomingLinks
+  /** Undefined without the guard, where a sender over its share takes turns anyway. */
+  readonly #namedBatches: NamedBatches | undefined
   /** The calls of `submit` that still wait for replies, ordered by request id. */
   #pendingReplies: PendingReplies[] = []
   #queuedEffects: Effect[] = []
@@ -219,11 +222,20 @@ export class Driver {
     this.#turns = options.turns ?? new LinkTurns(this.#clock)
     const { transport, deltaMs = 0 } = options
     const ping: GuardedLinks['ping'] = transport.ping?.bind(transport) ?? ((_signer, _limitMs, ended) => ended())
+    if (deltaMs > 0)
+      this.#namedBatches = new NamedBatches({
+        clock: this.#clock,
+        deltaMs,
+        lacks: (batchId) => options.steppable.lacks?.(batchId) === true,
+        isOverShare: (signer) => this.#isSignerLink(signer) && this.#turns.isOverShare(signer),
+        send: (signer, message) => this.sendNow(signer, message),
+      })
+    const owesBatch = (signer: number): boolean => this.#namedBatches?.isOverdue(signer) === true
     this.#incoming = new IncomingLinks({
       clock: this.#clock,
       turns: this.#turns,
       transport,
-      guard: deltaMs > 0 ? { deltaMs, ping } : undefined,
+      guard: deltaMs > 0 ? { deltaMs, ping, owesBatch } : undefined,
       isAwaited: () => this.#hasEnded || options.steppable.awaitsUnreadFrames === true,
       onPaused: (signer) => this.#notifyObservers((observer) => observer.linkPaused?.(signer)),
     })
@@ -360,6 +372,7 @@ export class Driver {
   *#receive(from: number, frame: Uint8Array): Generator<void> {
     const message = yield* this.#decode(from, frame)
     if (!message) return
+    this.#namedBatches?.onMessage(from, message)
     const step = () => this.#step({ type: 'message', now: this.#clock.now(), from, message, time: this.#time() })
     // The messages of all other signers would wait behind the signatures in an ignored batch.
     const transactions = this.#options.steppable.ignores?.(from) ? undefined : transactionsToVerify(message)

@@ -32,10 +32,10 @@ const READING_INTERVAL_MS = 10
  * a multiple of the decoding time, later and on other threads, where it cannot be measured.
  */
 const GARBAGE_FACTOR = 2
-/** Within the guard's bound, a ping is answered after this many Δ. It may have to wait for an earlier one (LINK-10). */
-const PONG_DELTAS = 4
-/** A pong that is this much overdue is given up, or one lost ping would leave its sender late for ever. */
-const PONG_PATIENCE_MS = 5000
+/** Within the guard's bound, an answer takes at most this many Δ. A ping may wait for an earlier one (LINK-10). */
+export const ANSWER_DELTAS = 4
+/** An answer that is this much overdue is given up, or one lost request would leave its sender late for ever. */
+export const ANSWER_PATIENCE_MS = 5000
 /** Pings count as work, so two signers that are over their shares could otherwise keep each other there. */
 const PING_INTERVAL_MS = 10
 
@@ -44,6 +44,8 @@ export interface GuardedLinks {
   readonly deltaMs: number
   /** Calls `ended` behind the frames that precede the pong, or once there will be no pong within `limitMs`. */
   ping(signer: number, limitMs: number, ended: () => void): void
+  /** Whether a signer has failed to supply a batch that it has named (LINK-30). */
+  owesBatch(signer: number): boolean
 }
 
 /** A frame or a change of a link, which is handled in one or more steps. */
@@ -171,6 +173,10 @@ export class LinkTurns {
     this.#senderOf(from).usedMs.add(ms, this.clock.now())
   }
 
+  isOverShare(from: number): boolean {
+    return this.#isOverShare(this.#senderOf(from))
+  }
+
   #senderOf(index: number): Sender {
     return getOrAdd(this.#senders, index, () => ({
       index,
@@ -199,21 +205,21 @@ export class LinkTurns {
   /**
    * Whether the guard still relies on a sender that would otherwise have to wait. An attacker can spend
    * an honest relay's share, and the relay cannot tell that its NOTICE is unread. So the sender is pinged
-   * and served at once. Only a late pong shows that the bound Δ fails on this link even without turns.
+   * and served at once. Only a late answer shows that the bound Δ fails on this link even without turns.
    */
   #isPunctual(sender: Sender): boolean {
     const guard = sender.first?.task.guard
-    if (!guard) return false
+    if (!guard || guard.owesBatch(sender.index)) return false
     const now = this.clock.now()
     if (sender.pongDueAt === undefined && now >= sender.pingedAt + PING_INTERVAL_MS) {
-      const limitMs = PONG_DELTAS * guard.deltaMs
+      const limitMs = ANSWER_DELTAS * guard.deltaMs
       sender.pingedAt = now
       sender.pongDueAt = now + limitMs
       const step = (): boolean => {
         sender.pongDueAt = undefined
         return true
       }
-      guard.ping(sender.index, limitMs + PONG_PATIENCE_MS, () =>
+      guard.ping(sender.index, limitMs + ANSWER_PATIENCE_MS, () =>
         this.add(sender.index, { step, isAwaited: isNeverAwaited, guard }),
       )
     }

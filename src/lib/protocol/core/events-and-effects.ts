@@ -191,4 +191,6 @@ export interface Steppable {
   readonly awaitsUnreadFrames?: boolean
   /** Whether a signer is being ignored, so that the driver should spend little on its frames. */
   ignores?(signer: number): boolean
+  /** Whether a batch has never arrived here. */
+  lacks?(batchId: Id): boolean
 }

@@ -118,6 +118,10 @@ export class Signer implements Steppable {
     return this.#links.ignores(signer)
   }
 
+  lacks(batchId: Id): boolean {
+    return !this.journal.hasArrived(batchId)
+  }
+
   /** The other signers whose links are open, including those that this signer ignores. */
   get linked(): ReadonlySet<number> {
     return this.#links.linked
