@@ -32,6 +32,8 @@ export class SlowSigners {
   readonly #skips = new Map<number, Skip>()
   #recordedAt = Number.NEGATIVE_INFINITY
   #pausedUntil = 0
+  /** The quick writes that have begun and ended since the last recorded one. */
+  #quickWrites = 0
 
   constructor(private readonly now = () => performance.now()) {}
 
@@ -40,21 +42,30 @@ export class SlowSigners {
     return skip !== undefined && this.now() < skip.until
   }
 
-  /** Records a write that has just got its result. `signer` is the first one that was tried. */
-  record(signer: number, startedAt: number): void {
+  /** Records a write that has just got its result. `signer` is the first one that was tried. `inFlight` includes it. */
+  record(signer: number, startedAt: number, inFlight = 1): void {
     // One pause of the cluster delays all concurrent writes, and must count only once.
     if (startedAt < this.#recordedAt || this.has(signer)) return
-    this.#recordedAt = this.now()
-    const latencyMs = this.#recordedAt - startedAt
+    const now = this.now()
+    const latencyMs = now - startedAt
+    // A signer could otherwise hide behind a few quick results, and delay so many that the client refuses its own calls.
+    const isQuick = latencyMs <= SLOW.leastMs || latencyMs <= this.#slowMsAt(signer)
+    if (isQuick && ++this.#quickWrites < inFlight) return
+    this.#quickWrites = 0
+    this.#recordedAt = now
     this.#compareSkipped(latencyMs)
     const latest = withLatest(this.#latenciesMs.get(signer) ?? [], latencyMs)
     this.#latenciesMs.delete(signer)
-    const others = [...this.#latenciesMs.values()].map(median)
-    const slowMs = others.length > 0 ? Math.max(SLOW.leastMs, SLOW.factor * median(others)) : SLOW.unknownMs
+    const slowMs = this.#slowMsAt(signer)
     const slow = latest.filter((one) => one > slowMs)
     const isSlow = latencyMs > slowMs && slow.length >= SLOW_WRITES
     if (isSlow && this.now() >= this.#pausedUntil) this.#skip(signer, median(slow))
     else dropOldest(this.#latenciesMs.set(signer, latest), REMEMBERED.signers)
+  }
+
+  #slowMsAt(signer: number): number {
+    const others = [...this.#latenciesMs].flatMap(([other, latencies]) => (other === signer ? [] : median(latencies)))
+    return others.length > 0 ? Math.max(SLOW.leastMs, SLOW.factor * median(others)) : SLOW.unknownMs
   }
 
   #skip(signer: number, latencyMs: number): void {
