@@ -2,7 +2,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MusigError } from '../../src/lib/base/errors.js'
-import { OverloadLimit } from '../../src/lib/client/submitting/overload-limit.js'
+import { FLOOR, OverloadLimit } from '../../src/lib/client/submitting/overload-limit.js'
+import { SlowSigners } from '../../src/lib/client/submitting/slow-signers.js'
 import { Dice } from '../simulation/dice.js'
 import { virtualizeGlobals } from '../simulation/replicas/virtual-globals.js'
 import { VirtualTime } from '../simulation/replicas/virtual-time.js'
@@ -86,6 +87,38 @@ withCluster('OVERLOAD-9: a call that waits gets only the rest of its timeout', a
   cluster.perSecond = 1000
   await cluster.run(1000)
   assert.is(await deadline, TIMEOUT_MS)
+})
+
+/** Makes calls at a fixed rate, and returns how many of them fail. */
+async function countRefused(cluster: Cluster, durationMs: number, perSecond: number, call: () => Promise<unknown>) {
+  let refused = 0
+  await cluster.run(durationMs, () => {
+    for (let i = 0; i < (perSecond * STEP_MS) / 1000; i++) call().catch(() => refused++)
+  })
+  return refused
+}
+
+const delay = (delayMs: number) => new Promise((resolve) => setTimeout(resolve, delayMs))
+
+withCluster('OVERLOAD-9: a cluster whose distance takes much of the timeout is not overloaded', async (cluster) => {
+  const limit = new OverloadLimit(FLOOR.ofUser)
+  assert.is(await countRefused(cluster, 10_000, 20, () => limit.run(2000, () => delay(700))), 0)
+  await cluster.run(2000)
+})
+
+withCluster('OVERLOAD-9: a signer cannot hold the limit down by delaying all but a few results', async (cluster) => {
+  const [limit, slow] = [new OverloadLimit(100), new SlowSigners()]
+  let [inFlight, started] = [0, 0]
+  const write = async () => {
+    const [signer, startedAt] = [slow.has(0) ? 1 : 0, performance.now()]
+    inFlight++
+    await delay(signer === 0 && started++ % 10 > 0 ? 0.45 * TIMEOUT_MS : 50)
+    slow.record(signer, startedAt, inFlight--)
+  }
+  const call = () => limit.run(TIMEOUT_MS, write)
+  await countRefused(cluster, 30_000, 100, call)
+  assert.is(await countRefused(cluster, 5000, 100, call), 0)
+  await cluster.run(TIMEOUT_MS)
 })
 
 withCluster('OVERLOAD-10: after a refusal by the signers, only a repeat passes the limit', async (cluster, limit) => {

@@ -10,6 +10,11 @@ import { platform } from '../platform/node.js'
 
 /** The calls in flight should end within this part of the timeout. */
 const IN_FLIGHT_PART = 1 / 3
+/**
+ * They may also take this multiple of the quickest call's time. A distant cluster that needs more than a third
+ * of a short timeout would otherwise count as overloaded, and the limit would shrink with every result.
+ */
+const LATENCY_FACTOR = 1.5
 /** A call can wait for this part of its timeout, and still has enough of it left. */
 const WAITING_PART = 3 / 5
 /** This many calls may be in flight whatever the rate of results, which says little when a burst begins. */
@@ -53,6 +58,7 @@ export class OverloadLimit {
   #overload = { until: 0, timeoutMs: 0, refusedBySignersAt: Number.NEGATIVE_INFINITY }
   #timer: ReturnType<typeof setTimeout> | undefined
   #isServingSoon = false
+  #leastLatencyMs: number | undefined
 
   constructor(private readonly floor = FLOOR.ofService) {}
 
@@ -69,11 +75,14 @@ export class OverloadLimit {
   }
 
   async #start<Result>(timeoutMs: number, call: () => Promise<Result>): Promise<Result> {
-    const entry = { lateAt: performance.now() + LATE_PART * timeoutMs }
+    const startedAt = performance.now()
+    const entry = { lateAt: startedAt + this.#atLeastLatency(LATE_PART * timeoutMs, startedAt) }
     this.#inFlight.add(entry)
     try {
       const result = await call()
-      this.#advance(performance.now())
+      const now = performance.now()
+      this.#leastLatencyMs = Math.min(now - startedAt, this.#leastLatencyMs ?? Number.POSITIVE_INFINITY)
+      this.#advance(now)
       this.#results.newer++
       return result
     } catch (error) {
@@ -122,7 +131,8 @@ export class OverloadLimit {
     const { size } = this.#inFlight
     const resultsPerMs = this.#resultsPerMs(now)
     const { until, refusedBySignersAt } = this.#overload
-    if (size + 1 <= resultsPerMs * (now < until ? LATE_PART : IN_FLIGHT_PART) * timeoutMs) return true
+    const spanMs = this.#atLeastLatency((now < until ? LATE_PART : IN_FLIGHT_PART) * timeoutMs, now)
+    if (size + 1 <= resultsPerMs * spanMs) return true
     const doublings = Math.max(0, now - refusedBySignersAt - ONE_CALL_MS) / PERIOD_MS
     const lowFloor = LOW_FLOOR_PART * this.floor
     if (now < until) return size < Math.min(lowFloor, 2 ** doublings)
@@ -131,6 +141,12 @@ export class OverloadLimit {
     if (size < lowFloor || resultsPerMs === 0) return true
     const [oldest] = this.#inFlight
     return now < present(oldest, 'a call in flight').lateAt
+  }
+
+  #atLeastLatency(spanMs: number, now: number): number {
+    // A client that has begun during an overload has never seen a quick call.
+    if (now < this.#overload.until && Number.isFinite(this.#overload.refusedBySignersAt)) return spanMs
+    return Math.max(spanMs, LATENCY_FACTOR * (this.#leastLatencyMs ?? 0))
   }
 
   #recordRefusal(timeoutMs: number, now: number): void {
