@@ -233,6 +233,8 @@ export class SignerContext extends NodeContext {
   readonly heardAt = new Map<number, number>()
   /** How long the other signers usually take to respond to a probe, in milliseconds. */
   usualResponseMs = 0
+  /** Whether most signers respond too slowly for the manifest's timeouts (BATCH-13). */
+  isSlow = false
   /** The round trip that the network needs for a probe, however idle the signers are (WAIT-8). */
   distanceMs = 0
   /** The signers that do not vote at present, by their own word. This one may be among them. */

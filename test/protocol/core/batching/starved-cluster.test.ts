@@ -10,7 +10,7 @@ import { RootShares } from '../../../../src/lib/protocol/core/shares/root-shares
 import { rankOf } from '../../../../src/lib/protocol/model/certificate.js'
 import { type Transaction, transactionId } from '../../../../src/lib/protocol/model/transaction.js'
 import { Attack } from '../attack.js'
-import { batchOf, HOP_MS, SmallCluster } from '../small-cluster.js'
+import { batchOf, HOP_MS, type Sent, SmallCluster } from '../small-cluster.js'
 
 const PRODUCTION = { tolerance: '1/3', timeBoundMs: 10_000, priority: 'epoch' } as const
 const SLOW_HOP_MS = 200
@@ -186,20 +186,27 @@ function resendPastSilentSigner(attack: Attack, sequence: number, afterMs: numbe
   return transaction
 }
 
-function withSilentSigner(): Attack {
+function withSilentSigner(distant: readonly number[] = []): Attack {
   const attack = new Attack({ n: 7, liars: [0], ...PRODUCTION })
+  const hopMs = ({ from, to }: Sent): number => (distant.includes(from) || distant.includes(to) ? SLOW_HOP_MS : HOP_MS)
   // The others measure their response times while this batch is undecided.
-  attack.delayOf = ({ message }) => (message.type === 'vote' ? 2000 : HOP_MS)
+  attack.delayOf = (sent) => (sent.message.type === 'vote' ? 2000 : hopMs(sent))
   const transaction = attack.cluster.transaction(['first'])
   attack.cluster.submit(1, transaction)
   untilExecuted(attack.cluster, transaction)
-  attack.delayOf = () => HOP_MS
+  attack.delayOf = hopMs
   attack.cluster.run(3000)
   return attack
 }
 
 test('a signer that keeps up does not wait for a batch that a censoring signer has just sent', () => {
   const attack = withSilentSigner()
+  const transaction = resendPastSilentSigner(attack, 0, HOP_MS)
+  assert.equal(rootsOf(attack.cluster, transaction), [6])
+})
+
+test('a censoring signer cannot make a signer slow with the help of f distant ones', () => {
+  const attack = withSilentSigner([2, 3])
   const transaction = resendPastSilentSigner(attack, 0, HOP_MS)
   assert.equal(rootsOf(attack.cluster, transaction), [6])
 })

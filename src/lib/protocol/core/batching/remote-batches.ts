@@ -95,21 +95,16 @@ export class RemoteBatches {
 
   #waitsUntil({ transaction, since }: QueuedTransaction, { batch, isFresh }: Wait): number {
     const { id, initiator, arrivedAt, executedAt } = batch
-    const { journal, connected, manifest, timeoutFactor } = this.ctx
+    const { journal, connected, manifest, timeoutFactor, isSlow } = this.ctx
     const value = executedAt === undefined ? journal.get(id)?.committed?.value : undefined
     // A committed batch will execute the transaction, and a new one on the same keys would come after it.
     if (value && !value.untimely && transaction.deps.length > 0) return Number.POSITIVE_INFINITY
     if (!connected.has(initiator)) return Number.NEGATIVE_INFINITY
     const overdueAt = arrivedAt + timeoutFactor * manifest.timing.recoveryTimeoutMs
-    if (this.#isSlow) return Math.max(since, Math.min(overdueAt, executedAt ?? overdueAt)) + this.#staggerMs(initiator)
+    if (isSlow) return Math.max(since, Math.min(overdueAt, executedAt ?? overdueAt)) + this.#staggerMs(initiator)
     // Waiting would let a censoring signer delay a write further, with a batch just ahead of the client's request,
     // or with an untimely batch for every write. A second batch is decided while the first one is recovered.
     return isFresh || this.#untimelyRoots.has(initiator) ? Number.NEGATIVE_INFINITY : overdueAt
-  }
-
-  /** Whether the responses are too slow for the manifest's timeouts. The slowest signers do not count (WAIT-3). */
-  get #isSlow(): boolean {
-    return this.ctx.usualWaitMs > this.ctx.manifest.timing.hopTimeoutMs
   }
 
   /**

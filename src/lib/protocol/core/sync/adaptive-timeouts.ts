@@ -175,8 +175,13 @@ export class AdaptiveTimeouts {
     )
     // Probing all signers of a large cluster takes long, so those probed so far stand for all.
     const measured = times.filter((ms) => ms > 0)
-    const sampledMs = measured[Math.floor(measured.length * (1 - manifest.syncByzantineBound / times.length)) - 1]
-    this.ctx.usualResponseMs = Math.max(usualMs, sampledMs ?? 0)
+    const sampled = Math.floor(measured.length * (1 - manifest.syncByzantineBound / times.length)) - 1
+    this.ctx.usualResponseMs = Math.max(usualMs, measured[sampled] ?? 0)
+    // One more signer is left out here. Beside f distant signers, a censoring one could otherwise
+    // lengthen the wait for its own batches by responding late.
+    const common = Math.max(0, times.length - 2 - manifest.syncByzantineBound)
+    const commonMs = Math.max(now - waitingSince, times[common] ?? 0, measured[sampled - 1] ?? 0)
+    this.ctx.isSlow = MARGIN * commonMs > manifest.timing.hopTimeoutMs
     this.ctx.timeoutFactor = Math.min(
       MAX_TIMEOUT_FACTOR,
       Math.max(1, (MARGIN * usualMs) / manifest.timing.hopTimeoutMs),
