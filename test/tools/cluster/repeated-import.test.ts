@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 300 s
 /** An import is recognised by its rows, whatever happens to its input between two attempts. */
 import { hash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
