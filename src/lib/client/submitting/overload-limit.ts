@@ -33,7 +33,7 @@ const LATE_PART = 1 / 5
 const PERIOD_MS = 2500
 /**
  * After a refusal by the signers, the floor is one call for this long, and then doubles in each period. A signer
- * could otherwise keep the limit low by being slow, and a sudden end would begin the overload anew.
+ * could otherwise keep the limit low by being slow, and a sudden end would begin the overload again.
  */
 const ONE_CALL_MS = 60_000
 /**
