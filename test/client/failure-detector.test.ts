@@ -135,10 +135,38 @@ test('a frozen signer is left after one missed probe, however slow the writes an
   const [payload, nonce] = [new Uint8Array(), Uint8Array.of(1)]
   const transaction = { deps: ['k'], payload, client: null, nonce, expiry: null, signature: null }
   const { via } = await sender.submit(transaction, { to: 0, timeoutMs: 600_000, wait: 'executed', again: false })
-  // The probes of a signer with an open request would keep the process from exiting.
   hangUp()
   sender.close()
   assert.equal({ via, missedProbes }, { via: 1, missedProbes: 1 })
+})
+
+test('a signer that was left is no longer checked, although its request is still open', async () => {
+  const ends: (() => void)[] = []
+  const ended = new Set<number>()
+  class RecordingDetector extends FailureDetector<number> {
+    override wait(signer: number, others: readonly number[]) {
+      const waiting = super.wait(signer, others, 1)
+      ends.push(waiting.end)
+      return { ...waiting, end: () => void ended.add(signer) }
+    }
+  }
+  const signers = () => [0, 1]
+  const sender = new TransactionSender({
+    signers,
+    selector: new SignerSelector(signers, async () => true),
+    failureDetector: new RecordingDetector(async (signer) => signer !== 0),
+    post: async (signer) =>
+      signer === 0 ? new Promise(() => {}) : { results: [{ txId: 'a' }], shared: [], receipts: [] },
+    checkSigner: () => {},
+    onExecuted: () => {},
+    describeSigners: () => 'a signer',
+  })
+  const [payload, nonce] = [new Uint8Array(), Uint8Array.of(1)]
+  const transaction = { deps: ['k'], payload, client: null, nonce, expiry: null, signature: null }
+  await sender.submit(transaction, { to: 0, timeoutMs: 600_000, wait: 'executed', again: false })
+  sender.close()
+  for (const end of ends) end()
+  assert.ok(ended.has(0))
 })
 
 test('a thousand waiting callers cause as many probes as one, and no callers cause no probes', async () => {

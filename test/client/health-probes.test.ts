@@ -1,8 +1,12 @@
 // runs in CI
-/** Waits that share a probe count its answer only if it came within their own limit. */
+/**
+ * Waits that share a probe count its answer only if it came within their own limit. The client
+ * remembers how slow the answers have been.
+ */
 import { once } from 'node:events'
-import { createServer, type ServerResponse } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { mock } from 'node:test'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { createEndpoints } from '../../src/lib/client/connections/endpoints.js'
@@ -38,6 +42,35 @@ test('a late answer does not count for a wait that joins the probe after its lim
 
 test('the same answer counts for a wait with a longer limit', async () => {
   assert.is(await joinAsTheAnswerArrives(60_000), true)
+})
+
+/** Returns the path of a probe, and how slow the signers count as after this answer to it, which takes 20 s. */
+async function answerLate(status: string) {
+  const [endpoint] = createEndpoints([address], 'signer', { connections: 1 })
+  assert.ok(endpoint)
+  const probes = new HealthProbes(closing.signal)
+  let now = 0
+  const clock = mock.method(performance, 'now', () => now)
+  try {
+    const outcome = probes.canCommit(endpoint, 60_000)
+    const [request, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
+    now += 20_000
+    response.end(JSON.stringify({ status }))
+    await outcome
+    const atOnceMs = probes.slowestResponseMs
+    now += 120_000
+    return { path: request.url, atOnceMs, twoMinutesLaterMs: probes.slowestResponseMs }
+  } finally {
+    clock.mock.restore()
+  }
+}
+
+test('a slow answer is remembered for a while, and a long probe asks for no more than a signer grants', async () => {
+  assert.equal(await answerLate('ready'), { path: '/healthz?within=3000', atOnceMs: 20_000, twoMinutesLaterMs: 5_000 })
+})
+
+test('a signer that waits in vain for a quorum does not count as slow', async () => {
+  assert.is((await answerLate('no quorum')).atOnceMs, 0)
 })
 
 test.run()

@@ -89,6 +89,46 @@ test('the one error of a group is not definite if any of its transactions may ha
   sender.close()
 })
 
+test('a client stays at a signer that is about as slow to answer as others have been', async () => {
+  const NEEDED_MS = 4_000
+  const sentTo: number[] = []
+  let deliver = () => {}
+  const checked = new Promise<void>((resolve) => {
+    deliver = resolve
+  })
+  class HastyDetector extends FailureDetector<number> {
+    constructor(private everyMs = 0) {
+      super(async (signer) => {
+        setTimeout(deliver, 20)
+        return signer !== 0 || this.everyMs >= NEEDED_MS
+      })
+    }
+    override wait(signer: number, others: readonly number[], everyMs: number) {
+      this.everyMs = everyMs
+      return super.wait(signer, others, 1)
+    }
+  }
+  const signers = () => [0, 1]
+  const sender = new TransactionSender({
+    signers,
+    selector: new SignerSelector(signers, async () => true),
+    failureDetector: new HastyDetector(),
+    slowestProbeMs: () => 2_500,
+    post: async (signer) => {
+      sentTo.push(signer)
+      await checked
+      return { results: [{ txId: 'a' }], shared: [], receipts: [] }
+    },
+    checkSigner: () => {},
+    onExecuted: () => {},
+    describeSigners: () => 'a signer',
+  })
+  sender.expectLatency(12_000)
+  await sender.submit(TRANSACTION, { to: 0, timeoutMs: 90_000, wait: 'executed', again: false })
+  sender.close()
+  assert.equal(sentTo, [0])
+})
+
 test('one slow result makes a new client probe less often', async () => {
   const canCommit = async () => true
   const intervals: number[] = []

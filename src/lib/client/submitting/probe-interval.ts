@@ -1,0 +1,30 @@
+/**
+ * Decides how often a client probes the signer at which its transactions wait. A probe gets the same
+ * time for its response, and the client leaves a signer that misses one (decision 0033).
+ */
+import { API_LIMITS } from '../../protocol/contract/api-constants.js'
+
+/** A signer gets this multiple of the time that is usual. */
+const FACTOR = 4
+const MIN_INTERVAL_MS = 300
+/** A slow state machine lengthens the writes, but not the probes, and must not delay a failover beyond this. */
+const USUAL_MAX_INTERVAL_MS = API_LIMITS.healthCheckMs
+/** Even among slow signers, most of a timeout must remain for the next signer. */
+const MAX_PART_OF_TIMEOUT = 1 / 4
+
+/** What the interval depends on, in milliseconds. */
+export interface ProbeTimes {
+  /** The average latency of the client's writes. */
+  readonly latencyMs: number
+  /** The longest time that a signer has recently needed to pass a probe. */
+  readonly probeMs: number
+  readonly timeoutMs: number
+}
+
+export function probeIntervalMs({ latencyMs, probeMs, timeoutMs }: ProbeTimes): number {
+  // Signers that are short of processor time need seconds for a probe. If the client took one for frozen, a second
+  // signer would propose the same transactions, miss its probes too, and so on until nothing is decided in time.
+  const starvedMs = Math.min(FACTOR * probeMs, MAX_PART_OF_TIMEOUT * timeoutMs)
+  const maxMs = Math.max(USUAL_MAX_INTERVAL_MS, starvedMs)
+  return Math.min(maxMs, Math.max(MIN_INTERVAL_MS, FACTOR * latencyMs))
+}
