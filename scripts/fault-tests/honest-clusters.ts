@@ -91,7 +91,7 @@ async function observe(name: string, collect: () => Promise<FaultsData>, disturb
   polls.push(await collect())
   const blame = [...new Set(polls.flatMap(blameIn))]
   const stalls = polls.filter(({ disruption }) => disruption?.stall).length
-  const heldBack = polls.filter(({ disruption }) => disruption?.costs.some(isHeldBack)).length
+  const heldBack = polls.filter(({ disruption }) => isHeldBack(disruption)).length
   const symptoms = polls.flatMap(({ suspicion }) => suspicion.filter((one) => !one.isDismissed).map(({ kind }) => kind))
   console.log(
     `${name}: ${polls.length} polls, ${stalls} with a stall, ${heldBack} with batches held back; reported: ${[...new Set(symptoms)].join(', ') || 'nothing'}; blamed: ${blame.join('; ') || 'nobody'}`,

@@ -2,7 +2,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { costText, disruptionLines } from '../../../src/lib/inspect/faults/describe-disruption.js'
-import { mergeDisruption } from '../../../src/lib/inspect/faults/disruption.js'
+import { delayingIn, mergeDisruption } from '../../../src/lib/inspect/faults/disruption.js'
+import { mergeFaultReports } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
 
 const stall = { batchId: 'ab'.repeat(32), waitedMs: 25_000 }
 
@@ -37,24 +38,50 @@ test('two reports name a suspect by its number, and one of them cannot inflate t
   assert.not.match(text, 'cause unknown')
 })
 
-test('costly batches at signers of an earlier release are listed, but the warning names nobody', () => {
-  const status = { rootUsage: [{ signer: 1, isShrunk: true, workMs: 40_000, storedBytes: 0 }] }
-  assert.match(describe(status, status), 'Some batches are held back')
-  assert.not.match(describe(status, status), /signer \d/)
-  const reports = [0, 1].map((by) => ({ ...status, by, numbers: [0, 1] }))
-  assert.equal(mergeDisruption(reports, 1).costs.map(costText), ['40 s of execution, 0.0 MiB of records, held back'])
-})
-
 test('a debt that has not lasted causes no warning', () => {
   const status = { rootUsage: [{ signer: 1, isShrunk: true, heldBackFor: null, workMs: 900 }] }
   assert.is(describe(status, status), '')
 })
 
-test('a held-back signer is named with the reason, as a cost and not as a fault', () => {
-  const status = { rootUsage: [{ signer: 3, heldBackFor: 'hold-up', holdUpMs: 9000 }] }
-  assert.match(describe(status, status), /batches of signer 7, because the other .* wait for them.*\n.*no proof/)
-  const reports = [0, 1].map((by) => ({ ...status, by, numbers: [0, 1, 2, 3] }))
-  assert.match(mergeDisruption(reports, 1).costs.map(costText).join(), '9 s of waiting by others, held back')
+/** Describes seven signers that all report these costs of the root signers, and suspect these `late` ones. */
+function describeCosts(rootUsage: object[], { late = [] as number[], down = [] as number[] } = {}): string {
+  const numbers = [0, 1, 2, 3, 4, 5, 6]
+  const suspicion = late.map((signer) => {
+    return { signer, kind: 'late', reason: 'late', count: 1, since: '', last: '', ageMs: 0, batchIds: [] } as const
+  })
+  const faults = mergeFaultReports([], [{ by: 'signer 0', suspicion, decisions: 0, missing: [] }], {
+    maxByzantine: 2,
+    silent: [],
+  })
+  const voters = { n: 7, quorum: 5, states: down.map((signer) => [signer, 'down'] as const) }
+  const reports = numbers.map((by) => ({ by, numbers, rootUsage }))
+  const disruption = mergeDisruption(reports, 2, voters, delayingIn(faults))
+  return [...disruptionLines({ disruption, evidence: [] }, ''), ...disruption.costs.map(costText)].join('\n')
+}
+
+const SLOW_ROOT = { signer: 3, heldBackFor: 'hold-up', isShrunk: true, holdUpMs: 20_000, recentHoldUpMs: 19_000 }
+
+test('a signer that alone has made the others wait for long is named, as a cost and not as a fault', () => {
+  const text = describeCosts([SLOW_ROOT, { signer: 0, recentHoldUpMs: 4000, storedBytes: 9000 }], { late: [3] })
+  assert.match(text, /batches of signer 3, because the other .* wait for them.*\n.*no proof/)
+  assert.match(text, '20 s of waiting by others, held back')
+})
+
+test('no signer is named for a wait that load, another signer or one accident may have caused', () => {
+  const texts = {
+    'another signer is late': describeCosts([SLOW_ROOT], { late: [5] }),
+    'another signer is down': describeCosts([SLOW_ROOT], { down: [5] }),
+    'it has most of the load': describeCosts([{ ...SLOW_ROOT, storedBytes: 9000 }]),
+    'others were slow too': describeCosts([SLOW_ROOT, { signer: 0, recentHoldUpMs: 10_000 }]),
+    'the wait was short': describeCosts([{ ...SLOW_ROOT, recentHoldUpMs: 4250 }]),
+    'the nodes do not say how recent it is': describeCosts([{ ...SLOW_ROOT, recentHoldUpMs: undefined }]),
+    'its transactions wait': describeCosts([{ ...SLOW_ROOT, heldBackFor: 'work' }]),
+    'its batches wait': describeCosts([{ ...SLOW_ROOT, heldBackFor: 'memory' }]),
+  }
+  for (const [cause, text] of Object.entries(texts)) {
+    assert.match(text, /^Some batches are held back/, cause)
+    assert.not.match(text, /signer \d|, held back|Shutting/, cause)
+  }
 })
 
 test('one signer can say that it holds itself back, but not that another is held back', () => {

@@ -23,7 +23,7 @@ const HOLD_BACK_CAUSES: Readonly<Record<HoldBackReason, string>> = {
 /** Returns what needs attention. `at` holds the flags that select the cluster in commands. */
 export function disruptionLines({ disruption, evidence, evicted = [] }: DisruptionSource, at: string): string[] {
   if (!disruption) return []
-  const { stall, suspects, ignored, orders, costs } = disruption
+  const { stall, suspects, ignored, orders, costs, heldBackFor } = disruption
   const proved = provedIn({ evidence, evicted })
   const faulty = [...proved, ...suspects.map(({ signer }) => signer)]
   const advice = (signer: number) => shutOutAdvice(signer, faulty, disruption.margin, at)
@@ -57,10 +57,9 @@ export function disruptionLines({ disruption, evidence, evicted = [] }: Disrupti
     lines.push(
       `That is a measured cost, and no proof of a fault: a client, a slow link or a small machine can cause it too. Compare the signers’ costs (musig inspect faults${at}), and see “Shutting a signer out” in docs/operating/faults.md.`,
     )
-  // Too few signers may have given a reason.
-  else if (costs.some(isHeldBack))
+  if (heldBackFor)
     lines.push(
-      `Some batches are held back, because they ${costs.some(({ isShrunk }) => isShrunk) ? 'are slow to execute' : 'fill the disks'}. A faulty signer, a client or a small machine can cause that. Compare the signers’ costs (musig inspect faults${at}), and see “Shutting a signer out” in docs/operating/faults.md.`,
+      `Some batches are held back, because ${HOLD_BACK_CAUSES[heldBackFor]}. Load or any signer can cause that. If it lasts, compare the signers’ costs (musig inspect faults${at}).`,
     )
   return lines
 }
@@ -75,14 +74,15 @@ function shutOutAdvice(signer: number, faulty: readonly number[], margin: Margin
   return `Do not shut it out: without it${also}, fewer than a quorum would vote.`
 }
 
-export function isHeldBack({ isShrunk, isSlowed, heldBack }: RootCost): boolean {
-  return isShrunk || isSlowed || Boolean(heldBack)
+/** Whether any batches are held back, even if no signer is named for that. */
+export function isHeldBack(disruption: Disruption | undefined): boolean {
+  return Boolean(disruption?.heldBackFor ?? disruption?.costs.some(({ heldBack }) => heldBack))
 }
 
 export function costText(cost: RootCost): string {
   const records = `${(cost.storedBytes / 2 ** 20).toFixed(1)} MiB of records`
   const waits = cost.holdUpMs ? `, ${seconds(cost.holdUpMs)} of waiting by others` : ''
-  return `${seconds(cost.workMs)} of execution, ${records}${waits}${isHeldBack(cost) ? ', held back' : ''}`
+  return `${seconds(cost.workMs)} of execution, ${records}${waits}${cost.heldBack ? ', held back' : ''}`
 }
 
 function reporting(signers: readonly number[]): string {

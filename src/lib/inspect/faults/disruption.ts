@@ -2,12 +2,16 @@
  * Merges what the signers report about a stall, about ignored signers, and about the cost of each root
  * signer. Any report may be a lie, so a fact counts only if more signers state it than may be
  * Byzantine. The exceptions are a signer's statements about itself: its operator's order, and that it
- * holds its own batches back.
+ * holds its own batches back because of its disk.
  */
 import { getOrAdd } from '../../base/collections.js'
 import { HOLD_BACK_REASONS, type HoldBackReason } from '../../protocol/core/shares/hold-back-reasons.js'
 import { type Margin, marginOf, type Voters } from '../../protocol/diagnostics/quorum-margin.js'
 import { LIMITS } from '../../protocol/model/protocol-limits.js'
+import type { SuspectedFault } from './weigh-suspicions.js'
+
+/** One accident, such as a link that fails until a recovery has ended, makes the others wait for less than this. */
+const LONG_HOLD_UP_MS = 15_000
 
 /** The fields of a current signer's status, which may have any form. */
 export interface DisruptionReport {
@@ -36,6 +40,8 @@ export interface Disruption {
   readonly orders: readonly (Fact & { until: string; isSkipped: boolean })[]
   /** What each root signer's batches have cost. Clients can raise this for an honest signer. */
   readonly costs: readonly RootCost[]
+  /** Present if batches are held back for a wait that load or another signer may have caused. */
+  readonly heldBackFor?: HoldBackReason
   /** The signers that do not vote or are in doubt, and how many the quorum can do without. */
   readonly margin?: Margin
 }
@@ -54,6 +60,16 @@ export function distrustedIn(faults: Parameters<typeof provedIn>[0] & { withhold
   return [...provedIn(faults), ...(faults.withholding ?? [])]
 }
 
+/** Returns the current signers that may have delayed the batches of others, even if few nodes say so. */
+export function delayingIn(
+  faults: Parameters<typeof provedIn>[0] & { suspicion: readonly SuspectedFault[] },
+): number[] {
+  const reported = faults.suspicion.filter(
+    ({ kind, isDismissed, isExpired }) => !isDismissed || (!isExpired && (kind === 'late' || kind === 'omits')),
+  )
+  return [...provedIn(faults), ...reported.map(({ signer }) => signer)]
+}
+
 export interface HoldBack {
   readonly reason: HoldBackReason
   readonly by: readonly number[]
@@ -63,12 +79,16 @@ export interface RootCost {
   readonly signer: number
   readonly workMs: number
   readonly storedBytes: number
-  /** Whether its batches are held back because of their work, and because of their size. */
+  /** Whether `heldBack` names a debt, in a cluster whose state machine needs a limit on work. */
   readonly isShrunk: boolean
+  /** Whether its batches are held back because of their size. */
   readonly isSlowed: boolean
   /** The time for which other root signers have waited for its batches. */
   readonly holdUpMs?: number
-  /** The share that holds its batches back, with the signers that say so, or null. */
+  /**
+   * The share that holds its batches back, with the signers that say so. Null if none does, or if load
+   * or another signer may be the cause.
+   */
   readonly heldBack?: HoldBack | null
 }
 
@@ -78,15 +98,14 @@ interface Entry {
   fields: Readonly<Record<string, unknown>>
 }
 
+/** `delaying` is the result of `delayingIn`. */
 export function mergeDisruption(
   reports: readonly DisruptionReport[],
   maxByzantine: number,
   voters?: Voters,
+  delaying: readonly number[] = [],
 ): Disruption {
   const isConfirmed = (entries: readonly Entry[]) => entries.length > maxByzantine
-  /** At least one honest signer reports this much, or more. */
-  const amount = (entries: readonly Entry[], name: string) =>
-    entries.map(({ fields }) => amountIn(fields[name])).sort((a, b) => b - a)[maxByzantine] ?? 0
   const inBackstop = (name: string) => bySigner(reports, ({ backstop }) => Object(backstop)[name])
   const stalls = reports.flatMap(({ by, backstop }) => {
     const fields = Object(Object(backstop).stall)
@@ -95,42 +114,83 @@ export function mergeDisruption(
   const named = stalls.find(({ fields }) => isConfirmed(having(stalls, 'batchId', fields.batchId)))
   const stall = {
     batchId: named?.fields.batchId ?? null,
-    waitedMs: amount(stalls, 'waitedMs'),
+    waitedMs: confirmedAmount(stalls, 'waitedMs', maxByzantine),
     by: reportersOf(stalls),
   }
   const orders = inBackstop('orders')
   // A signer that an honest one ignores is missing from that signer's quorum.
   const shutOut = orders.flatMap(([signer, entries]) => (isConfirmed(entries) ? signer : []))
+  const margin = voters && marginOf({ ...voters, shutOut })
+  const troubled = [...delaying, ...(margin?.absent ?? []), ...(margin?.doubtful ?? [])]
   return {
     stall: isConfirmed(stalls) ? stall : null,
     suspects: inBackstop('suspects').flatMap(([signer, all]) => {
       // Evidence is fetched and verified, and not taken from this list.
       const entries = having(all, 'isProved', false)
-      return isConfirmed(entries) ? { signer, by: reportersOf(entries), oldBatches: amount(entries, 'oldBatches') } : []
+      return isConfirmed(entries)
+        ? { signer, by: reportersOf(entries), oldBatches: confirmedAmount(entries, 'oldBatches', maxByzantine) }
+        : []
     }),
     ignored: inBackstop('ignored').flatMap(([signer, all]) => {
       const entries = all.filter(({ fields }) => fields['reason'] !== 'order')
       return isConfirmed(entries) ? { signer, by: reportersOf(entries) } : []
     }),
     orders: orders.flatMap(([signer, entries]) => mergeOrders(signer, entries)),
-    costs: bySigner(reports, ({ rootUsage }) => rootUsage)
-      .map(([signer, entries]) => ({
-        signer,
-        workMs: amount(entries, 'workMs'),
-        storedBytes: amount(entries, 'storedBytes'),
-        isShrunk: isConfirmed(having(entries, 'isShrunk', true).filter(isLasting)),
-        isSlowed: isConfirmed(having(entries, 'isSlowed', true)),
-        holdUpMs: amount(entries, 'holdUpMs'),
-        heldBack: mergeHoldBack(signer, entries, maxByzantine),
-      }))
-      .filter(({ workMs, storedBytes, holdUpMs, heldBack }) => heldBack || workMs + storedBytes + holdUpMs > 0),
-    ...(voters && { margin: marginOf({ ...voters, shutOut }) }),
+    ...mergeCosts(reports, maxByzantine, troubled),
+    ...(margin && { margin }),
   }
 }
 
-/** A signer gives no reason for a debt that has just begun. */
-function isLasting({ fields }: Entry): boolean {
-  return fields['heldBackFor'] !== null
+/**
+ * A debt does not say why a batch was slow. An honest root signer runs one up when a silent signer
+ * coordinates its batch, or when its clients send most of the load. It is therefore named only for a
+ * long wait that stands out, and for which neither load nor a `troubled` signer can account.
+ */
+function mergeCosts(
+  reports: readonly DisruptionReport[],
+  maxByzantine: number,
+  troubled: readonly number[],
+): Pick<Disruption, 'costs' | 'heldBackFor'> {
+  const roots = bySigner(reports, ({ rootUsage }) => rootUsage).map(([signer, entries]) => ({
+    ...{ signer, entries, holdBack: mergeHoldBack(signer, entries, maxByzantine) },
+    recentMs: confirmedAmount(entries, 'recentHoldUpMs', maxByzantine),
+    storedBytes: confirmedAmount(entries, 'storedBytes', maxByzantine),
+  }))
+  const totalMs = roots.reduce((sum, { recentMs }) => sum + recentMs, 0)
+  const totalBytes = roots.reduce((sum, { storedBytes }) => sum + storedBytes, 0)
+  const isCause = ({ signer, holdBack, recentMs, storedBytes }: (typeof roots)[number]): boolean => {
+    if (holdBack?.reason === 'disk') return true
+    // The shares of work and of memory fill whenever clients send more than the cluster executes.
+    if (holdBack?.reason !== 'hold-up') return false
+    if (troubled.some((other) => other !== signer)) return false
+    const hasMostOfLoad = 2 * storedBytes > totalBytes
+    return !hasMostOfLoad && recentMs >= LONG_HOLD_UP_MS && recentMs > 2 * (totalMs - recentMs)
+  }
+  const costs = roots.map((root): RootCost => {
+    const { signer, entries, storedBytes } = root
+    const heldBack = isCause(root) ? root.holdBack : null
+    return {
+      signer,
+      workMs: confirmedAmount(entries, 'workMs', maxByzantine),
+      storedBytes,
+      isShrunk: heldBack?.reason === 'hold-up' && having(entries, 'isShrunk', true).length > maxByzantine,
+      isSlowed: having(entries, 'isSlowed', true).length > maxByzantine,
+      holdUpMs: confirmedAmount(entries, 'holdUpMs', maxByzantine),
+      heldBack,
+    }
+  })
+  const heldBackFor = roots.find((root) => root.holdBack && !isCause(root))?.holdBack?.reason
+  return {
+    costs: costs.filter(
+      ({ workMs, storedBytes, holdUpMs = 0, heldBack }) => heldBack || workMs + storedBytes + holdUpMs > 0,
+    ),
+    ...(heldBackFor && { heldBackFor }),
+  }
+}
+
+/** At least one honest signer reports this much, or more. */
+function confirmedAmount(entries: readonly Entry[], name: string, maxByzantine: number): number {
+  return entries.map(({ fields }) => amountIn(fields[name])).sort((a, b) => b - a)[maxByzantine] ?? 0
 }
 
 /** Of the reasons that an honest signer or the root signer itself gives, the gravest is named. */

@@ -37,6 +37,15 @@ test('one slow job is forgiven, a second one is not, and ten quiet minutes resto
   assert.is(debtAfterJob(), 5)
 })
 
+test('SHARE-9: the recent hold-ups leave out the execution, and halve every five minutes', () => {
+  const debts = new HoldUpDebts<number>(() => 1)
+  debts.charge([1], 'execution', 3000, 0)
+  debts.charge([1], 'ordering', 8000, 0)
+  debts.charge([1], 'ordering', 2000, 300_000)
+  const { holdUpMs, recentHoldUpMs } = debts.usageOf(1, 600_000)
+  assert.equal([holdUpMs, recentHoldUpMs], [13_000, 3000])
+})
+
 test('SHARE-9: a debt counts as lasting after three seconds, even if it dips below the limit meanwhile', () => {
   const { run, debtOf, isLasting } = debtsAmong(1)
   for (let burst = 0; burst < 5; burst++) {

@@ -28,6 +28,8 @@ const FIRST_DEBT_MS = 5000
 const GOOD_STANDING_MS = 600_000
 /** For this long after its last batch, a root signer counts as one that a debtor could hold up. */
 const ACTIVE_MS = 30_000
+/** After this time, a hold-up of the ordering counts half in the status (SHARE-9). */
+const HALF_LIFE_MS = 300_000
 
 class Entry {
   debtMs = 0
@@ -39,6 +41,12 @@ class Entry {
   isInGoodStanding = true
   /** When the debt exceeded `MAX_DEBT_MS`, if it has not fallen below half of that since. */
   exceededAt: number | undefined
+  /** The time for which it has recently held up the ordering, as of the latest such charge. */
+  recent = { ms: 0, at: Number.NEGATIVE_INFINITY }
+
+  recentMs(now: number): number {
+    return this.recent.ms * 0.5 ** (Math.max(0, now - this.recent.at) / HALF_LIFE_MS)
+  }
 }
 
 export class HoldUpDebts<Root> {
@@ -49,10 +57,14 @@ export class HoldUpDebts<Root> {
   /** `byzantineBound` returns how many root signers may be Byzantine. */
   constructor(private readonly byzantineBound: () => number) {}
 
-  usageOf(root: Root, now: number): { debtMs: number; holdUpMs: number } {
+  usageOf(root: Root, now: number): { debtMs: number; holdUpMs: number; recentHoldUpMs: number } {
     this.#settle(now)
-    const { debtMs, totalMs } = this.#entryOf(root)
-    return { debtMs: Math.ceil(debtMs), holdUpMs: Math.round(totalMs) }
+    const entry = this.#entryOf(root)
+    return {
+      debtMs: Math.ceil(entry.debtMs),
+      holdUpMs: Math.round(entry.totalMs),
+      recentHoldUpMs: Math.round(entry.recentMs(now)),
+    }
   }
 
   /**
@@ -79,6 +91,7 @@ export class HoldUpDebts<Root> {
     for (const entry of charged) {
       if (entry.debtMs <= MAX_DEBT_MS) entry.isInGoodStanding = now - entry.peakedAt > GOOD_STANDING_MS
       entry.totalMs += durationMs
+      if (stage === 'ordering') entry.recent = { ms: entry.recentMs(now) + durationMs, at: now }
       entry.debtMs += chargeMs
       if (entry.debtMs >= FIRST_DEBT_MS) entry.peakedAt = now
       if (entry.isInGoodStanding) entry.debtMs = Math.min(entry.debtMs, FIRST_DEBT_MS)

@@ -46,7 +46,12 @@ export interface RootUsage {
   isSlowed: boolean
   /** The time for which other root signers have waited for its batches since this signer started. */
   holdUpMs?: number
-  /** What it still owes for that time. Beyond one second, its batches are turned away. */
+  /**
+   * The part of that time in which its batches were undecided. It halves every five minutes. Nodes of
+   * release 0.11.0 omit it.
+   */
+  recentHoldUpMs?: number
+  /** What it still owes for its hold-ups. Beyond one second, its batches are turned away. */
   debtMs?: number
   /**
    * Why this signer holds its batches back, or null if it does not: its debt (`hold-up`), or its share

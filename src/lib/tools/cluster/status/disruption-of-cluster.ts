@@ -1,7 +1,7 @@
 /** Finds what disturbs a cluster and its margin to the quorum, with the states that only the status knows. */
 
 import { present } from '../../../base/errors.js'
-import { type Disruption, distrustedIn, mergeDisruption } from '../../../inspect/faults/disruption.js'
+import { type Disruption, delayingIn, distrustedIn, mergeDisruption } from '../../../inspect/faults/disruption.js'
 import type { FaultsData } from '../../../inspect/faults/merge-fault-reports.js'
 import type { Margin } from '../../../protocol/diagnostics/quorum-margin.js'
 import type { ClusterStatus } from './collect-status.js'
@@ -22,6 +22,6 @@ export function disruptionOf(
   const states = signers.filter(({ seat }) => seat !== null).map(({ index, state }) => [index, state] as const)
   // A signer that the cluster's folder does not list has no number, and nothing says that it votes.
   const voters = { n: n - unstarted, quorum, states, distrusted: distrustedIn(faults) }
-  const disruption = mergeDisruption(current, syncByzantineBound, voters)
+  const disruption = mergeDisruption(current, syncByzantineBound, voters, delayingIn(faults))
   return { ...disruption, margin: present(disruption.margin, 'the margin') }
 }
