@@ -140,6 +140,20 @@ test('a frozen signer is left after one missed probe, however slow the writes an
   assert.equal({ via, missedProbes }, { via: 1, missedProbes: 1 })
 })
 
+test('a missed probe is repeated with more time if the other signers have turned out to be slow too', async () => {
+  let everyMs = 2
+  const limits: number[] = []
+  const detector = new FailureDetector<string>(async (place, timeoutMs) => {
+    if (place === 'a') limits.push(timeoutMs)
+    else everyMs = 8
+    return place === 'b'
+  })
+  const { signal, end } = detector.wait('a', ['b'], everyMs, () => everyMs)
+  await once(signal, 'abort')
+  end()
+  assert.equal(limits, [2, 8])
+})
+
 test('a signer that was left is no longer checked, although its request is still open', async () => {
   const ends: (() => void)[] = []
   const ended = new Set<number>()

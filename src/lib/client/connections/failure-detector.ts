@@ -20,10 +20,19 @@ const MAX_BACKOFF_MS = 3_000
  */
 const MIN_FIRST_CHECK_MS = 300
 
+/** A missed probe does not count if the interval has grown by more than this factor since it was sent. */
+const EXCUSING_GROWTH = 1.25
+
+interface Wait<Endpoint> {
+  /** The endpoints to which the request may fail over. */
+  readonly others: readonly Endpoint[]
+  readonly everyMs: () => number
+}
+
 /** The requests that wait for one endpoint. */
 interface EndpointWaits<Endpoint> {
-  /** The controller of each wait, with the endpoints to which that request may fail over. */
-  readonly all: Map<AbortController, readonly Endpoint[]>
+  readonly all: Map<AbortController, Wait<Endpoint>>
+  /** The interval of the next check. */
   everyMs: number
   /** Whether neither this endpoint nor a probed alternative responded at the last check. */
   isAllUnresponsive: boolean
@@ -46,14 +55,16 @@ export class FailureDetector<Endpoint> {
   }
 
   /**
-   * Starts a wait for an endpoint, which is probed at least every `everyMs` until `end` is called.
-   * `signal` aborts when the request should fail over to one of `others`, and on `close`.
+   * Starts a wait for an endpoint, which is probed at least every `everyMs` until the wait ends. That
+   * interval may grow to `laterMs()`. `signal` aborts when the request should fail over to one of
+   * `others`, and on `close`.
    * `isUnresponsive` returns whether no probed endpoint responded at the last check.
    */
   wait(
     endpoint: Endpoint,
     others: readonly Endpoint[],
     everyMs: number,
+    laterMs = (): number => everyMs,
   ): { signal: AbortSignal; isUnresponsive: () => boolean; end: () => void } {
     const controller = new AbortController()
     const waits: EndpointWaits<Endpoint> = this.#waits.get(endpoint) ?? {
@@ -62,7 +73,7 @@ export class FailureDetector<Endpoint> {
       isAllUnresponsive: false,
       turn: this.#nextTurn++,
     }
-    waits.all.set(controller, others)
+    waits.all.set(controller, { others, everyMs: laterMs })
     this.#waits.set(endpoint, waits)
     if (others.length > 0 && everyMs < waits.everyMs) {
       waits.everyMs = everyMs
@@ -91,17 +102,21 @@ export class FailureDetector<Endpoint> {
   }
 
   async #check(endpoint: Endpoint, waits: EndpointWaits<Endpoint>): Promise<void> {
-    const { everyMs } = waits
     const waiting = [...waits.all]
+    const everyMs = shortestInterval(waiting)
+    waits.everyMs = everyMs
+    if (!Number.isFinite(everyMs)) return
     const isResponsive = await this.#probe(endpoint, everyMs)
-    const all = isResponsive || waits.all.size === 0 ? [] : [...new Set(waiting.flatMap(([, others]) => others))]
+    const all = isResponsive || waits.all.size === 0 ? [] : [...new Set(waiting.flatMap(([, { others }]) => others))]
     // Evenly spaced, because neighbours often share a process or a region.
     const stride = Math.ceil(all.length / MAX_ALTERNATIVES)
     const turn = waits.turn++
     const others = all.filter((_, i) => (i + turn) % stride === 0)
     const isAnotherResponsive = await isAnyTrue(others.map((other) => this.#probe(other, everyMs)))
     waits.isAllUnresponsive = !isResponsive && !isAnotherResponsive
-    if (isAnotherResponsive) for (const [controller] of waiting) controller.abort()
+    // The answers to other probes may just have shown that all endpoints need more time.
+    const isExcused = shortestInterval(waiting) > EXCUSING_GROWTH * everyMs
+    if (isAnotherResponsive && !isExcused) for (const [controller] of waiting) controller.abort()
     const isOverloaded = waits.isAllUnresponsive && isLargeCluster({ n: all.length + 1 })
     const backoffMs = isOverloaded ? Math.min(BACKOFF_INTERVALS * everyMs, MAX_BACKOFF_MS) : 0
     if (waits.all.size > 0) this.#scheduleCheck(endpoint, waits, waits.everyMs + backoffMs)
@@ -113,6 +128,13 @@ export class FailureDetector<Endpoint> {
     this.#probes.set(endpoint, probe)
     return probe
   }
+}
+
+/** Infinite if no request can fail over. */
+function shortestInterval<Endpoint>(waiting: readonly [AbortController, Wait<Endpoint>][]): number {
+  let shortestMs = Number.POSITIVE_INFINITY
+  for (const [, { others, everyMs }] of waiting) if (others.length > 0) shortestMs = Math.min(shortestMs, everyMs())
+  return shortestMs
 }
 
 /** Resolves with the first true, so that a second silent endpoint does not delay the failover. */

@@ -16,15 +16,19 @@ const MAX_PART_OF_TIMEOUT = 1 / 4
 export interface ProbeTimes {
   /** The average latency of the client's writes. */
   readonly latencyMs: number
+  /** How long the transactions had waited before they were sent to this signer. */
+  readonly waitedMs: number
   /** The longest time that a signer has recently needed to pass a probe. */
   readonly probeMs: number
   readonly timeoutMs: number
 }
 
-export function probeIntervalMs({ latencyMs, probeMs, timeoutMs }: ProbeTimes): number {
+export function probeIntervalMs({ latencyMs, waitedMs, probeMs, timeoutMs }: ProbeTimes): number {
+  const usualMs = Math.min(USUAL_MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, FACTOR * latencyMs))
+  // After a sudden rise of the load, the average is out of date until the first results arrive.
+  const writeMs = Math.max(latencyMs, waitedMs)
   // Signers that are short of processor time need seconds for a probe. If the client took one for frozen, a second
   // signer would propose the same transactions, miss its probes too, and so on until nothing is decided in time.
-  const starvedMs = Math.min(FACTOR * probeMs, MAX_PART_OF_TIMEOUT * timeoutMs)
-  const maxMs = Math.max(USUAL_MAX_INTERVAL_MS, starvedMs)
-  return Math.min(maxMs, Math.max(MIN_INTERVAL_MS, FACTOR * latencyMs))
+  const starvedMs = Math.min(FACTOR * probeMs, FACTOR * writeMs, MAX_PART_OF_TIMEOUT * timeoutMs)
+  return Math.max(usualMs, starvedMs)
 }
