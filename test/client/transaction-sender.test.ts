@@ -157,6 +157,32 @@ test('one slow result makes a new client probe less often', async () => {
   assert.ok(second > first)
 })
 
+test('a new client of a wide cluster gives its first probe the longest usual time', async () => {
+  const canCommit = async () => true
+  const intervals: number[] = []
+  class RecordingDetector extends FailureDetector<number> {
+    override wait(signer: number, others: readonly number[], everyMs: number) {
+      intervals.push(everyMs)
+      return super.wait(signer, others, everyMs)
+    }
+  }
+  for (const n of [64, 255]) {
+    const signers = () => [...Array(n).keys()]
+    const sender = new TransactionSender({
+      signers,
+      selector: new SignerSelector(signers, canCommit),
+      failureDetector: new RecordingDetector(canCommit),
+      post: async () => ({ results: [{ txId: 'a' }], shared: [], receipts: [] }),
+      checkSigner: () => {},
+      onExecuted: () => {},
+      describeSigners: () => 'a signer',
+    })
+    await sender.submit(TRANSACTION, { to: 0, timeoutMs: 60_000, wait: 'executed', again: false })
+    sender.close()
+  }
+  assert.equal(intervals, [300, 3000])
+})
+
 test('while all connections are in use, transactions wait together, and leave with the time that is left', async () => {
   const canCommit = async () => true
   const requests: { count: number; timeoutMs: number; respond: () => void }[] = []
