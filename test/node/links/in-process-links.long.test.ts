@@ -3,11 +3,13 @@
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { LocalLinks, type LocalSigner } from '../../../src/lib/node/links/in-process-links.js'
+import { LocalLinks } from '../../../src/lib/node/links/in-process-links.js'
+import { LocalEnd } from '../../../src/lib/node/links/local-end.js'
 import { createTransport } from '../../../src/lib/node/links/transport.js'
+import { newMetrics } from '../../../src/lib/node/links/websocket-link.js'
 import { nodeEd25519 } from '../../../src/lib/system/crypto/ed25519.js'
 import { until } from '../../until.js'
-import { frame, listen, startNode, stopAll, type TestCluster, testCluster } from './mesh.js'
+import { frame, listen, startMesh, startNode, stopAll, type TestCluster, testCluster, texts } from './mesh.js'
 import { quick, transportCompliance } from './transport-compliance.js'
 
 const test = suite('links within a process')
@@ -145,29 +147,40 @@ test('a connection cannot act as a signer of the same process, even with its key
   assert.equal(other.links, [])
 })
 
+/** The end of signer `key`, whose epoch has the signers `known`. It adds the links that open to `opened`. */
+function endOf(key: string, known: readonly string[], opened: string[] = []): LocalEnd {
+  return new LocalEnd({
+    key,
+    indexes: new Map(known.map((other, index) => [other, index])),
+    queueBytes: 1000,
+    total: { bytes: 0, cap: 1000 },
+    metrics: newMetrics(),
+    paused: new Set(),
+    votesFor: () => true,
+    opened: (signers) => opened.push(...signers.map((signer) => `${key}-${known[signer]}`)),
+    frame() {},
+    closed() {},
+    movedOut() {},
+  })
+}
+
 test('an unexpected or already present signer cannot join', async () => {
-  const member: LocalSigner = { key: 'b', knows: () => true, open() {}, movedOut() {} }
   const local = new LocalLinks(['a', 'b'])
-  local.join(member)
+  local.join(endOf('b', ['a', 'b']))
   try {
-    local.join({ ...member })
+    local.join(endOf('b', ['a', 'b']))
     assert.unreachable()
   } catch (error) {
     assert.is((error as { code?: string }).code, 'BUSY')
   }
-  assert.throws(() => local.join({ ...member, key: 'c' }), /invariant|not expected/)
+  assert.throws(() => local.join(endOf('c', ['a', 'b'])), /invariant|not expected/)
 })
 
 test('a signer is not linked to another signer whose epoch does not include it', async () => {
   const local = new LocalLinks(['a', 'b', 'c'])
   const opened: string[] = []
-  const member = (own: string, known: string[]): LocalSigner => ({
-    key: own,
-    knows: (key) => known.includes(key),
-    open: (key) => void opened.push(`${own}-${key}`),
-    movedOut() {},
-  })
-  for (const one of [member('a', ['b']), member('b', ['a', 'c']), member('c', ['a', 'b'])]) local.join(one)
+  const epochs = { a: ['a', 'b'], b: ['a', 'b', 'c'], c: ['a', 'b', 'c'] }
+  for (const [key, known] of Object.entries(epochs)) local.join(endOf(key, known, opened))
   await new Promise((resolve) => setImmediate(resolve))
   assert.equal(opened.sort(), ['a-b', 'b-a', 'b-c', 'c-b'])
 })
@@ -175,18 +188,24 @@ test('a signer is not linked to another signer whose epoch does not include it',
 test('a signer that stops in the turn in which it started gets no link', async () => {
   const local = new LocalLinks(['a', 'b'])
   const opened: string[] = []
-  const member = (own: string): LocalSigner => ({
-    key: own,
-    knows: () => true,
-    open: (key) => void opened.push(`${own}-${key}`),
-    movedOut() {},
-  })
-  const [a, b] = [member('a'), member('b')]
+  const [a, b] = [endOf('a', ['a', 'b'], opened), endOf('b', ['a', 'b'], opened)]
   local.join(a)
   local.join(b)
-  local.leave(b)
-  await new Promise((resolve) => setImmediate(resolve))
+  await local.leave(b)
   assert.equal(opened, [])
+})
+
+test('a frame that was sent to a closed end does not arrive on the next link', async () => {
+  const cluster = testCluster(2)
+  const { nodes } = await startMesh(cluster, { local: new LocalLinks(keysOf(cluster, [0, 1])) })
+  const [a, b] = nodes
+  assert.ok(a && b)
+  a.transport.reopen?.(1)
+  b.transport.send(0, frame('old'))
+  await until('a new link', () => b.transport.metrics.reconnects === 1)
+  b.transport.send(0, frame('new'))
+  await until('a frame', () => a.received.length > 0)
+  assert.equal(texts(a), ['new'])
 })
 
 test.run()

@@ -22,11 +22,12 @@ export class LimitMonitor {
   #logged = new Map<string, { limit: string; subject: string | null; at: number }>()
   #timer: NodeJS.Timeout | undefined
 
-  /** `clock` is a monotonic clock in milliseconds. */
+  /** `clock` is a monotonic clock in milliseconds. `slowdown` lengthens the time between two checks. */
   constructor(
     private readonly measures: readonly LimitMeasure[],
     private readonly log: Pick<Logger, 'debug' | 'info' | 'warn'>,
     private readonly clock = () => performance.now(),
+    private readonly slowdown = 1,
   ) {}
 
   /** Returns the usage of every limit that can be measured now. */
@@ -49,7 +50,7 @@ export class LimitMonitor {
 
   start(): void {
     this.check()
-    this.#timer = setInterval(() => this.check(), CHECK_MS).unref()
+    this.#timer = setInterval(() => this.check(), this.slowdown * CHECK_MS).unref()
   }
 
   stop(): void {

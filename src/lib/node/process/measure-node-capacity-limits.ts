@@ -48,8 +48,9 @@ const MAX_BLOCKED_SECONDS = 60
 /** A solid-state disk needs a few milliseconds for a durable write, and a hard disk some tens. */
 const MAX_WRITE_MS = 100
 
-/** All nodes of a process share this count, whose cost grows with their links. */
+/** All nodes of a process share these measurements, whose cost grows with the process. */
 const openDescriptors = reuseResult(1_000, countOpenDescriptors)
+const residentBytes = reuseResult(1_000, () => process.memoryUsage.rss())
 
 /** Returns the measures that apply to every node. */
 export function nodeLimitMeasures({
@@ -78,7 +79,7 @@ export function nodeLimitMeasures({
       const heap = getHeapStatistics()
       return [usageOf('heap', heap.used_heap_size, heap.heap_size_limit)]
     },
-    () => [usageOf('memory', process.memoryUsage.rss(), processLimits().memoryBytes)],
+    () => [usageOf('memory', residentBytes(), processLimits().memoryBytes)],
     () => [usageOf('file-descriptors', openDescriptors(), processLimits().descriptors)],
     () => {
       const { watchers, pushedPages } = watchOccupancy()

@@ -18,6 +18,10 @@ export class Inbox {
   readonly #inputs: Input[] = []
   #bytes = 0
 
+  get isEmpty(): boolean {
+    return this.#inputs.length === 0
+  }
+
   /** `prepare` returns whether it has begun work, and then calls `done` later. */
   add(handle: () => void, bytes = 0, prepare?: (done: () => void) => boolean): void {
     const input = { handle, bytes, isReady: false }

@@ -43,6 +43,7 @@ export interface IncomingLinksOptions {
 }
 
 export class IncomingLinks {
+  /** The links with waiting frames, and those that have ever been paused. */
   readonly #links = new Map<number, Link>()
   /** The links that have unread frames, or may have some. */
   readonly #behind = new Set<Link>()
@@ -63,6 +64,7 @@ export class IncomingLinks {
       link.arrivals.shift()
       link.bytes -= bytes + ENTRY_BYTES
       if (link.isPaused && link.bytes <= MAX_WAITING_BYTES / 2) this.#resume(from, link)
+      if (link.arrivals.length === 0 && link.pauses === 0) this.#links.delete(from)
       return true
     }
     turns.add(from, { step, isAwaited, guard })

@@ -173,6 +173,11 @@ export class LinkTurns {
     this.#senderOf(from).usedMs.add(ms, this.clock.now())
   }
 
+  /** Whether nothing of a sender waits or runs. */
+  isIdle(from: number): boolean {
+    return this.#senders.get(from)?.isActive !== true
+  }
+
   isOverShare(from: number): boolean {
     return this.#isOverShare(this.#senderOf(from))
   }

@@ -53,6 +53,8 @@ export interface ReplicaOptions {
   laterEpoch?: Manifest | undefined
   /** The number of transactions between two checkpoints, if not the default. */
   checkpointWork?: number | undefined
+  /** The pause between the background checks of the store's tables, if not the default. */
+  scrubPauseMs?: number
   /** These replace the store and the choice of the runtime, in tests. */
   openStore?: typeof openStore | undefined
   openRuntime?: typeof openRuntime | undefined

@@ -393,13 +393,14 @@ export class Replica<R extends Role = Role> {
 }
 
 function openStoreOf(options: ReplicaOptions, role: RoleSettings): Promise<SignerStore> {
-  const { config, log, failed } = options
+  const { config, log, failed, scrubPauseMs } = options
   const { publicKey, rollbackFile, isSigner } = role
   return (options.openStore ?? openStore)(
     config.store,
     { clusterId: config.manifest.clusterId, publicKey },
     {
       ...(rollbackFile !== undefined && { rollbackFile }),
+      ...(scrubPauseMs !== undefined && { scrubPauseMs }),
       isPeer: !isSigner,
       advice: isSigner ? ADVICE.signer : ADVICE.peer,
       onProgress: restoreProgressLogger(log, (tables) => ({ tables })),

@@ -101,7 +101,7 @@ export interface StoreOptions {
  * The pause between two LevelDB table files when an open store verifies their checksums in the
  * background.
  */
-const SCRUB_PAUSE_MS = 5_000
+export const SCRUB_PAUSE_MS = 5_000
 
 /**
  * Opens or creates (mode 0700) the store in `folder`. Call `load` before the first `append`. Throws

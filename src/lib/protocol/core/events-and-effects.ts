@@ -67,6 +67,11 @@ type Input =
   | { type: 'connected'; now: number; signer: number }
   | { type: 'disconnected'; now: number; signer: number }
   /**
+   * The events of many links in one step, in their order. If 1,000 signers of one process took a step
+   * for each link and each first SYNC, their start would need millions of steps.
+   */
+  | { type: 'group'; now: number; time: number; events: readonly GroupedEvent[] }
+  /**
    * The operator mutes a signer: this one is to ignore it. That replaces any earlier mute of that
    * signer. It has an effect only with the tolerance 1/3, and only on this instance.
    */
@@ -80,6 +85,15 @@ type Input =
   | { type: 'sent'; now: number; task: number }
   /** Runs the timers that are due. Must be sent at `wakeAt`, and is harmless at any other time. */
   | { type: 'tick'; now: number; time?: number }
+
+export type GroupedEvent =
+  | Extract<Input, { type: 'connected' | 'disconnected' }>
+  | { type: 'message'; now: number; from: number; message: Extract<Message, { type: 'sync' }> }
+
+/** Returns the events of a group, or else the event itself. Whoever follows links or SYNC messages needs this. */
+export function partsOf(event: Event): readonly Event[] {
+  return event.type === 'group' ? event.events : [event]
+}
 
 /**
  * An action that the driver must carry out. Effects take place in order, except that messages need
@@ -187,6 +201,8 @@ export interface Steppable {
    * The time on the events' clock at which the next `tick` is due, or undefined if no timer is set.
    */
   readonly wakeAt: number | undefined
+  /** Whether `step` accepts the event `group`. */
+  readonly takesGroups?: boolean
   /** Whether a wait of the guard would be over, were it not for unread frames. */
   readonly awaitsUnreadFrames?: boolean
   /** Whether a signer is being ignored, so that the driver should spend little on its frames. */

@@ -29,6 +29,7 @@ export type { SignerOptions } from './shared-signer-state.js'
 const UNREAD_CHECK_MS = 10
 
 export class Signer implements Steppable {
+  readonly takesGroups = true
   readonly #ctx: SignerContext
   /**
    * The signer's components. Tools such as `musig inspect` may read them but must not modify them.
@@ -229,7 +230,8 @@ export class Signer implements Steppable {
   step(event: Event): Effect[] {
     if (this.#isStopped) return []
     this.#ctx.now = Math.max(this.#ctx.now, event.now)
-    if ((event.type === 'tick' || event.type === 'message') && event.time !== undefined) this.#ctx.setClock(event.time)
+    const readsClock = event.type === 'tick' || event.type === 'message' || event.type === 'group'
+    if (readsClock && event.time !== undefined) this.#ctx.setClock(event.time)
     this.#ctx.waitingSince = event.waitingSince
     this.#ctx.unreadSince = event.unreadSince
     this.#runTimers()
@@ -295,6 +297,9 @@ export class Signer implements Steppable {
         if (peerService.isPeer(event.signer)) return peerService.onDisconnected(event.signer)
         this.#links.onDisconnected(event.signer)
         return this.#backstop.onLinkChanged()
+      case 'group':
+        for (const part of event.events) this.#handleEvent(part)
+        return
       case 'signed':
       case 'verified':
       case 'sent':

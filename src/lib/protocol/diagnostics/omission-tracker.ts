@@ -9,7 +9,7 @@
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { invariant, present } from '../../base/errors.js'
-import type { Effect, Event } from '../core/events-and-effects.js'
+import { type Effect, type Event, partsOf } from '../core/events-and-effects.js'
 import type { Signer } from '../core/signer.js'
 import { treeOf } from '../model/aggregation-tree.js'
 import { type Certificate, rankOf } from '../model/certificate.js'
@@ -91,8 +91,9 @@ export class OmissionTracker {
     this.#steppedAt = now
     this.#backlogMs = now - Math.min(event.waitingSince ?? now, event.unreadSince ?? now)
     if (event.type === 'start') this.#clear(now)
-    else if (event.type === 'connected') this.#onConnected(event.signer, now)
-    else if (event.type === 'disconnected') this.#liableFrom.delete(event.signer)
+    for (const part of partsOf(event))
+      if (part.type === 'connected') this.#onConnected(part.signer, now)
+      else if (part.type === 'disconnected') this.#liableFrom.delete(part.signer)
     // A signer that catches up does not take part in every round.
     if (this.signer().components.certificates.isFarBehind) this.#readyAt = now
     for (const effect of effects) {

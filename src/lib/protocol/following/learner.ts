@@ -258,8 +258,9 @@ export class Learner implements Steppable {
       case 'signed':
       case 'verified':
       case 'sent':
+      case 'group':
       case 'tick':
-        // A peer ignores these events: only signers accept transactions, and sign or verify votes.
+        // A peer ignores these events: only signers accept transactions, share a process, and sign or verify votes.
         break
       default:
         return unreachable(event)
