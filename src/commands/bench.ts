@@ -92,7 +92,7 @@ export default class Bench extends MusigCommand {
     }),
     pack: Flags.integer({
       description:
-        'Signers per process in the temporary cluster (default: 1 for up to 8 signers; larger clusters get one process per core).',
+        'Signers per process in the temporary cluster (default: 1 for up to 8 signers; up to 64 signers get one process per core, and more share one process).',
       min: 1,
       max: LIMITS.signers,
       helpValue: 'K',

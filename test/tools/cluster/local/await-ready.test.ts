@@ -20,7 +20,7 @@ import { awaitReady } from '../../../../src/lib/tools/cluster/local/await-ready.
 /** Starts a fake signer that reports these statuses in turn, and then repeats the last one. */
 async function answersUntilReady(
   said: readonly { health: string; undecided: number; executed: number; connected?: number[] }[],
-  { n = 1, stallMs = 60_000, loadingPolls = 0, percents = [] as (number | undefined)[] } = {},
+  { n = 1, stallMs = 60_000, loadingPolls = 0, percents = [] as (number | undefined)[], requests = { count: 0 } } = {},
 ): Promise<number> {
   const home = mkdtempSync(join(tmpdir(), 'musig-ready-'))
   const folder = new ClusterFolder(home, 'default')
@@ -34,6 +34,7 @@ async function answersUntilReady(
   const publicKey = new Uint8Array(48)
   let answers = 0
   const server = createServer((_, response) => {
+    requests.count++
     if (percents.length < loadingPolls) {
       writeFileSync(folder.resolve('0.log'), JSON.stringify({ genesisPercent: percents.length, msg: RESTORING }))
       return void response.end('{}')
@@ -131,6 +132,13 @@ test('a signer is awaited for as long as it loads the genesis state, and its pro
   const percents: (number | undefined)[] = []
   await answersUntilReady([ready], { stallMs: 500, loadingPolls: 20, percents })
   assert.equal(percents, [...Array(20).keys(), undefined])
+})
+
+test('a wide cluster is asked only a few times while it starts, and then once for each signer', async () => {
+  const [n, requests] = [100, { count: 0 }]
+  const connected = Array.from({ length: n - 1 }, (_, i) => i + 1)
+  assert.is(await answersUntilReady([{ ...ready, connected }], { n, loadingPolls: 2, requests }), n)
+  assert.ok(requests.count <= n + 2 * 8, `${requests.count} requests`)
 })
 
 test.run()

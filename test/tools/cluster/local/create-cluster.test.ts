@@ -30,6 +30,7 @@ test('signers that are far apart wait at least as long as in the simulated runs 
 test('by default up to 8 signers get one process each, and larger clusters one process per core', () => {
   for (const cores of [1, 2, 4, 64]) for (const n of [1, 5, 8]) assert.is(defaultPack(n, 'ledger', cores), 1)
   assert.equal([defaultPack(9, 'ledger', 2), defaultPack(31, 'ledger', 2), defaultPack(31, 'ledger', 64)], [5, 16, 1])
+  assert.equal([defaultPack(64, 'ledger', 2), defaultPack(65, 'ledger', 2)], [32, 65])
 })
 
 test('signers with a user’s state machine share processes only if it runs in the sandbox', () => {
