@@ -4,7 +4,12 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../../src/lib/base/bytes.js'
 import { keyedFunctionsOf } from '../../../../src/lib/node/execution/keyed/keyed-functions.js'
-import { DIRTY_MAP, MemoryImage } from '../../../../src/lib/node/execution/sandbox/memory-image.js'
+import {
+  DIRTY_MAP,
+  MemoryImage,
+  PAGE_BITS,
+  PAGE_OVERHANG,
+} from '../../../../src/lib/node/execution/sandbox/memory-image.js'
 import { PRELUDES } from '../../../../src/lib/node/execution/sandbox/prelude.js'
 import { buildOf, meteredBuild } from '../../../../src/lib/node/execution/sandbox/quickjs-build.js'
 import type { Sandbox } from '../../../../src/lib/node/execution/sandbox/sandbox.js'
@@ -223,6 +228,26 @@ test('a stray write that erases a mark is undone as well', () => {
   }
   image.restore()
   assert.ok(memory.equals(Buffer.alloc(memory.length)))
+})
+
+test('every write is undone, whatever the gaps between the marks and wherever the image ends', () => {
+  const pageBytes = 1 << PAGE_BITS
+  const memory = Buffer.alloc(1024 * pageBytes)
+  const image = new MemoryImage(memory)
+  for (let address = 200 * pageBytes; address < 600 * pageBytes; address++) memory[address] = address % 251
+  image.mark(200 * pageBytes, 400 * pageBytes)
+  image.save()
+  const saved = Buffer.from(memory)
+  for (const first of [190, 590, 1000])
+    for (let step = 1; step <= 6; step++) {
+      for (let page = first + 23; page >= first; page -= step) {
+        const end = Math.min((page + 1) * pageBytes + PAGE_OVERHANG, memory.length)
+        memory.fill(255, page * pageBytes, end)
+        image.mark(page * pageBytes, 1)
+      }
+      image.restore()
+      assert.ok(memory.equals(saved), `one of ${step} pages from page ${first} on`)
+    }
 })
 
 test('the clock gives the time of the transaction in UTC, and nothing else of the host shows', () => {

@@ -11,17 +11,19 @@ export const PAGE_OVERHANG = 128
 /** The address of the map, with one byte for each page. No stack budget reaches down to it. */
 export const DIRTY_MAP = 128 * 1024
 
-const EMPTY_PAGE = new Uint8Array(PAGE_BYTES + PAGE_OVERHANG)
+const EMPTY_PAGE = new Uint8Array(PAGE_BYTES)
 /** A native search pays off only for gaps of more than this many pages. */
 const NEARBY_PAGES = 512
+/** Copying this many unchanged pages takes less time than beginning another copy behind them. */
+const MAX_GAP_PAGES = 3
 
 export class MemoryImage {
   readonly #pageCount: number
   readonly #map: Buffer
   /** The same bytes, in which four pages without a mark are skipped at once. */
   readonly #mapWords: Int32Array
-  /** The saved pages with their overhang. Those that hold only zeros share one array. */
-  #pages: Uint8Array[] = []
+  /** The saved beginning of the memory. All bytes behind it were zeros. */
+  #saved = new ArrayBuffer(0)
 
   constructor(private readonly memory: Buffer) {
     this.#pageCount = memory.length >> PAGE_BITS
@@ -38,31 +40,44 @@ export class MemoryImage {
   save(): void {
     const length = Math.min(this.#map.lastIndexOf(1) + 2, this.#pageCount)
     this.#map.fill(0)
-    this.#pages = Array.from({ length }, (_, page) => {
-      const content = this.memory.subarray(page * PAGE_BYTES, page * PAGE_BYTES + EMPTY_PAGE.length)
-      return content.equals(EMPTY_PAGE) ? EMPTY_PAGE : new Uint8Array(content)
-    })
+    const saved = new Uint8Array(length * PAGE_BYTES)
+    // Most of the stack holds only zeros, which take no memory in the copy unless they are written.
+    for (let address = 0; address < saved.length; address += PAGE_BYTES) {
+      const content = this.memory.subarray(address, address + PAGE_BYTES)
+      if (!content.equals(EMPTY_PAGE)) saved.set(content, address)
+    }
+    this.#saved = saved.buffer
   }
 
   restore(): void {
-    const map = this.#map
-    for (let page = this.#nextMarked(0); page >= 0; page = this.#nextMarked(page + 1)) {
-      const address = page * PAGE_BYTES
+    const { length } = this.memory
+    for (let page = this.#nextMarked(0); page >= 0; page = this.#nextMarked(page)) {
+      const start = page * PAGE_BYTES
+      page = this.#unmarkRun(page)
+      const end = page * PAGE_BYTES + PAGE_OVERHANG
       // A write to the map itself may have erased marks.
-      if (address + EMPTY_PAGE.length > DIRTY_MAP && address < DIRTY_MAP + map.length) return this.#restoreAll()
-      this.#restorePage(page)
-      map[page] = 0
+      if (end > DIRTY_MAP && start < DIRTY_MAP + this.#map.length) return this.#restoreRange(0, length)
+      this.#restoreRange(start, Math.min(end, length))
     }
   }
 
-  #restoreAll(): void {
-    for (let page = 0; page < this.#pageCount; page++) this.#restorePage(page)
+  /** Erases the marks from a page on, across small gaps. Returns the page after the last of them. */
+  #unmarkRun(first: number): number {
+    const map = this.#map
+    let end = first
+    for (let page = first; page <= end + MAX_GAP_PAGES; page++) {
+      if (map[page] !== 1) continue
+      map[page] = 0
+      end = page + 1
+    }
+    return end
   }
 
-  #restorePage(page: number): void {
-    const content = this.#pages[page] ?? EMPTY_PAGE
-    if (page + 1 < this.#pageCount) this.memory.set(content, page * PAGE_BYTES)
-    else if (page < this.#pageCount) this.memory.set(content.subarray(0, PAGE_BYTES), page * PAGE_BYTES)
+  #restoreRange(start: number, end: number): void {
+    const savedEnd = Math.min(end, this.#saved.byteLength)
+    if (start < savedEnd) this.memory.set(new Uint8Array(this.#saved, start, savedEnd - start), start)
+    const zerosStart = Math.max(start, savedEnd)
+    if (zerosStart < end) this.memory.fill(0, zerosStart, end)
   }
 
   #nextMarked(from: number): number {
