@@ -240,14 +240,18 @@ export function sandboxOf(name: string): SandboxBudgets | undefined {
   return parseSandboxedName(name)?.sandbox
 }
 
+/** A node asks about the name of its own state machine for each transaction and each check of a grant. */
+let latestParsed: { name: string; parsed: ReturnType<typeof parseEngineName> } | undefined
+
 function parseSandboxedName(name: string): MachineName | undefined {
-  const parsed = parseEngineName(name)
+  if (latestParsed?.name !== name) latestParsed = { name, parsed: parseEngineName(name) }
+  const { parsed } = latestParsed
   return (
     parsed && {
       machine: parsed.digest,
       version: RULES_OF_ENGINES[parsed.engine],
       isKeyed: true,
-      sandbox: parsed.sandbox,
+      sandbox: { ...parsed.sandbox },
     }
   )
 }
