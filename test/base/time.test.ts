@@ -1,7 +1,7 @@
 /** A printed time is parsed to the same instant, wherever and however it is pasted. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { readDurationSeconds, readTime, timeText } from '../../src/lib/base/time.js'
+import { readDurationSeconds, readEndTime, readTime, timeText } from '../../src/lib/base/time.js'
 
 const NOW = Date.parse('2026-11-28T12:00:00.500Z')
 const read = (typed: string) => readTime(typed, NOW)
@@ -42,6 +42,17 @@ for (const zone of ['America/New_York', 'Asia/Kolkata', 'UTC']) {
     assert.is(read('2026-03-08 02:30 +0530'), Date.parse('2026-03-07T21:00Z'))
   })
 }
+
+test('the end of a period includes a whole day only if it has no time of day', () => {
+  const ends = {
+    '2026-03-31': '2026-04-01T00:00Z',
+    ' “2026-03-31”,': '2026-04-01T00:00Z',
+    '2026-03-31 +02:00': '2026-03-31T22:00Z',
+    '2026-03-31T00:00': '2026-03-31T00:00Z',
+    '1d': '2026-11-27T12:00:00.500Z',
+  }
+  for (const [typed, end] of Object.entries(ends)) assert.is(readEndTime(typed, NOW), Date.parse(end), typed)
+})
 
 test('a duration is read as a time that long ago', () =>
   assert.equal(

@@ -10,7 +10,8 @@ export const MAX_TIME_BOUND_MS = 86_400_000
 /** A clock that is this far from cluster time is reported as wrong, in milliseconds. */
 export const SKEW_WARNING_MS = 1000
 
-const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const DAY_MS = 86_400_000
+const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: DAY_MS }
 /** The units that users write, largest first, each with its length in seconds. */
 const TYPED_UNITS = Object.entries({
   'y|yrs?|years?': 365 * 86_400,
@@ -53,6 +54,15 @@ export function readTime(typed: string, now: number): number {
   if (time === undefined)
     throw new MusigError('BAD_INPUT', `“${excerpt(typed)}” is not a valid time; write 10m, 2h, 1d or ${timeText(now)}`)
   return time
+}
+
+/**
+ * Parses the typed end of a period, and returns the first millisecond after that period. A date
+ * without a time of day includes its whole day, as in “from 1 January until 31 March”.
+ */
+export function readEndTime(typed: string, now: number): number {
+  const [, day, minute] = WRITTEN.exec(trimPasted(typed).replace(/\s/g, ' ')) ?? []
+  return readTime(typed, now) + (day !== undefined && minute === undefined ? DAY_MS : 0)
 }
 
 /**

@@ -218,7 +218,7 @@ async function keepOwner(path: string, temporary: string): Promise<void> {
  * Moves a new file into place with a hard link. Unlike a rename, a link never replaces a key that
  * another process wrote in the meantime.
  */
-async function linkWithoutOverwrite(temporary: string, path: string): Promise<void> {
+export async function linkWithoutOverwrite(temporary: string, path: string): Promise<void> {
   try {
     await link(temporary, path)
   } catch (error) {

@@ -155,7 +155,7 @@ test('with one file lost, the periods before and after it give the answers of th
   const after = await accepted(files, { ...questions, exportFile: join(folder, 'after') })
   const { value } = whole.versions?.findLast(({ epoch }) => epoch <= BASE) ?? assert.fail()
   const later = whole.versions?.filter(({ epoch }) => epoch > BASE) ?? []
-  assert.deepEqual(after.versions, [{ cause: 'base', epoch: BASE, value, transaction: null }, ...later])
+  assert.deepEqual(after.versions, [{ key: 'hot', cause: 'base', epoch: BASE, value, transaction: null }, ...later])
   assert.deepEqual(
     [after.transaction, after.transactions, after.export?.digest],
     [whole.transaction, whole.transactions, whole.export?.digest],

@@ -18,7 +18,6 @@ import {
   sandboxOf,
 } from '../../protocol/machines/state-machine-versions.js'
 import type { Manifest } from '../../protocol/model/manifest.js'
-import { Answers } from './answers.js'
 import { BaseLoader } from './base-loader.js'
 import { listCaveats } from './caveats.js'
 import { EpochFeeder } from './epoch-feeder.js'
@@ -27,6 +26,7 @@ import type { HistoryFiles } from './history-files.js'
 import type { HistoryOptions, HistoryProgress, HistoryVerdict, ValidHistory } from './history-verdict.js'
 import { OfflinePeer } from './offline-peer.js'
 import { PendingExport } from './pending-export.js'
+import { Questions } from './questions.js'
 import { Inconclusive, Refusal } from './refusal.js'
 import { ReplayPlan } from './replay-plan.js'
 import type { VersionList } from './version-list.js'
@@ -52,6 +52,7 @@ export interface Period {
 export class AuditRun {
   #peer: OfflinePeer | undefined
   #export: PendingExport | undefined
+  #questions: Questions | undefined
   /** Whether the store has batches from an earlier run. */
   #isResumed = false
 
@@ -70,7 +71,7 @@ export class AuditRun {
 
   async run(): Promise<HistoryVerdict> {
     try {
-      await this.#prepareExport()
+      this.#prepareExport()
       return await this.#verify(await this.#openPeer())
     } catch (error) {
       if (!(error instanceof Refusal)) throw error
@@ -81,11 +82,13 @@ export class AuditRun {
       return { valid: false, inconclusive: error instanceof Inconclusive, epoch, file, reason: error.message + advice }
     } finally {
       await this.#export?.discard()
+      await this.#peer?.stop()
+      await this.#questions?.close()
       await this.#peer?.close()
     }
   }
 
-  async #prepareExport(): Promise<void> {
+  #prepareExport(): void {
     const { exportFile, exportEpoch = this.#lastEpoch } = this.options
     if (exportFile === undefined) return
     const earliest = Math.max(0, this.#firstEpoch - 1)
@@ -95,7 +98,6 @@ export class AuditRun {
         `epoch ${exportEpoch} cannot be exported; choose one from ${earliest} to ${this.#lastEpoch}`,
       )
     this.#export = new PendingExport(exportFile, exportEpoch)
-    await this.#export.checkTarget()
   }
 
   async #openPeer(): Promise<OfflinePeer> {
@@ -171,7 +173,9 @@ export class AuditRun {
     this.#isResumed = journal.recordCount > 0
     this.#requireUnpassed(peer)
     const plan = await this.#makePlan(journal.manifest)
-    const answers = new Answers(executor, this.options, this.#firstEpoch, (version) => versions.add(version, store))
+    const questions = new Questions(peer.replica, this.options)
+    this.#questions = questions
+    await questions.start(this.#firstEpoch, (version) => versions.add(version, store))
     await this.#execute(peer, plan)
     const head = await this.#compareHead(peer)
     await this.#writeFinalBase(peer)
@@ -183,8 +187,8 @@ export class AuditRun {
       resumedEpochs,
     }
     const { unclosedEpoch } = plan
-    const result = answers.result()
-    return {
+    const result = await questions.answer()
+    const verdict: ValidHistory = {
       ...{
         valid: true,
         clusterId: this.period.genesis.clusterId,
@@ -202,11 +206,15 @@ export class AuditRun {
         epochs: journal.epochs,
         lastFileEpoch: this.period.files.lastEpoch,
         unclosedEpoch,
-        hasLowerBound: answers.hasLowerBound,
+        hasLowerBound: versions.hasLowerBound || result.transaction?.isTimeLowerBound === true,
+        list: questions.list,
       }),
       ...result,
-      ...(this.#export && { export: await this.#export.publish() }),
     }
+    if (this.#export) verdict.export = await this.#export.publish()
+    // The list comes last, so that no later failure leaves it behind.
+    if (questions.list) verdict.list = await questions.list.publish(verdict)
+    return verdict
   }
 
   async #writeFinalBase({ replica }: OfflinePeer): Promise<void> {
@@ -218,13 +226,13 @@ export class AuditRun {
 
   /** Throws `BAD_INPUT` if an earlier run has gone past a point that this run has to see. */
   #requireUnpassed({ replica: { journal } }: OfflinePeer): void {
-    const { key, txId, workFolder } = this.options
+    const { key, txId, listFile, workFolder } = this.options
     const refuse = (why: string): never => {
       throw new MusigError('BAD_INPUT', `${why}; give a new work folder, or none`)
     }
-    if (this.#isResumed && (key ?? txId) !== undefined)
+    if (this.#isResumed && (key ?? txId ?? listFile) !== undefined)
       refuse(
-        `a search for a key or a transaction starts at genesis or at a base, but ${workFolder} holds an earlier run`,
+        `a list or a search for a key or a transaction starts at genesis or at a base, but ${workFolder} holds an earlier run`,
       )
     const needed = this.#export?.epoch ?? this.#lastEpoch
     const reached = journal.manifest.epoch - (journal.logs.count > journal.epochStartPosition ? 0 : 1)
@@ -251,7 +259,10 @@ export class AuditRun {
 
   async #execute(peer: OfflinePeer, plan: ReplayPlan): Promise<void> {
     const { replica } = peer
-    const feeder = new EpochFeeder(peer, plan, () => this.#report('execution', replica.journal.manifest.epoch))
+    const feeder = new EpochFeeder(peer, plan, async () => {
+      this.#report('execution', replica.journal.manifest.epoch)
+      await this.#questions?.settle()
+    })
     const exportIfDue = async (epoch: number): Promise<void> => {
       if (this.#export?.epoch !== epoch) return
       if (feeder.awaitedRepair === undefined)

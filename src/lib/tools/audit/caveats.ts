@@ -5,6 +5,7 @@ import type { Epochs } from '../../protocol/core/journal/epochs.js'
 import { isKeyedMachine, isMachineFile } from '../../protocol/machines/state-machine-versions.js'
 import { decodeReconfiguration } from '../../protocol/model/reconfiguration.js'
 import type { ValidHistory } from './history-verdict.js'
+import type { TransactionList } from './transaction-list.js'
 
 export interface Coverage
   extends Pick<ValidHistory, 'anchored' | 'firstEpoch' | 'epoch' | 'resumedEpochs' | 'transaction'> {
@@ -15,6 +16,7 @@ export interface Coverage
   unclosedEpoch: number | undefined
   /** Whether an answer has a time that is only a lower bound. */
   hasLowerBound: boolean
+  list: Pick<TransactionList, 'omittedKeyless'> | undefined
 }
 
 export function listCaveats({
@@ -27,6 +29,7 @@ export function listCaveats({
   lastFileEpoch,
   unclosedEpoch,
   transaction,
+  list,
 }: Coverage): string[] {
   const caveats: string[] = []
   if (firstEpoch > 0)
@@ -55,6 +58,14 @@ export function listCaveats({
   if (transaction?.keys.length === 0)
     caveats.push(
       'The transaction has no keys. If several batches contain it, the order in the file chooses the one whose time and receipt are shown, and no head covers that order.',
+    )
+  if (list)
+    caveats.push(
+      'In the list, the order of transactions that share no key, and the fields index, path, ballot and logDigest, depend on the node that wrote the files. No head covers them.',
+    )
+  if (list?.omittedKeyless)
+    caveats.push(
+      `Transactions without keys that the list leaves out because of their time: ${list.omittedKeyless}. Only the signer that proposed such a transaction vouches for that time.`,
     )
   // Nodes ignore a listed transaction that they have pruned, but the verifier runs it on the new code.
   const repaired = epochs.reconfigurations

@@ -19,7 +19,7 @@ export class EpochFeeder {
   constructor(
     private readonly peer: OfflinePeer,
     private readonly plan: ReplayPlan,
-    private readonly onProgress: () => void,
+    private readonly onProgress: () => Promise<void>,
   ) {
     // An earlier run may have ended between a fatal transaction and its repair.
     if (peer.replica.executor.queue.isHalted && plan.lastRepairEpoch >= 0) this.#pauseUntil(plan.lastRepairEpoch)
@@ -36,7 +36,7 @@ export class EpochFeeder {
       executor.queue.resume()
     }
     await this.awaitLag(0, planned)
-    this.onProgress()
+    await this.onProgress()
   }
 
   /** Reads one frame ahead, so that an epoch ends only if its file is intact to the last byte. */
@@ -61,7 +61,7 @@ export class EpochFeeder {
       if (!peer.isBehind) continue
       await peer.awaitStore()
       await this.awaitLag(MAX_LAG, planned)
-      this.onProgress()
+      await this.onProgress()
     }
   }
 

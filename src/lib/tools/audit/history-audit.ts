@@ -11,6 +11,8 @@ import type { Manifest } from '../../protocol/model/manifest.js'
 import { type AuditOptions, AuditRun, type Period } from './audit-run.js'
 import { HistoryFiles } from './history-files.js'
 import type { HistoryVerdict } from './history-verdict.js'
+import { checkPeriod } from './list-period.js'
+import { checkOutputFiles } from './output-files.js'
 import { VersionList } from './version-list.js'
 import { withStore } from './work-folder.js'
 
@@ -49,6 +51,8 @@ export async function auditIntoList(
   const from = given.from === undefined ? undefined : requireStart(given.from, head)
   const txId = given.txId === undefined ? undefined : idPrefix(given.txId, 'transaction')
   const options = { ...given, key: given.key?.normalize('NFC'), txId }
+  checkPeriod(options)
+  checkOutputFiles(options)
   const files = await HistoryFiles.list(folders)
   // An earlier run may have reached the head already.
   if (!head || options.workFolder === undefined) files.requireAny()
@@ -87,7 +91,7 @@ async function auditWithDerivedBase(period: Period, from: HistoryHead, options: 
     const base = { epoch: from.epoch, file: join(store, baseFileName(from.epoch)) }
     const approach = await new AuditRun(
       { ...period, store, from: undefined, head: from, finalBaseFile: base.file },
-      { ...options, key: undefined, txId: undefined, exportFile: undefined },
+      { ...options, key: undefined, txId: undefined, exportFile: undefined, listFile: undefined },
     ).run()
     if (approach.valid) return await new AuditRun({ ...period, base }, options).run()
     const origin = period.base ? `${period.base.file}, which no head covers` : 'genesis'

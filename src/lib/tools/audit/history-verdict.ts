@@ -19,7 +19,7 @@ export interface HistoryOptions {
   workFolder?: string | undefined
   /** Lets an application run that does not use the sandbox. It gets all rights of this process. */
   allowUnsandboxed?: boolean | undefined
-  /** The key whose versions the verdict lists. */
+  /** The key whose versions the verdict lists, or a prefix of keys as in a query, such as `cert:*`. */
   key?: string | undefined
   /** Gets these versions one by one instead, once the history is valid, so that they fit in memory. */
   onVersion?: ((version: KeyVersion) => unknown) | undefined
@@ -29,6 +29,12 @@ export interface HistoryOptions {
   exportFile?: string | undefined
   /** The epoch of that state. The default is the last one that is verified. */
   exportEpoch?: number | undefined
+  /** A new file for the transactions, in the form of a `jsonl` sink. It is written only if the history is valid. */
+  listFile?: string | undefined
+  /** Lists only the transactions from this time on, in Unix milliseconds. */
+  sinceMs?: number | undefined
+  /** Lists only the transactions before this time, in Unix milliseconds. */
+  untilMs?: number | undefined
   /** Called repeatedly while the verifier works. */
   onProgress?: ((progress: HistoryProgress) => void) | undefined
   /** Ends the work. The call then rejects with the signal's reason. */
@@ -61,6 +67,7 @@ export interface HistoryTransaction extends TransactionContent {
 
 /** A change of a key's value in a verified history. */
 export interface KeyVersion {
+  key: string
   /** `cleanup` is the removal of deleted and expired documents at the end of an epoch. */
   cause: 'genesis' | 'base' | 'transaction' | 'timer' | 'migration' | 'cleanup'
   epoch: number
@@ -68,6 +75,24 @@ export interface KeyVersion {
   value?: Json
   /** The transaction, the timer's firing or the reconfiguration. It is null for a starting value. */
   transaction: HistoryTransaction | null
+}
+
+/** The list of transactions that an audit has written. */
+export interface HistoryList {
+  file: string
+  /** The number of listed transactions, including failed ones, timers' firings and reconfigurations. */
+  transactions: number
+  /** The start of the period in Unix milliseconds, or null for the start of the verified epochs. */
+  sinceMs: number | null
+  /** The first millisecond after the period, or null for the end of the verified epochs. */
+  untilMs: number | null
+  /**
+   * The time in which no other epoch has a client's transaction with keys. It starts at 0 for genesis, and
+   * excludes `untilMs`. It is null if the history proves no such time, as without a time bound.
+   */
+  covered: { sinceMs: number; untilMs: number } | null
+  /** Whether the given times are within `covered`. If not, the list may lack a part of the period. */
+  isCovered: boolean
 }
 
 /** What a valid history amounts to. */
@@ -100,12 +125,16 @@ export interface ValidHistory {
   transactions: number
   /** What the verdict does not cover, in sentences. */
   caveats: string[]
-  /** With `key`, and without `onVersion`: its versions, oldest first. */
+  /** With a `key` that stands for several: those that begin with `prefix`, and follow `after`. */
+  keyRange?: { prefix: string; after?: string }
+  /** With `key`, and without `onVersion`: the versions, in the order of their execution. */
   versions?: KeyVersion[]
   /** With `txId`: the transaction, or null if it was not executed in these epochs. */
   transaction?: HistoryTransaction | null
   /** With `exportFile`: the state that was written. */
   export?: { file: string; epoch: number; digest: Id }
+  /** With `listFile`: the list that was written. */
+  list?: HistoryList
 }
 
 /**

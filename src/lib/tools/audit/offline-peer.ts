@@ -41,7 +41,7 @@ export class OfflinePeer {
     return present(this.#replica, 'the replica of an open peer')
   }
 
-  /** Throws the errors of `Replica.open`. Call `close` in any case. */
+  /** Throws the errors of `Replica.open`. Call `stop` and `close` in any case. */
   async open(): Promise<void> {
     const { config, crypto } = this.options
     const newLinks = (): Links => ({
@@ -82,8 +82,12 @@ export class OfflinePeer {
     await this.awaitTransition()
   }
 
-  async close(): Promise<void> {
+  /** Nothing is executed after this. Call it before `close`. */
+  async stop(): Promise<void> {
     await this.#replica?.stop()
+  }
+
+  async close(): Promise<void> {
     await this.#replica?.close()
   }
 

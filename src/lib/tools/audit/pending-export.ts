@@ -1,10 +1,8 @@
 /** The export of an epoch's state. It gets its name only once the whole history is verified. */
-import { randomBytes } from 'node:crypto'
-import { constants, existsSync } from 'node:fs'
-import { access, rename, rm } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
+import { rename, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import type { Id } from '../../base/bytes.js'
-import { MusigError, present, reasonOf } from '../../base/errors.js'
+import { present } from '../../base/errors.js'
 import { findMachineFile } from '../../node/execution/machine-files.js'
 import { captureCommittedState } from '../../node/execution/state-capture.js'
 import { codeForExport, writeExportFile } from '../../node/execution/state-export-file.js'
@@ -12,6 +10,7 @@ import type { Replica } from '../../node/replica/replica.js'
 import { syncFolder } from '../../system/fsync-folder.js'
 import { settingsOf } from '../cluster/state-export/cluster-settings.js'
 import type { ValidHistory } from './history-verdict.js'
+import { checkOutputFiles, newDraftPath } from './output-files.js'
 
 export class PendingExport {
   readonly #draft: string
@@ -21,18 +20,7 @@ export class PendingExport {
     private readonly file: string,
     readonly epoch: number,
   ) {
-    this.#draft = join(dirname(file), `.${basename(file)}.${randomBytes(6).toString('hex')}.unverified`)
-  }
-
-  /** Throws `ALREADY_EXISTS` or `BAD_INPUT` unless the file can be created. */
-  async checkTarget(): Promise<void> {
-    const { file } = this
-    if (file === '-') throw new MusigError('BAD_INPUT', 'an export needs a file name, such as state.jsonl')
-    if (existsSync(file))
-      throw new MusigError('ALREADY_EXISTS', `${file} exists already; remove it, or give another file`)
-    await access(dirname(file), constants.W_OK).catch((error: unknown) => {
-      throw new MusigError('BAD_INPUT', `cannot write ${file}: ${reasonOf(error)}`)
-    })
+    this.#draft = newDraftPath(file)
   }
 
   /** Writes the replica's state. `head` is the trusted head that the history has to reach. */
@@ -55,7 +43,7 @@ export class PendingExport {
 
   async publish(): Promise<NonNullable<ValidHistory['export']>> {
     const { file, epoch } = this
-    await this.checkTarget()
+    checkOutputFiles({ exportFile: file })
     await rename(this.#draft, file)
     await syncFolder(dirname(file))
     return { file, epoch, digest: present(this.#digest, 'the digest of the export') }

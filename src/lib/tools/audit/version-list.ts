@@ -1,4 +1,4 @@
-/** Keeps the versions of a key on disk, because none may be shown before the history is verified. */
+/** Keeps the versions of keys on disk, because none may be shown before the history is verified. */
 import { utf8 } from '../../base/bytes.js'
 import { SpillFile } from '../../node/replica/history/spill-file.js'
 import { framed, framesIn } from '../../protocol/state-sync/frames.js'
@@ -6,6 +6,8 @@ import type { KeyVersion } from './history-verdict.js'
 
 export class VersionList implements Iterable<KeyVersion> {
   length = 0
+  /** Whether a version has a time that is only a lower bound. */
+  hasLowerBound = false
   #file: SpillFile | undefined
 
   /** The list outlasts the folder. Throws `STORE_FAILED` if its disk is full. */
@@ -13,6 +15,7 @@ export class VersionList implements Iterable<KeyVersion> {
     this.#file ??= new SpillFile(folder)
     this.#file.append(framed(utf8(JSON.stringify(version))))
     this.length++
+    this.hasLowerBound ||= version.transaction?.isTimeLowerBound === true
   }
 
   *[Symbol.iterator](): Iterator<KeyVersion> {

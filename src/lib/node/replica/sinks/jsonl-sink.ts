@@ -35,6 +35,15 @@ interface OpenFile {
   release: () => Promise<void>
 }
 
+/** Returns the first line of a file. Only the list of an audit has `audit`. */
+export function headerLine(fields: { clusterId: string; cluster: string; audit?: object }): string {
+  return `${JSON.stringify({ schema: 1, type: TYPE, ...fields })}\n`
+}
+
+export function recordLine(record: SinkRecord): string {
+  return `${JSON.stringify(record)}\n`
+}
+
 export class JsonlSink implements Sink {
   readonly names = UNESCAPED_KEY_NAMES
   readonly #path: string
@@ -73,7 +82,7 @@ export class JsonlSink implements Sink {
   }
 
   async write(records: readonly SinkRecord[]): Promise<void> {
-    for (let rest = records.map((record) => Buffer.from(`${JSON.stringify(record)}\n`)); rest.length > 0; ) {
+    for (let rest = records.map((record) => Buffer.from(recordLine(record))); rest.length > 0; ) {
       let bytes = 0
       const over = rest.findIndex((line) => {
         bytes += line.length
@@ -148,7 +157,7 @@ export class JsonlSink implements Sink {
     } catch (error) {
       if (systemCode(error) !== 'ENOENT') throw error
     }
-    await writePrivateFile(this.#path, `${JSON.stringify({ schema: 1, type: TYPE, ...this.#cluster })}\n`)
+    await writePrivateFile(this.#path, headerLine(this.#cluster))
     return open(this.#path, MODE)
   }
 

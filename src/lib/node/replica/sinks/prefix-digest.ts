@@ -9,6 +9,7 @@
 import { createHash, type Hash } from 'node:crypto'
 import { fromHex, type Id } from '../../../base/bytes.js'
 import type { ExecutedLog } from '../../execution/executed-transaction-log.js'
+import type { Outcome } from '../../execution/transaction-outcomes.js'
 
 const TAG = 'musig/v1/executed-log\0'
 /** Placeholder for the unknown batch of a keyless transaction on a peer that used state sync. */
@@ -45,9 +46,13 @@ export class LogDigest {
 
   /** Adds the next transaction of the log to the digest. */
   next(): void {
+    const txId = this.#log.idAt(this.#count)
+    this.add(txId, this.#log.outcomeOf(txId))
+  }
+
+  /** Like `next`, for a caller that already has the next transaction of the log. */
+  add(txId: Id, { batchId, index }: Outcome): void {
     const position = this.#count++
-    const txId = this.#log.idAt(position)
-    const { batchId, index } = this.#log.outcomeOf(txId)
     // A reconfiguration is alone in its batch, so most transactions need no further check.
     if (index === 0 && this.#log.digestStarts.includes(position))
       this.#hash = newHash(this.#clusterId).update(`${position}\0`)

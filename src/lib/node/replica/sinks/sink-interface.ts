@@ -124,8 +124,17 @@ export class SinkGapError extends MusigError {
   }
 }
 
+/** The part of a certificate that a record shows. */
+export type DecisionPath = { type: 'fast' } | { type: 'slow'; ballot: number }
+
+/** The part of an executed transaction that a record shows. */
+interface RecordSource extends Omit<ExecutedTransaction, 'certificate' | 'outcome'> {
+  certificate: DecisionPath
+  outcome: Pick<ExecutedTransaction['outcome'], 'index' | 'receipt'>
+}
+
 /** Builds the sink record of an executed transaction. */
-export function sinkRecord(executed: ExecutedTransaction, index: number, logDigest: Id | null): SinkRecord {
+export function sinkRecord(executed: RecordSource, index: number, logDigest: Id | null): SinkRecord {
   const { txId, transaction, batch, heights, certificate, outcome } = executed
   return {
     schema: 1,

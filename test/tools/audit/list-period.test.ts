@@ -1,0 +1,68 @@
+/** No single signer moves a transaction out of a list's period unnoticed, or makes a period look covered. */
+import assert from 'node:assert/strict'
+import { test } from 'uvu'
+import type { OrderedBatch } from '../../../src/lib/protocol/core/ordered-batch.js'
+import { FENCE_KEYS } from '../../../src/lib/protocol/model/dependency-keys.js'
+import { ListPeriod, listedTimeOf } from '../../../src/lib/tools/audit/list-period.js'
+
+const UPGRADE = { type: 'upgrade', machine: 'ledger' } as const
+const FAR_AHEAD = 999_000
+
+const batchOf = (keys: readonly string[], timestampMs: number, timeMs: number | undefined, more = {}): OrderedBatch =>
+  Object({ batch: { keys, time: timestampMs / 1000 }, timeMs, value: {}, ...more })
+const stepAt = (timestampMs: number, timeMs: number): OrderedBatch => batchOf(FENCE_KEYS, timestampMs, timeMs)
+
+function fromGenesis(bounds: ListPeriod['bounds'], manifest: object = { timeBoundMs: 2000 }): ListPeriod {
+  return new ListPeriod(Object({ manifest, logs: { epochStartTimeMs: 0 }, epochs: { reconfigurations: [] } }), bounds)
+}
+
+test('a period includes its start, and excludes its end', () => {
+  const period = fromGenesis({ sinceMs: 10, untilMs: 20 })
+  assert.deepEqual(
+    [9, 10, 19, 20].filter((timeMs) => period.includes(timeMs)),
+    [10, 19],
+  )
+})
+
+test('a transaction cannot be dated before what it follows', () => {
+  assert.equal(listedTimeOf(batchOf(['a'], 9000, 10_000), 0), 10_000)
+  assert.equal(listedTimeOf(batchOf(['a'], 9000, 9000, { timesMs: [7000, 8000] }), 1), 8000)
+  assert.equal(listedTimeOf(batchOf([], 0, 10_000), 0), 10_000)
+  assert.equal(listedTimeOf(stepAt(0, 10_000), 0), 10_000)
+  assert.equal(listedTimeOf(stepAt(12_000, 10_000), 0), 12_000)
+})
+
+test('a reconfiguration cannot be dated after what follows it', () => {
+  const period = fromGenesis({})
+  const time = period.onStep(stepAt(FAR_AHEAD, 10_000), UPGRADE)
+  period.onBatch(batchOf(['a'], 0, 10_000, { value: { untimely: true } }))
+  period.onBatch(batchOf(['a'], 15_000, 15_000))
+  assert.equal(time.timeMs, 15_000)
+})
+
+test('a timestamp that nobody has checked does not extend the covered time', () => {
+  const period = fromGenesis({ untilMs: 20_000 })
+  period.onBatch(batchOf(['a'], 12_000, 12_000))
+  period.onBatch(batchOf(['b'], 11_000, 11_000))
+  period.onBatch(batchOf([], FAR_AHEAD, 0))
+  period.onStep(stepAt(FAR_AHEAD, 12_000), UPGRADE)
+  // The upgrade may have been made in the period, but is not listed.
+  period.onStep(stepAt(50_000, 12_000), { type: 'renew', time: 50 })
+  const covered = { sinceMs: 0, untilMs: 12_000 }
+  assert.deepEqual(period.describe(), { sinceMs: null, untilMs: 20_000, covered, isCovered: false })
+})
+
+test('a renewal shows that an idle cluster has had no transaction', () => {
+  const period = fromGenesis({ untilMs: 48_000 })
+  period.onStep(stepAt(FAR_AHEAD, 0), { type: 'renew', time: 50 })
+  assert.deepEqual([period.describe().covered?.untilMs, period.describe().isCovered], [48_000, true])
+})
+
+test('without a time bound, no period counts as covered', () => {
+  const period = fromGenesis({ untilMs: 20_000 }, {})
+  period.onBatch(batchOf(['a'], FAR_AHEAD, undefined))
+  period.onStep(stepAt(50_000, 0), { type: 'renew', time: 50 })
+  assert.deepEqual([period.describe().covered, period.describe().isCovered], [null, false])
+})
+
+test.run()
