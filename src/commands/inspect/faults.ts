@@ -8,8 +8,10 @@ import { readTime, timeText } from '../../lib/base/time.js'
 import { disruptionLines } from '../../lib/inspect/faults/describe-disruption.js'
 import { provedIn } from '../../lib/inspect/faults/disruption.js'
 import { FaultCollector } from '../../lib/inspect/faults/fault-collector.js'
+import { uncheckedTexts } from '../../lib/inspect/faults/fault-summary.js'
 import { faultsText } from '../../lib/inspect/faults/format-fault-report.js'
 import type { FaultsData } from '../../lib/inspect/faults/merge-fault-reports.js'
+import { manifestToJson } from '../../lib/protocol/model/manifest.js'
 import { loadCrypto } from '../../lib/system/crypto/load-crypto.js'
 import { makeFolders } from '../../lib/system/file-owner.js'
 import { clusterFlag, MusigCommand } from '../../lib/tools/cli/base-command.js'
@@ -19,14 +21,12 @@ import { writeOutput } from '../../lib/tools/cli/write-output-file.js'
 import { clusterFlagSuffix } from '../../lib/tools/cluster/cluster-folder.js'
 import { verifiedEpochs } from '../../lib/tools/cluster/load-and-verify-manifests.js'
 import { type ClusterConnection, withCluster } from '../../lib/tools/cluster/open-cluster-client.js'
-import { FaultReportCollector, type NodeFaultReport } from '../../lib/tools/cluster/status/fault-reports.js'
+import { FaultReportCollector, type NodeFaultReport, RETRY_MS } from '../../lib/tools/cluster/status/fault-reports.js'
 
 type FaultSource = FaultCollector<NodeFaultReport>
 
 /** The interval at which `--watch` queries all nodes. */
 const WATCH_MS = 1000
-/** The time that nodes get to respond when they are asked again. */
-const RETRY_MS = 5000
 
 export default class InspectFaults extends MusigCommand {
   static override summary = 'List the signers that are provably faulty or suspected, with advice on what to do.'
@@ -114,7 +114,7 @@ export default class InspectFaults extends MusigCommand {
         data.evidence.map(({ kind, signers, batchIds }) => [kind, signers, batchIds]),
         data.suspicion.map(({ signer, reason, count, isDismissed }) => [signer, reason, count, isDismissed]),
         data.silent,
-        data.undelivered,
+        uncheckedTexts(data),
         disruptionLines(data, ''),
         data.evidence.length === 0 && data.contention?.contested === 0,
       ])
@@ -131,14 +131,24 @@ export default class InspectFaults extends MusigCommand {
   }
 }
 
-/** Writes each proof to a file in `folder`. Throws `BAD_INPUT` if the folder is not writable. */
+/**
+ * Writes each proof to a file in `folder`, and the manifest of its epoch if it needs that. Throws
+ * `BAD_INPUT` if the folder is not writable.
+ */
 async function exportTo(folder: string, { evidence }: FaultsData, faults: FaultSource): Promise<void> {
   try {
     makeFolders(folder)
   } catch (error) {
     throw new MusigError('BAD_INPUT', `cannot create the folder ${folder}: ${reasonOf(error)}`, { cause: error })
   }
-  for (const { file } of evidence)
-    writeOutput(join(folder, file), `${JSON.stringify(await faults.exportable(file), null, 2)}\n`)
+  const write = (file: string, json: unknown) => writeOutput(join(folder, file), `${JSON.stringify(json, null, 2)}\n`)
+  await Promise.all(evidence.map(async ({ file }) => write(file, await faults.exportable(file))))
   printNote(`Proofs written to ${folder}: ${evidence.length}`)
+  for (const { file } of evidence) {
+    const manifest = faults.manifestNeededBy(file)
+    if (!manifest) continue
+    const name = `manifest-${manifest.epoch}.json`
+    write(name, manifestToJson(manifest))
+    printNote(`${file} can be verified only with the manifest of its epoch: --manifest ${join(folder, name)}`)
+  }
 }

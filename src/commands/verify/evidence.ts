@@ -27,7 +27,7 @@ export default class VerifyEvidence extends MusigCommand {
   static override summary =
     'Verify evidence offline, using only the genesis manifest. Evidence proves that signers violated the protocol.'
   static override description =
-    'Takes one proof, or a folder of up to 100,000: the one that inspect faults --export wrote, or the “evidence” folder of a signer’s store. Lists the signers that signed both of two contradictory statements. Exit code 1: a proof is invalid. Exit code 2: one is malformed. See docs/reference/command-details.md.'
+    'Takes one proof, or a folder of up to 100,000: the one that inspect faults --export wrote, or the “evidence” folder of a signer’s store. Lists the signers that signed both of two contradictory statements. Exit code 1: a proof is invalid, or unchecked because it needs the manifest of its own epoch. Exit code 2: one is malformed. See docs/reference/command-details.md.'
   static override examples = [
     '<%= config.bin %> verify evidence double-vote-3f2a91.json --manifest manifest.json',
     '<%= config.bin %> verify evidence proofs --manifest manifest.json',
@@ -55,7 +55,8 @@ export default class VerifyEvidence extends MusigCommand {
     const verify = (json: unknown, file: string) => {
       const found = judge(crypto, known, json, nameOf(file))
       const { verdict, manifest } = found
-      const judged = { ...found, numbers: readNumbers(clusterLocation, manifest) ?? found.numbers }
+      const numbers = verdict.isUnchecked ? undefined : (readNumbers(clusterLocation, manifest) ?? found.numbers)
+      const judged = { ...found, numbers }
       if (!verdict.valid) this.markCheckFailed()
       this.draw((options) => evidenceText(judged, options))
       if (given === undefined && verdict.reason === OTHER_CLUSTER)
@@ -64,7 +65,7 @@ export default class VerifyEvidence extends MusigCommand {
         this.log(
           'The file names no epoch. If it is from another epoch than the manifest, export it with musig inspect faults.',
         )
-      return { ...verdict, keys: faultyKeysOf(judged), epoch: manifest.epoch, numbers: judged.numbers }
+      return { ...verdict, keys: faultyKeysOf(judged), epoch: found.missingEpoch ?? manifest.epoch, numbers }
     }
     if (!files) return verify(single, args.file)
     const proofs = []
@@ -80,14 +81,14 @@ export default class VerifyEvidence extends MusigCommand {
 }
 
 /**
- * Returns the JSON files of a folder, except the manifest, or undefined if `path` is no folder. A
+ * Returns the JSON files of a folder, except manifests, or undefined if `path` is no folder. A
  * manifest is never taken from the folder unasked, because whoever forges a proof can forge that too.
  */
 function proofsIn(path: string, manifest: string | undefined): string[] | undefined {
   let names: string[]
   try {
     if (path === '-' || !statSync(path).isDirectory()) return undefined
-    names = readdirSync(path).filter((name) => name.endsWith('.json') && name !== 'manifest.json')
+    names = readdirSync(path).filter((name) => name.endsWith('.json') && !/^manifest(-\d+)?\.json$/.test(name))
   } catch (error) {
     throw new MusigError('BAD_INPUT', `cannot read ${path}: ${reasonOf(error)}`, { cause: error })
   }

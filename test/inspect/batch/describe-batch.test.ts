@@ -76,7 +76,15 @@ test('an invalid share stays marked after a valid one, and after the round is fo
   assert.equal(marked(later.tree), [])
   const time = '2026-01-01T00:00:00.000Z'
   const suspicion = [
-    { signer: culprit, reason: 'invalid vote share', count: 1, since: time, last: time, batchIds: [id] },
+    {
+      signer: culprit,
+      code: 'invalid-vote-share' as const,
+      reason: 'invalid vote share',
+      count: 1,
+      since: time,
+      last: time,
+      batchIds: [id],
+    },
   ]
   const reports = [{ by: 'signer 0', suspicion, decisions: 0, missing: [] }]
   const source = sourceOf(cluster, 0, undefined, mergeFaultReports([], reports, { maxByzantine: 3, silent: [] }))

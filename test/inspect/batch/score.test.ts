@@ -199,9 +199,9 @@ test('a share that a node reported as invalid is shown as such in the signature 
   const { journal } = present(cluster.signers[0], 'signer 0')
   const known = journal.batches.getExisting(present(cluster.orderAt(0)[0], 'a batch'))
   const batch = { ...describeBatch(cluster.manifest, journal, known, undefined), epoch: 0 }
-  const signaturesAfter = (reason: string) => {
+  const signaturesAfter = (code: 'invalid-vote-share' | 'invalid-accept-share') => {
     const since = '2026-01-01T00:00:00.000Z'
-    const suspicion = [{ signer: 3, reason, count: 1, since, last: since, batchIds: [batch.batchId] }]
+    const suspicion = [{ signer: 3, code, reason: code, count: 1, since, last: since, batchIds: [batch.batchId] }]
     const faults = mergeFaultReports([], [{ by: 'signer 0', suspicion, decisions: 0, missing: [] }], {
       maxByzantine: 2,
       silent: [],
@@ -214,11 +214,11 @@ test('a share that a node reported as invalid is shown as such in the signature 
     }
     return fetchSignatures(source as unknown as BatchSource, { bls: FAKE.bls, now: () => 0 }, batch, undefined)
   }
-  const reported = await signaturesAfter('invalid vote share')
+  const reported = await signaturesAfter('invalid-vote-share')
   assert.match(drawSignatureText(reported, SCREEN), /^reported invalid +· +· +· +▲ +· +1$/m)
   assert.match(drawSignatureSvg(reported), 'reported invalid: signer 3')
   assert.match(drawSignatureText(reported, SCREEN), /^Signer 3 is team-6, key \w{8}\.$/m)
-  assert.match(drawSignatureText(await signaturesAfter('invalid accept share'), SCREEN), /^not counted +· +· +· +◇/m)
+  assert.match(drawSignatureText(await signaturesAfter('invalid-accept-share'), SCREEN), /^not counted +· +· +· +◇/m)
 })
 
 test.run()

@@ -6,12 +6,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { toJson } from '../../../src/lib/base/codec.js'
-import {
-  type Claim,
-  type EvidenceContext,
-  FaultCollector,
-  type Report,
-} from '../../../src/lib/inspect/faults/fault-collector.js'
+import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
+import type { Claim, EvidenceContext, Report } from '../../../src/lib/inspect/faults/fault-sources.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
 import { evidenceCodec, verifyEvidence } from '../../../src/lib/protocol/model/evidence.js'
 import { loadCrypto } from '../../../src/lib/system/crypto/load-crypto.js'
@@ -50,6 +46,7 @@ const seen = (signer: number, reason: string, count = 1, last = LATE) => ({
   count,
   since: EARLY,
   last,
+  ageMs: Date.now() - Date.parse(last),
   batchIds: ['ab'.repeat(32)],
 })
 
@@ -70,6 +67,7 @@ function live(
 ) {
   const asked: string[] = []
   const faults = new FaultCollector(crypto, judged, {
+    now: () => 0,
     reports: async () => reports,
     proof: async (name, file) => {
       asked.push(`${name} ${file}`)
@@ -150,7 +148,7 @@ test('a signer that claims invalid evidence incriminates only itself, and hides 
   assert.equal(withheld.evidence, [])
 })
 
-test('one proof is requested for each contradiction, and the next only if that proof is invalid', async () => {
+test('one proof is requested for each contradiction, and the others only if that proof is invalid', async () => {
   const others = ['a.json', 'b.json', 'c.json'].map((file) => ({ ...claim(first), file }))
   const reports = others.map((proof, i) => report(i, { proofs: [proof] }))
   const { faults, asked } = live(reports, () => first.document)
@@ -162,7 +160,7 @@ test('one proof is requested for each contradiction, and the next only if that p
   )
   const spoilt = live(reports, (name) => (name === 'signer 0' ? 'nonsense' : first.document))
   assert.equal((await spoilt.faults.collect()).evidence[0]?.heldBy, ['signer 1', 'signer 2'])
-  assert.equal(spoilt.asked, ['signer 0 a.json', 'signer 1 b.json'])
+  assert.equal(spoilt.asked, ['signer 0 a.json', 'signer 1 b.json', 'signer 2 c.json'])
 })
 
 test('a node cannot replace one proof with another of the same name, and the result names the keys', async () => {
@@ -180,6 +178,19 @@ test('a node cannot replace one proof with another of the same name, and the res
   const [guilty = 0] = first.guilty
   assert.is(data.keys?.find(({ signer }) => signer === guilty)?.name, `team-${guilty + 10}`)
   assert.match(faultsText(data, { color: false, width: 200 }), `igner ${guilty} is team-${guilty + 10}, key `)
+})
+
+test('a node cannot give its proof a name that hides it in an export, or that makes the export fail', async () => {
+  for (const file of ['manifest.json', 'manifest-1.json', 'proof.txt', '..', `${'a'.repeat(300)}.json`]) {
+    const { faults } = live([report(3, { proofs: [{ ...claim(first), file }] })], () => first.document)
+    assert.is((await faults.collect()).evidence[0]?.file, 'double-vote.json')
+  }
+})
+
+test('the text counts the further proofs against a faulty signer that were not delivered', async () => {
+  const proofs = [claim(first), { ...claim(first), batchIds: [], file: 'lost.json' }]
+  const data = await live([report(0, { proofs })], (_, file) => given(file)).faults.collect()
+  assert.match(faultsText(data, { color: false, width: 200 }), 'not delivered in time: 1 more proof.')
 })
 
 test('a signer that attributes a proof to the wrong signer incriminates only itself', async () => {

@@ -1,44 +1,31 @@
 /**
- * The verdict on random clusters. Up to f signers respond with anything, and accidents of any age lie
- * in the past. No honest signer is named, no current fault that enough honest signers see is hidden,
- * and no tick covers a signer that was not examined.
+ * The verdict on random clusters. Up to f signers respond with anything, at any speed. They also choose
+ * their voters, start epochs, and list the honest messages of others as evidence. Accidents of any age
+ * lie in the past, and the observer's folder may be outdated. No honest signer is named, no current fault
+ * that enough honest signers see is hidden, and no tick covers a signer that was not examined.
  */
+// runs in CI
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { fake, fakeEd25519 } from '../../../src/lib/base/bls/fake-signatures.js'
-import { toHex } from '../../../src/lib/base/bytes.js'
-import { toJson } from '../../../src/lib/base/codec.js'
 import { MusigError, present } from '../../../src/lib/base/errors.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import type { Client } from '../../../src/lib/client/client.js'
 import { Unauthorized } from '../../../src/lib/client/connections/http-call.js'
 import { clusterFindings, faultsVerdict } from '../../../src/lib/inspect/batch/verdict.js'
 import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
-import type { EvidenceSummary, Suspicion } from '../../../src/lib/protocol/contract/status.js'
-import type { MissingMessage } from '../../../src/lib/protocol/diagnostics/omission-report.js'
-import { evidenceCodec } from '../../../src/lib/protocol/model/evidence.js'
+import { judgeEvidence, judgeWithFolder } from '../../../src/lib/inspect/verification/verify-evidence.js'
 import { KIND_OF_SUSPICION, type SuspicionCode } from '../../../src/lib/protocol/model/suspicion.js'
-import { makeBatch } from '../../../src/lib/protocol/model/transaction.js'
-import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
-import { FaultReportCollector } from '../../../src/lib/tools/cluster/status/fault-reports.js'
+import { FaultReportCollector, RETRY_MS } from '../../../src/lib/tools/cluster/status/fault-reports.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun } from '../../long-run.js'
+import { CRYPTO, type History, historyOf, type Listed } from './epoch-histories.js'
+import { MockCluster, type MockSigner, ROUTES } from './mock-signers.js'
 
-const RUNS = isLongRun ? 5000 : 400
+const RUNS = isLongRun ? 10_000 : 200
 const [SECOND, MINUTE, HOUR, DAY] = [1000, 60_000, 3_600_000, 86_400_000]
-const CRYPTO = { bls: fake, ed25519: fakeEd25519 }
-const CLUSTERS = [4, 4, 7, 10].map((n) =>
-  getSigners(CRYPTO, { n, tolerance: '1/3', fanout: 2, regions: [], timing: {}, deltaMs: 0, spare: 0 }),
-)
-const FAULTS = ['none', 'late', 'recurring', 'invalid', 'omits', 'proof', 'lost proof'] as const
+/** This much virtual time leaves the command three of its 15 s to start and to compute. */
+const MAX_WAIT_MS = 12 * SECOND
+const FAULTS = ['none', 'late', 'recurring', 'invalid', 'omits', 'proof', 'false order', 'lost proof'] as const
 const CODES = Object.keys(KIND_OF_SUSPICION) as SuspicionCode[]
-/** The sentences of the observations that honest signers make here. Release 0.10.0 reports only these. */
-const REASONS: Partial<Record<SuspicionCode, string>> = {
-  'late-vote': 'late in 1b',
-  'invalid-vote-share': 'invalid vote share',
-  'unknown-history': 'a vote that refers to history that its signer did not supply',
-  'stalled-batches': 'many of its batches stay undecided during a stall',
-}
 const ERRORS = [
   () => new MusigError('UNREACHABLE', 'no response'),
   () => new MusigError('BAD_INPUT', 'invented'),
@@ -47,98 +34,58 @@ const ERRORS = [
   () => new Unauthorized('host', 'unknown token'),
 ]
 
-/** What one signer responds. */
-class MockSigner {
-  suspicion: Suspicion[] = []
-  missing: MissingMessage[] = []
-  evidence: EvidenceSummary[] = []
-  absent: number[] = []
-  skewMs: number[] = []
-  readyForMs = 90 * DAY
-  diskWaitMs = 0
-  document: unknown
-  readonly errors: { status?: Error; conduct?: Error; evidence?: Error } = {}
-
-  constructor(readonly isOldRelease: boolean) {}
-
-  suspect(signer: number, code: SuspicionCode, ageMs: number, episodes = 1): void {
-    const last = new Date(Date.now() - ageMs).toISOString()
-    const [kind, reason] = [KIND_OF_SUSPICION[code], REASONS[code] ?? code]
-    const report = { signer, kind, reason, count: 1, since: last, last, batchIds: [] }
-    this.suspicion.push(this.isOldRelease ? report : { ...report, code, ageMs: Math.max(0, ageMs), episodes })
-  }
-
-  miss(signer: number, ageMs: number, hasResumed: boolean): void {
-    const batchId = this.missing.length.toString(16).padStart(64, '0')
-    const missing = { signer, duty: 'answer', batchId, ageMs, isCertain: true } as const
-    this.missing.push(this.isOldRelease ? missing : { ...missing, hasResumed })
-  }
-}
-
 class World {
   readonly random: SeededRandom
-  readonly cluster: (typeof CLUSTERS)[number]
+  readonly history: History
+  readonly folder: ReturnType<History['folder']>
+  readonly cluster: MockCluster
+  /** The numbers of the current signers. */
   readonly all: number[]
   readonly byzantine: number[]
   readonly honest: number[]
-  readonly signers: MockSigner[]
   /** What the first Byzantine signer does now. */
   readonly fault: (typeof FAULTS)[number]
+  /** The honest messages that liars pass off as evidence. */
+  readonly framings: object[] = []
 
   constructor(seed: number) {
     const random = new SeededRandom(seed)
     this.random = random
-    this.cluster = random.pick(CLUSTERS)
-    const { n, syncByzantineBound: f } = this.cluster.manifest
-    this.all = [...Array(n).keys()]
+    const n = random.pick([4, 4, 7, 10])
+    const change = random.pick(['none', 'none', 'admit', 'replace', n > 4 ? 'evict' : 'replace'] as const)
+    this.history = historyOf({ n, change, retentionSeconds: random.pick([0, 60]), renewals: random.upTo(2) })
+    this.folder = this.history.folder(this.#chance(0.5))
+    this.cluster = new MockCluster(this.history)
+    const f = this.history.manifest.syncByzantineBound
+    this.all = this.history.numbers
     this.byzantine = this.#some(this.all, random.pick([0, random.upTo(f), f, f]))
     this.honest = this.all.filter((signer) => !this.byzantine.includes(signer))
     this.fault = this.byzantine.length === 0 ? 'none' : random.pick(FAULTS)
-    // Release 0.10.0 counts no episodes.
-    this.signers = this.all.map(() => new MockSigner(this.fault !== 'recurring' && this.#chance(0.2)))
     // Two accidents in the last hour are not yet a recurring fault.
     for (let i = random.upTo(2); i > 0; i--) this.#addAccident(random.upTo(random.pick([SECOND, HOUR / 2])))
     for (let i = random.upTo(4); i > 0; i--) this.#addAccident(2 * HOUR + random.upTo(40 * DAY))
-    // A distant signer is in no certificate.
-    const distant = this.#some(this.honest, random.upTo(1))
-    for (const signer of this.signers) signer.absent = distant
-    this.#addFault(this.#some(this.honest, f + 1 + random.upTo(this.honest.length - f - 1)))
-    for (const liar of this.byzantine) this.#lie(this.#signer(liar))
+    // A distant signer is in no certificate, and neither is one that a liar leaves out of all its batches.
+    const absent = this.#some(this.honest, random.upTo(this.byzantine.length > 0 ? f : 1))
+    for (const signer of this.cluster.signers) signer.absent = absent
+    const asked = this.honest.filter((signer) => this.isInFolder(signer))
+    this.#addFault(this.#some(asked, f + 1 + random.upTo(asked.length - f - 1)))
+    for (const liar of this.byzantine) this.#lie(this.signer(liar))
   }
 
-  get client(): Client {
-    const respond = (route: keyof MockSigner['errors'], from: number, body: (own: MockSigner) => unknown) => {
-      const own = this.#signer(from)
-      return own.errors[route] ? Promise.reject(own.errors[route]) : Promise.resolve(body(own))
-    }
-    return {
-      briefStatus: ({ from }: { from: number }) => respond('status', from, (own) => this.#statusOf(from, own)),
-      conduct: ({ from }: { from: number }) => respond('conduct', from, (own) => this.#conductOf(own)),
-      evidence: (_: string, { from }: { from: number }) => respond('evidence', from, (own) => own.document),
-    } as unknown as Client
+  isInFolder(signer: number): boolean {
+    return signer < this.folder.numbers.size
   }
 
-  #statusOf(index: number, { suspicion, evidence, diskWaitMs, skewMs }: MockSigner): object {
-    const publicKey = toHex(present(this.cluster.manifest.signers[index], 'a signer').publicKey)
-    const clock = { timeMs: 0, confirmed: true, skewMs }
-    return { publicKey, health: 'ready', epoch: 0, connected: [], suspicion, evidence, diskWaitMs, clock }
-  }
-
-  #conductOf({ absent, readyForMs, missing }: MockSigner): object {
-    const roots = this.all.map((signer) => ({ signer, ageMs: 100 }))
-    return {
-      ...{ votes: { given: 0, missed: 0 }, latencyMs: { vote: null, commit: null, execute: null }, decisions: 32 },
-      signers: absent.map((signer) => ({ signer, counted: 0, missingInARow: 32 })),
-      duties: { epoch: 0, readyForMs, batches: 32, roots, held: { proposal: [], certificate: [] }, missing },
-    }
+  signer(number: number): MockSigner {
+    return present(this.cluster.signers[number], 'a signer')
   }
 
   /** Any signers were paused or cut off, until `extraMs` before the time that the manual states. */
   #addAccident(extraMs: number): void {
     const [briefMs, usualMs] = [MINUTE + SECOND + extraMs, 10 * MINUTE + SECOND + extraMs]
     for (const signer of this.#some(this.all, 1 + this.random.upTo(this.all.length - 1))) {
-      for (const witness of this.signers.filter((_, index) => index !== signer && this.#chance(0.8))) {
-        const hasResumed = !witness.isOldRelease && this.#chance(0.5)
+      for (const number of this.all.filter((other) => other !== signer && this.#chance(0.8))) {
+        const [witness, hasResumed] = [this.signer(number), this.#chance(0.5)]
         // Two liars, or a new fault, keep a missing message current for the usual time.
         const isBrief = hasResumed && this.byzantine.length < 2 && this.fault !== 'omits'
         // A signer that is late within 15 s of most others is excused, so that would be no current fault.
@@ -151,32 +98,24 @@ class World {
 
   #addFault(witnesses: readonly number[]): void {
     const [culprit = 0] = this.byzantine
-    for (const witness of witnesses.map((index) => this.#signer(index))) {
+    for (const witness of witnesses.map((number) => this.signer(number))) {
       const ageMs = SECOND + this.random.upTo(50 * SECOND)
       if (this.fault === 'late') witness.suspect(culprit, 'late-vote', ageMs)
       if (this.fault === 'recurring') witness.suspect(culprit, 'invalid-vote-share', 50 * MINUTE + ageMs, 3)
       if (this.fault === 'invalid') witness.suspect(culprit, 'invalid-vote-share', ageMs)
       if (this.fault === 'omits') witness.miss(culprit, ageMs, false)
-      if (this.fault === 'proof' || this.fault === 'lost proof') this.#giveProof(witness, Date.now() - ageMs)
+      if (this.proof) witness.list(this.proof, ageMs)
       if (this.fault === 'lost proof') witness.errors.evidence = this.random.pick(ERRORS)()
     }
   }
 
-  /** Lets a signer hold a proof that the first Byzantine signer gave two batches one sequence number. */
-  #giveProof(holder: MockSigner, time: number): void {
-    const [initiator = 0] = this.byzantine
-    const [{ clusterId }, { link }] = [this.cluster.manifest, present(this.cluster.keys[initiator], 'keys')]
-    const batches = ['a', 'b'].map((key) => {
-      const unsigned = { client: null, expiry: null, signature: null }
-      const transactions = [{ deps: [key], payload: new Uint8Array(), nonce: Uint8Array.of(1), ...unsigned }]
-      return makeBatch(fakeEd25519, clusterId, link, { epoch: 0, initiator, sequence: 0, time: 1, transactions })
-    })
-    const [first, second] = batches.sort((a, b) => (a.id < b.id ? -1 : 1))
-    assert.ok(first && second)
-    const evidence = toJson(evidenceCodec(clusterId), { type: 'double-batch', first, second })
-    const [batchIds, since] = [[first.id, second.id], new Date(time).toISOString()]
-    holder.evidence.push({ kind: 'double-batch', signers: [initiator], batchIds, file: 'proof.json', since })
-    holder.document = { schema: 1, clusterId, evidence }
+  /** The proof against the first Byzantine signer, if its fault leaves one. */
+  get proof(): Listed | undefined {
+    const [culprit = 0] = this.byzantine
+    if (this.fault === 'false order') return this.history.deedOf(culprit, 'order with one vote')
+    return this.fault === 'proof' || this.fault === 'lost proof'
+      ? this.history.deedOf(culprit, 'double batch')
+      : undefined
   }
 
   #lie(liar: MockSigner): void {
@@ -190,18 +129,23 @@ class World {
     if (this.#chance(0.3)) liar.skewMs = all.map(() => HOUR)
     if (this.#chance(0.2)) liar.readyForMs = random.pick([0, 600, DAY])
     if (this.#chance(0.1)) liar.diskWaitMs = DAY
-    if (this.fault === 'proof' && this.#chance(0.6)) this.#giveProof(liar, Date.now() - anyAge())
-    for (const victim of victims()) {
-      const since = new Date().toISOString()
-      liar.evidence.push({ kind: 'double-vote', signers: [victim], batchIds: [], file: `${victim}.json`, since })
-      liar.document ??= 'nonsense'
+    if (this.#chance(0.1)) liar.epoch = random.upTo(this.history.manifest.epoch + 1)
+    if (this.#chance(0.4)) liar.chain = []
+    if (this.proof && this.fault !== 'lost proof' && this.#chance(0.6)) liar.list(this.proof, anyAge())
+    for (const victim of victims().filter((one) => this.honest.includes(one))) {
+      const { claim, document } = this.history.deedOf(victim, random.pick(['correct order', 'two batches'] as const))
+      const framing = { ...document, ...(liar.chain && { reconfigurations: liar.chain }) }
+      liar.list({ claim, document: framing }, 0)
+      this.framings.push(framing)
     }
-    for (const route of ['status', 'conduct', 'evidence'] as const)
+    for (let i = random.pick([0, 0, 0, 1, 3, 100]); i > 0; i--) {
+      const batchIds = [i.toString(16).padStart(64, '0')]
+      liar.list({ claim: { kind: 'double-vote', signers: [random.upTo(3)], batchIds }, document: {} }, 0)
+    }
+    for (const route of ROUTES) {
       if (this.#chance(0.15)) liar.errors[route] = random.pick(ERRORS)()
-  }
-
-  #signer(index: number): MockSigner {
-    return present(this.signers[index], 'a signer')
+      if (this.#chance(0.25)) liar.slowness[route] = random.pick([0.2, 0.99, 2])
+    }
   }
 
   #chance(probability: number): boolean {
@@ -214,36 +158,56 @@ class World {
   }
 }
 
+/** Does what `musig inspect faults --export` does. Returns also whether each exported proof verifies offline. */
+async function inspect({ cluster, folder, history }: World, since?: number) {
+  const nodes = new FaultReportCollector(cluster.client, folder.numbers.size, 0, RETRY_MS)
+  const collector = new FaultCollector(CRYPTO, folder, Object.assign(nodes, { now: () => cluster.nowMs }))
+  const startedAt = cluster.nowMs
+  const faults = await cluster.run(collector.collect(since))
+  const verifies = async ({ file }: { file: string }) => {
+    const manifest = collector.manifestNeededBy(file) ?? history.genesis
+    return judgeEvidence(CRYPTO, [manifest], await collector.exportable(file), file).verdict.valid
+  }
+  const exported = await cluster.run(Promise.all(faults.evidence.map(verifies)))
+  return { faults, exported, waitedMs: cluster.nowMs - startedAt }
+}
+
 /** Returns the properties that the verdict on a world violates. */
-async function violationsIn({ client, cluster, all, honest, byzantine, signers, fault }: World): Promise<string[]> {
-  const collector = (distrusted: number[]) =>
-    new FaultCollector(
-      CRYPTO,
-      { manifest: cluster.manifest, distrusted },
-      new FaultReportCollector(client, all.length, 0),
-    )
-  const faults = await collector([]).collect()
-  const recent = fault === 'proof' ? await collector([]).collect(Date.now() - 5 * MINUTE) : undefined
-  const { withholding = [] } = faults.withholding ? await collector(byzantine).collect() : faults
+async function violationsIn(world: World): Promise<string[]> {
+  const { all, byzantine, fault, folder, proof, framings } = world
+  const isHonest = (signer: number) => !byzantine.includes(signer)
+  const { faults, exported, waitedMs } = await inspect(world)
+  const hasProof = fault === 'proof' || fault === 'false order'
+  const recent = hasProof ? await inspect(world, Date.now() - 5 * MINUTE) : undefined
   const { findings = [], disputes = [], unresponsive = [], unexamined = [] } = clusterFindings(faults)
   const named = [...findings.map(({ signer }) => signer), ...unresponsive]
   const hasTick = faultsVerdict(faults).some(({ tone }) => tone === 'good')
-  const [culprit = -1] = byzantine
-  const own = signers[culprit]
+  const lacksReport = (signer: number) => {
+    const { errors, slowness } = world.signer(signer)
+    const isLost = (route: 'status' | 'conduct') => errors[route] !== undefined || (slowness[route] ?? 0) > 1
+    return !world.isInFolder(signer) || isLost('status') || isLost('conduct')
+  }
+  const [culprit = 0] = byzantine
   // Nobody can check a signer's claim that it was not ready, nor what a missing report would excuse.
-  const hasExcuse = fault === 'omits' && own && (own.readyForMs < MINUTE || own.errors.status || own.errors.conduct)
+  const hasExcuse = fault === 'omits' && (world.signer(culprit).readyForMs < MINUTE || lacksReport(culprit))
   const isShown = named.includes(culprit) || (hasExcuse && unexamined.includes(culprit))
+  const offline = (document: object) =>
+    judgeWithFolder(CRYPTO, [folder.manifest, ...(folder.earlier ?? [])], document, 'the file').verdict
+  const onProof = proof && offline(proof.document)
   const properties = {
-    'an honest signer is named': named.some((signer) => honest.includes(signer)),
-    'an honest signer accuses another': disputes.some(
-      ({ signer, by }) => honest.includes(signer) && by.some((one) => honest.includes(one)),
-    ),
-    'leaving signers put an honest one in doubt': withholding.some((signer) => honest.includes(signer)),
+    'an honest signer is named': named.some(isHonest),
+    'an honest signer accuses another': disputes.some(({ signer, by }) => isHonest(signer) && by.some(isHonest)),
+    'an honest signer is in doubt': faults.withholding?.some(isHonest),
     'a current fault is hidden': fault !== 'none' && fault !== 'lost proof' && !isShown,
-    'a new proof is hidden from --since': recent?.evidence.length === 0,
+    'a proof is hidden': hasProof && !faults.evidence.some(({ signers }) => signers.includes(culprit)),
+    'a new proof is hidden from --since': recent?.faults.evidence.length === 0,
     'a tick covers a fault': hasTick && fault !== 'none',
-    'a tick covers an unexamined signer': hasTick && signers.some(({ errors }) => errors.status || errors.conduct),
-    'an honest cluster has no tick': !hasTick && byzantine.length === 0,
+    'a tick covers an unexamined signer': hasTick && all.some(lacksReport),
+    'an honest cluster has no tick': !hasTick && byzantine.length === 0 && !all.some(lacksReport),
+    'the verdict is held up': waitedMs > MAX_WAIT_MS,
+    'an exported proof does not verify': exported.includes(false),
+    'an honest message is a valid proof offline': framings.some((framing) => offline(framing).valid),
+    'a true proof is invalid offline': onProof && !onProof.valid && !onProof.isUnchecked,
   }
   return Object.entries(properties).flatMap(([name, isViolated]) => (isViolated ? name : []))
 }

@@ -14,6 +14,7 @@ const ALL = Array.from({ length: 31 }, (_, i) => i)
 const BATCH = 'ab'.repeat(32)
 const SINCE = '2026-01-01T00:00:00.000Z'
 const now = Date.parse(SINCE)
+const FLOOD = 'more undecided batches than its window'
 const SCREEN = { color: false, width: 100 }
 
 type Accusation = readonly [by: number, signer: number, reason?: string, kind?: SuspicionKind]
@@ -26,7 +27,8 @@ function faultsOf(accusations: readonly Accusation[], proofs: readonly CheckedEv
     suspicion: accusations
       .filter(([by]) => by === node)
       .map(([, signer, reason = 'late in 1b', kind = 'late']) => {
-        return { signer, kind, reason, count: 2, since: SINCE, last: SINCE, batchIds: [BATCH] }
+        const code = reason === FLOOD ? ({ code: 'too-many-batches' } as const) : {}
+        return { signer, kind, ...code, reason, count: 2, since: SINCE, last: SINCE, batchIds: [BATCH] }
       }),
   }))
   return mergeFaultReports(proofs, reports, { maxByzantine: 15, silent: [], now })
@@ -70,7 +72,7 @@ test('the verdict says of a signer that is down only that it is not responding',
 })
 
 test('a slow machine explains an expired timeout, but no invalid share', () => {
-  const flood: Accusation = [0, 5, 'more undecided batches than its window', 'flood']
+  const flood: Accusation = [0, 5, FLOOD, 'flood']
   const share: Accusation = [0, 6, 'invalid vote share', 'invalid']
   assert.equal(suspectsOf(faultsOf([flood, share])), [5, 6])
   assert.equal(suspectsOf(faultsOf([flood, share, ...ALL.flatMap((signer) => byAll(signer))])), [6])
@@ -99,7 +101,9 @@ test('invalid data that too few signers report is a dispute, which takes neither
 })
 
 test('an expired report is only counted in the summary, is listed in the details, and counts again with --since', () => {
-  const suspicion = [{ signer: 3, reason: 'a bad share', count: 1, since: SINCE, last: SINCE, batchIds: [] }]
+  const suspicion = [
+    { signer: 3, reason: 'a bad share', count: 1, since: SINCE, last: SINCE, ageMs: 601_000, batchIds: [] },
+  ]
   const reports = [0, 1].map((by) => ({ by: `signer ${by}`, decisions: 0, missing: [], suspicion }))
   const later = (since?: number) =>
     mergeFaultReports([], reports, { maxByzantine: 1, silent: [], now: now + 601_000, since })

@@ -3,6 +3,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toJson } from '../../../src/lib/base/codec.js'
 import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
+import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
 import {
   type EvidenceVerdict,
   evidenceText,
@@ -77,11 +78,14 @@ test('after two evictions and an admission, every kind of evidence names the sig
   }
 })
 
-test('a damaged chain makes the evidence invalid, and the verdict names the manifest to try', () => {
+test('a damaged chain leaves the evidence unchecked, and the verdict names the manifest to try', () => {
   const { liars, chain, fileOf, judge } = latestEpochOf(afterThreeChanges(0))
   for (const { evidence } of liars.samples().slice(0, 1))
-    for (const damaged of [[], chain.slice(1), chain.toReversed(), [null], 'text', null, {}])
-      assert.match(judge(fileOf(evidence, damaged)).verdict.reason, /^reconfigurations.*; try the manifest of epoch 6$/)
+    for (const damaged of [[], chain.slice(1), chain.toReversed(), [null], 'text', null, {}]) {
+      const judged = judge(fileOf(evidence, damaged))
+      assert.match(judged.verdict.reason, /^reconfigurations.*; try the manifest of epoch 6$/)
+      assert.match(evidenceText(judged, PLAIN), /^UNCHECKED: this double-vote blames nobody/)
+    }
 })
 
 test('a chain that omits an eviction does not turn a correct order into evidence', () => {
@@ -120,9 +124,9 @@ test('an export gets the true chain, although the holder of the proof gives a fa
     { manifest, earlier: [cluster.genesis] },
     {
       reports: async () =>
-        ['signer 1', 'signer 3'].map((name) => ({ name, status: { suspicion: [] }, conduct: null, proofs })),
+        ['signer 0', 'signer 1'].map((name) => ({ name, status: { suspicion: [] }, conduct: null, proofs })),
       proof: async () => fileOf(sample.evidence, []),
-      chain: async (name) => (name === 'signer 1' ? [] : chain),
+      chain: async (name) => (name === 'signer 0' ? [] : chain),
     },
   )
   await faults.collect()
@@ -168,23 +172,44 @@ for (const retentionSeconds of [0, 60])
     const framed = judge(file, manifestAfter(genesis, { type: 'renew', time: 0 })).verdict
     assert.ok(framed.valid)
     assert.equal(judgeWithFolder(FAKE, [genesis], file, 'the file').verdict.signers, [])
-    if (retentionSeconds === 0) assert.is(await collected(genesis, file, framed), undefined)
+    assert.is(await collected(genesis, file, framed), undefined)
   })
 
-test('under retention, only the collector trusts a derived manifest for an order with too few votes', async () => {
-  const cluster = new EpochsFixture(FAKE, 5, 60).renew(2)
-  const { manifest, liars, fileOf, judge } = latestEpochOf(cluster)
-  const batch = liars.batch(0, ['k'])
-  const votes = liars.votes(
-    batch.id,
-    [0, 1].map((signer) => [signer, view()]),
-  )
-  const value = { base: new Map(), predecessors: [], tallies: { m: 2, inc: new Map() } }
-  const file = fileOf({ type: 'false-order', batch, order: liars.order(batch, 0, value, { type: 'votes', votes }) })
-  const { verdict } = judge(file, manifest)
-  assert.equal(verdict.signers, [0])
-  assert.ok(await collected(cluster.genesis, file, verdict))
-  assert.match(judgeWithFolder(FAKE, [cluster.genesis], file, 'the file').verdict.reason, 'another signer set')
-})
+for (const retentionSeconds of [0, 60])
+  test(`an order with too few votes needs a manifest that is given or confirmed (retention: ${retentionSeconds} s)`, async () => {
+    const cluster = new EpochsFixture(FAKE, 5, retentionSeconds).renew(2)
+    const { manifest, liars, chain, fileOf, judge } = latestEpochOf(cluster)
+    const batch = liars.batch(0, ['k'])
+    const votes = liars.votes(
+      batch.id,
+      [0, 1].map((signer) => [signer, view()]),
+    )
+    const value = { base: new Map(), predecessors: [], tallies: { m: 2, inc: new Map() } }
+    const file = fileOf({ type: 'false-order', batch, order: liars.order(batch, 0, value, { type: 'votes', votes }) })
+    const { verdict } = judge(file, manifest)
+    assert.equal(verdict.signers, [0])
+    const offline = judgeWithFolder(FAKE, [cluster.genesis], file, 'the file').verdict
+    assert.equal([offline.valid, offline.isUnchecked, offline.signers], [false, true, []])
+    const proofs = [{ ...verdict, file: 'proof.json', since: '' }]
+    const textIf = async (...chains: unknown[]) => {
+      const status = { suspicion: [], epoch: manifest.epoch }
+      const faults = await new FaultCollector(
+        FAKE,
+        { manifest: cluster.genesis },
+        {
+          reports: async () => [0, 1, 2, 3, 4].map((i) => ({ name: `signer ${i}`, status, conduct: null, proofs })),
+          proof: async () => file,
+          chain: async (name) => chains[Number(name.at(-1))],
+        },
+      ).collect()
+      return faultsText(faults, { color: false, width: 300 })
+    }
+    assert.is(manifest.syncByzantineBound, 2)
+    assert.match(await textIf(chain, chain, chain), /^✗ Signer 0 is provably faulty/)
+    assert.match(
+      await textIf(chain, chain, ['another']),
+      /^No evidence.*Unchecked: evidence that signers 0–4 listed.*blames nobody.*epoch 2.*Suspected: nobody/s,
+    )
+  })
 
 test.run()

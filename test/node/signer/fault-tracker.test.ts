@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { judgeEvidence, manifestsForEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
+import { judgeEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
 import { FaultTracker } from '../../../src/lib/node/signer/fault-tracker.js'
 import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
 import { LIMITS } from '../../../src/lib/protocol/model/protocol-limits.js'
@@ -42,7 +42,7 @@ test('a proof names its epoch, whose manifest a restarted signer and a command d
     assert.equal(held?.signers, sample.guilty)
     const json = JSON.parse(readFileSync(join(store, held?.file ?? ''), 'utf8'))
     const isValidUnder = (one: Manifest) => judgeEvidence(FAKE, [one], json, 'proof').verdict.valid
-    assert.equal([genesis, ...manifestsForEvidence([genesis], json)].map(isValidUnder), [true, true])
+    assert.equal([genesis, manifest].map(isValidUnder), [true, true])
   } finally {
     rmSync(store, { recursive: true, force: true })
   }

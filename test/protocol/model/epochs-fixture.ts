@@ -23,8 +23,9 @@ export class EpochsFixture {
     readonly crypto: Crypto,
     n: number,
     retentionSeconds = 0,
+    settings = { tolerance: '1/2', deltaMs: 100 },
   ) {
-    const options = { n, tolerance: '1/2', deltaMs: 100, fanout: 2, regions: [], timing: {}, spare: 2 }
+    const options = { n, ...settings, fanout: 2, regions: [], timing: {}, spare: 2 }
     this.#signers = getSigners(crypto, { ...options, retentionSeconds })
     this.genesis = this.#signers.manifest
     this.epochs = new Epochs(this.genesis)

@@ -2,7 +2,7 @@
 
 import { concatAll } from '../../base/bytes.js'
 import { ERROR_DETAILS, type ErrorCode, MusigError } from '../../base/errors.js'
-import { parseJson } from '../../base/json-depth.js'
+import { hasMoreValues, parseJson } from '../../base/json-depth.js'
 import { HTTP_STATUS, PARTS_TYPE } from '../../protocol/contract/api-constants.js'
 import { reasonInRejection, unknownOutcomeIn } from '../../protocol/contract/parsed-messages.js'
 import { REJECTION_KINDS, reportedRejection } from '../../protocol/contract/rejection.js'
@@ -11,6 +11,8 @@ import type { CallOptions } from './platform.js'
 /** The size limit of a response. The largest responses are certificates of large clusters. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 const MAX_BACKGROUND_RESPONSE_BYTES = 64 * 1024
+/** In a call with a `limit`, a response above this size waits before it is parsed. */
+const SLOW_TO_PARSE = { bytes: 256 * 1024, waitMs: 300 }
 const LINE_END = 0x0a
 /** The statuses with which a proxy reports that it got no response from the node. */
 const GATEWAY_STATUSES = [502, 503, 504]
@@ -121,8 +123,8 @@ export function unconnectedError(options: CallOptions): Error {
 }
 
 /** The size limit of a call's response, or of each of its parts. */
-export function maxResponseBytes({ isBackground }: CallOptions): number {
-  return isBackground ? MAX_BACKGROUND_RESPONSE_BYTES : MAX_RESPONSE_BYTES
+export function maxResponseBytes({ isBackground, limit }: CallOptions): number {
+  return isBackground ? MAX_BACKGROUND_RESPONSE_BYTES : (limit?.bytes ?? MAX_RESPONSE_BYTES)
 }
 
 export function tooLargeError(options: CallOptions): MusigError {
@@ -136,7 +138,7 @@ function unreadable(message: string): MusigError {
 
 /** Returns the JSON document of a response, or passes on its parts. Throws the node's error. */
 export async function readResponse(response: UnreadResponse, options: CallOptions): Promise<unknown> {
-  const { url, onPart } = options
+  const { url, onPart, limit } = options
   if (onPart && response.contentType === PARTS_TYPE) return readParts(response.body, onPart)
   const chunks: Uint8Array[] = []
   let length = 0
@@ -147,7 +149,16 @@ export async function readResponse(response: UnreadResponse, options: CallOption
   }
   // Node.js itself sends 408 for a request that was not read in time, so the signer never saw it.
   if (response.status === 408) throw new RequestUnread()
-  return throwIfError(documentOf(response, url.host, chunks), response.status, url.host)
+  if (limit && length > SLOW_TO_PARSE.bytes) {
+    // Byzantine nodes can finish large responses at once, and nothing else runs while those are parsed.
+    // The small responses of honest nodes therefore go first, and the deadline still applies.
+    await new Promise((resolve) => setTimeout(resolve, SLOW_TO_PARSE.waitMs))
+    if (performance.now() > limit.deadline) throw timedOut(options)
+  }
+  const text = textOf(chunks)
+  if (limit && hasMoreValues(text, limit.values))
+    throw unreadable(`the node's response has more than ${limit.values} values`)
+  return throwIfError(documentOf(response, url.host, text), response.status, url.host)
 }
 
 /** Returns the document of a response, unless it reports an error. */
@@ -182,13 +193,9 @@ async function readParts(body: AsyncIterable<Uint8Array>, onPart: (part: object)
  * from a proxy or a different server. Throws `ConnectionFailed` for a gateway error, and
  * `BAD_ENCODING` for any other body that is not a JSON object.
  */
-function documentOf(
-  { status: statusCode, statusText = '' }: UnreadResponse,
-  host: string,
-  chunks: Uint8Array[],
-): object {
+function documentOf({ status: statusCode, statusText = '' }: UnreadResponse, host: string, text: string): object {
   try {
-    return parseDocument(textOf(chunks))
+    return parseDocument(text)
   } catch (error) {
     if (statusCode < 300) throw error
     const status = `HTTP status ${statusCode} ${statusText}`.trim()

@@ -11,7 +11,7 @@ import { OMISSION_REASONS, type Omission } from './find-omissions.js'
 /** The kinds of suspected faults, including those that this command derives itself. */
 export type FaultKind = SuspicionKind | 'silent' | 'absent' | 'omits' | 'slander' | 'clock' | 'disk'
 
-/** A suspicion that a node reports. Nodes of release 0.10.0 omit `code`, `ageMs` and `episodes`. */
+/** A suspicion that a node reports. A Byzantine node may omit any optional field. */
 interface ReportedSuspicion {
   signer: number
   kind?: SuspicionKind
@@ -68,32 +68,22 @@ export const THIS_COMMAND = 'this command'
 const MISSING_IN_A_ROW = 32
 /** A disk hangs if one write has taken this long. By then, the others miss the signer's votes. */
 const HUNG_DISK_MS = 2000
+/** No honest node gives a longer text, and a longer one would be slow to format. */
+const MAX_TEXT_LENGTH = 1000
 
 /** The fields of an observation about the present moment. */
 const PRESENT = { count: 1, since: null, last: null, batchIds: [], ageMs: 0, episodes: 1, isBrief: false } as const
 
-/** The sentences of release 0.10.0, which cannot change, and for which a rule needs the code. */
-const CODES_OF_0_10: ReadonlyMap<string, SuspicionCode> = new Map([
-  ['late in 1b', 'late-vote'],
-  ['late in 3a', 'late-accept'],
-  ['invalid vote share', 'invalid-vote-share'],
-  ['invalid endorse share', 'invalid-endorse-share'],
-  ['invalid accept share', 'invalid-accept-share'],
-  ['a vote that refers to history that its signer did not supply', 'unknown-history'],
-  ['more undecided batches than its window', 'too-many-batches'],
-  ['many of its batches stay undecided during a stall', 'stalled-batches'],
-])
-
 /** A node that could report the other kinds would pass its claim off as this command's observation. */
 const REPORTED_KINDS: ReadonlySet<unknown> = new Set(Object.values(KIND_OF_SUSPICION))
 
-/** Returns all that a node reports, apart from omissions. `now` is the time of the report. */
-export function observationsIn(report: NodeSuspicions, now: number): Observation[] {
+/** Returns all that a node reports, apart from omissions. */
+export function observationsIn(report: NodeSuspicions): Observation[] {
   const { by, suspicion, decisions, missing, clocks = [], diskWaitMs = 0 } = report
   const absent = decisions < MISSING_IN_A_ROW ? [] : missing.filter((one) => one.missingInARow >= MISSING_IN_A_ROW)
   const skewed = clocks.filter(({ skewMs }) => Math.abs(skewMs) >= SKEW_WARNING_MS)
   return [
-    ...suspicion.map((one) => reportedObservation(by, one, now)),
+    ...suspicion.map((one) => reportedObservation(by, one)),
     ...absent.map(({ signer, missingInARow: count }): Observation => {
       const reason = `in none of the last ${MISSING_IN_A_ROW} certificates`
       return { ...PRESENT, by, signer, kind: 'absent', reason, count }
@@ -106,16 +96,14 @@ export function observationsIn(report: NodeSuspicions, now: number): Observation
   ]
 }
 
-function reportedObservation(by: string, report: ReportedSuspicion, now: number): Observation {
-  const { signer, reason, count, since, last, batchIds } = report
+function reportedObservation(by: string, report: ReportedSuspicion): Observation {
+  const { signer, code, count, batchIds, ageMs = 0, episodes = 1 } = report
   const kind = report.kind !== undefined && REPORTED_KINDS.has(report.kind) ? report.kind : 'invalid'
-  const code = report.code ?? CODES_OF_0_10.get(reason)
-  const fitsKind = typeof code === 'string' && KIND_OF_SUSPICION[code] === kind
-  // Without an age, the node's clock has to be believed. A time that is none counts as long ago.
-  const ageMs = Number.isFinite(report.ageMs) ? Number(report.ageMs) : now - (Date.parse(last) || 0)
-  const episodes = Number.isFinite(report.episodes) ? Number(report.episodes) : 1
+  const fitsKind = code !== undefined && KIND_OF_SUSPICION[code] === kind
+  const short = (text: string) => text.slice(0, MAX_TEXT_LENGTH)
   return {
-    ...{ by, signer, kind, ...(fitsKind && { code }), reason, count, since, last, batchIds },
+    ...{ by, signer, kind, ...(fitsKind && { code }), count, batchIds },
+    ...{ reason: short(report.reason), since: short(report.since), last: short(report.last) },
     ...{ ageMs: Math.max(0, ageMs), episodes, isBrief: kind === 'late' },
   }
 }

@@ -194,7 +194,8 @@ export function verifyCertificate(
 /**
  * Verifies evidence of misbehaviour, such as a file from the `evidence` folder of a signer's store.
  * The verdict states which signers violated the protocol, and how. The genesis manifest is enough
- * for a file that contains the reconfigurations up to its epoch.
+ * for most files that contain the reconfigurations up to their epoch. Where it is not, the verdict
+ * has `isUnchecked`, and blames nobody.
  *
  * Throws `BAD_INPUT` or `BAD_ENCODING` if the input is not evidence, and `BAD_INPUT` if a manifest
  * did not come from `loadManifest`.

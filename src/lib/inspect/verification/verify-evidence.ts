@@ -6,6 +6,7 @@
 import type { Crypto } from '../../base/bls/backend.js'
 import { type Id, toHex } from '../../base/bytes.js'
 import { fromJson, quoted } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
 import { invariant, MusigError, present } from '../../base/errors.js'
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
@@ -27,11 +28,16 @@ export const OTHER_CLUSTER = 'the evidence belongs to a different cluster than t
 /** The result of verifying evidence. */
 export interface EvidenceVerdict {
   valid: boolean
+  /**
+   * Present if the evidence cannot be judged without the manifest of its own epoch. `valid` is then
+   * false, but that says nothing against the accused, nor against whoever holds the evidence.
+   */
+  isUnchecked?: true
   kind: EvidenceKind
-  /** The provably faulty signers, by index in the evidence's epoch. Empty if it is invalid. */
+  /** The provably faulty signers, by index in the evidence's epoch. Empty unless it is valid. */
   signers: number[]
   batchIds: Id[]
-  /** What the faulty signers did, or why the evidence is invalid. */
+  /** What the faulty signers did, or why the evidence is invalid or unchecked. */
   reason: string
 }
 
@@ -42,61 +48,61 @@ export interface JudgedEvidence {
   manifest: Manifest
   /** The numbers of the manifest's signers, if it was derived from the genesis manifest. */
   numbers?: readonly number[] | undefined
+  /** The epoch whose manifest an unchecked verdict needs. */
+  missingEpoch?: number
 }
 
 /**
  * Verifies evidence under manifests that are known to have been in force. Some kinds of evidence do
- * not state their epoch, so each manifest is tried. The caller must have verified their proofs of
- * possession. Throws `BAD_INPUT` or `BAD_ENCODING` if the document is malformed.
+ * not state their epoch, so each manifest is tried. If none is of the evidence's epoch, the verdict is
+ * unchecked, because true evidence fails under the keys of another epoch too.
  */
-export function judgeUnder(
-  crypto: Crypto,
-  manifests: readonly Manifest[],
-  json: unknown,
-  what: string,
-): JudgedEvidence {
-  let first: JudgedEvidence | undefined
+function judgeUnder(crypto: Crypto, manifests: readonly Manifest[], json: unknown, what: string): JudgedEvidence {
+  const decoded = new Map<Id, ReturnType<typeof readEvidence>>()
+  const failures: JudgedEvidence[] = []
   for (const manifest of manifests) {
-    const { evidence, clusterId = manifest.clusterId } = readEvidence(manifest.clusterId, json, what)
+    const read = getOrAdd(decoded, manifest.clusterId, () => readEvidence(manifest.clusterId, json, what))
+    const { evidence, clusterId = manifest.clusterId } = read
     const verdict =
       clusterId === manifest.clusterId ? verdictOn(crypto, manifest, evidence) : invalid(evidence, OTHER_CLUSTER)
     if (verdict.valid) return { verdict, evidence, manifest }
-    first ??= { verdict, evidence, manifest }
+    failures.push({ verdict, evidence, manifest })
   }
+  const [first] = failures
   invariant(first, 'there is a manifest')
-  return first
+  if (first.verdict.reason === OTHER_CLUSTER) return first
+  const epoch = epochOfBatchIn(first.evidence) ?? epochNamedIn(json) ?? 0
+  const own = failures.find(({ manifest }) => manifest.epoch === epoch)
+  return own ?? unchecked(first, epoch, 'the manifest is neither the genesis manifest nor that of its epoch')
 }
 
 /**
- * Like `judgeUnder`, but if the genesis manifest is given and that of the evidence's epoch is not,
- * derives it from the chain of reconfigurations in the document.
+ * Verifies evidence under the given manifests, whose proofs of possession the caller must have
+ * verified. If the genesis manifest is given and that of the evidence's epoch is not, it derives the
+ * latter from the chain of reconfigurations in the document. Throws `BAD_INPUT` or `BAD_ENCODING` if
+ * the document is malformed.
  */
 export function judgeEvidence(crypto: Crypto, given: readonly Manifest[], json: unknown, what: string): JudgedEvidence {
   const judged = judgeUnder(crypto, given, json, what)
-  const { evidence, verdict } = judged
-  const epoch = epochNamedIn(json)
-  if (verdict.valid || verdict.reason === OTHER_CLUSTER) return judged
-  if (epoch === undefined || given.some((manifest) => manifest.epoch === epoch)) return judged
-  const refuse = (reason: string) => ({
-    ...judged,
-    verdict: invalid(evidence, `${reason}; try the manifest of epoch ${epoch}`),
-  })
+  const { evidence, missingEpoch: epoch } = judged
   const genesis = given.find((manifest) => manifest.epoch === 0)
-  if (!genesis) return refuse('the manifest is neither the genesis manifest nor that of its epoch')
+  if (epoch === undefined || !genesis) return judged
   const { reconfigurations = [] } = json as { reconfigurations?: unknown[] }
   const manifest = manifestAtEnd(crypto, genesis, reconfigurations, epoch)
-  if (typeof manifest === 'string') return refuse(manifest)
-  const derived = verdictOn(crypto, manifest, evidence)
-  if (!derived.valid) return refuse(derived.reason)
-  // The author of the file may have cut the chain short, or used a step that was never ordered.
+  if (typeof manifest === 'string') return unchecked(judged, epoch, manifest)
+  // The author of the file may have cut the chain short, or used a step that was never ordered. The
+  // derived manifest can therefore make true evidence look false, and a correct ORDER look invalid.
+  const verdict = verdictOn(crypto, manifest, evidence)
+  if (!verdict.valid) return unchecked(judged, epoch, `under the manifest that its chain leads to, ${verdict.reason}`)
   if (dependsOnSignerSet({ evidence, manifest }))
-    return refuse('the order could be correct in another signer set, which the file cannot rule out')
-  return { verdict: derived, evidence, manifest, numbers: numbersAfter(genesis, reconfigurations) }
+    return unchecked(judged, epoch, 'the order could be correct in another signer set, which the file cannot rule out')
+  return { verdict, evidence, manifest, numbers: numbersAfter(genesis, reconfigurations) }
 }
 
 /**
- * Like `judgeEvidence`, with the manifests of a cluster's folder, latest first. The folder may lack
- * a step of the operators, so the file's chain decides whatever a derived manifest does not prove.
+ * Like `judgeEvidence`, with the manifests of a cluster's folder, latest first. It also tries the
+ * manifest that the epoch has if the signers have not changed. The folder may lack such a change, so
+ * that manifest counts only for evidence that is valid in every signer set.
  */
 export function judgeWithFolder(
   crypto: Crypto,
@@ -104,9 +110,12 @@ export function judgeWithFolder(
   json: unknown,
   what: string,
 ): JudgedEvidence {
-  const judged = judgeUnder(crypto, manifestsForEvidence(saved, json), json, what)
-  const isProved = judged.verdict.valid && (saved.includes(judged.manifest) || !dependsOnSignerSet(judged))
-  return isProved ? judged : judgeEvidence(crypto, saved, json, what)
+  const judged = judgeEvidence(crypto, saved, json, what)
+  const { evidence, missingEpoch } = judged
+  const manifest = missingEpoch === undefined ? undefined : deriveManifest(saved.toReversed(), missingEpoch)
+  if (!manifest) return judged
+  const verdict = verdictOn(crypto, manifest, evidence)
+  return verdict.valid && !dependsOnSignerSet({ evidence, manifest }) ? { verdict, evidence, manifest } : judged
 }
 
 /** Whether evidence that is valid under a manifest could accuse an honest signer of another signer set. */
@@ -135,15 +144,15 @@ function invalid({ type }: Evidence, reason: string): EvidenceVerdict {
   return { valid: false, kind: type, signers: [], batchIds: [], reason }
 }
 
-/**
- * Returns the manifests under which an evidence document may be valid. `known` must contain the
- * manifest after every step of the operators, latest first. Under retention there are too many
- * epochs to try them all, so a stored proof names its epoch.
- */
-export function manifestsForEvidence(known: readonly Manifest[], json: unknown): readonly Manifest[] {
-  const epoch = epochNamedIn(json)
-  const named = epoch === undefined ? undefined : deriveManifest(known.toReversed(), epoch)
-  return named ? [named] : known
+function unchecked({ evidence, manifest }: JudgedEvidence, missingEpoch: number, problem: string): JudgedEvidence {
+  const verdict = invalid(evidence, `${problem}; try the manifest of epoch ${missingEpoch}`)
+  return { verdict: { ...verdict, isUnchecked: true }, evidence, manifest, missingEpoch }
+}
+
+function epochOfBatchIn(evidence: Evidence): number | undefined {
+  if (evidence.type === 'false-order') return evidence.batch.epoch
+  if (evidence.type === 'incoherent-votes') return evidence.first.batch.epoch
+  return evidence.type === 'double-batch' ? evidence.first.epoch : undefined
 }
 
 function epochNamedIn(json: unknown): number | undefined {
@@ -173,13 +182,15 @@ export function faultyKeysOf({ verdict, manifest, numbers }: JudgedEvidence): Si
   })
 }
 
-/** Describes what the evidence proves, or why it is invalid. */
+/** Describes what the evidence proves, or why it is invalid or unchecked. */
 export function evidenceText(judged: JudgedEvidence, options: TextOptions): Painted {
   const { verdict, evidence, manifest, numbers } = judged
-  const { valid, kind, signers, batchIds, reason } = verdict
+  const { valid, isUnchecked, kind, signers, batchIds, reason } = verdict
   if (!valid) {
-    const [first = '', ...rest] = wrap(`this ${kind} proves nothing: ${reason}`, Math.max(20, options.width - 9))
-    return printLines([[['bad', 'INVALID'], `: ${first}`], ...rest.map((line) => [line])], options)
+    const word = isUnchecked ? (['warn', 'UNCHECKED'] as const) : (['bad', 'INVALID'] as const)
+    const text = `this ${kind} ${isUnchecked ? 'blames nobody so far' : 'proves nothing'}: ${reason}`
+    const [first = '', ...rest] = wrap(text, Math.max(20, options.width - `${word[1]}: `.length))
+    return printLines([[word, `: ${first}`], ...rest.map((line) => [line])], options)
   }
   const rows = [
     ['who', faultyKeysOf(judged).map(keyText).join('; ')],

@@ -36,7 +36,7 @@ export interface Suspicion {
   signer: number
   /** The kind of behaviour. */
   kind: SuspicionKind
-  /** The observation, for programs. Nodes of release 0.10.0 omit it. */
+  /** The observation, for programs. */
   code?: SuspicionCode
   /** The observation, for people. */
   reason: string
@@ -46,11 +46,11 @@ export interface Suspicion {
   since: string
   /** The time of the latest one. @schema dateTime */
   last: string
-  /** The milliseconds since the latest one, by a clock that nobody sets. Nodes of release 0.10.0 omit it. */
+  /** The milliseconds since the latest one, by a clock that nobody sets. */
   ageMs?: number
   /**
    * How often the behaviour has begun after a quiet minute. The count starts again after a quiet
-   * hour. Nodes of release 0.10.0 omit it.
+   * hour.
    */
   episodes?: number
   /** The latest batches that were affected. */
@@ -127,7 +127,7 @@ export interface NodeStatus {
   transactions: number
   /** The size of the node's store on disk, measured at most 5 s ago. */
   storeBytes: number
-  /** For how long the node has waited for its current durable write, or 0. Nodes of release 0.10.0 omit it. */
+  /** For how long the node has waited for its current durable write, or 0. */
   diskWaitMs?: number
   /** How much of each limit the node has used. */
   limits: LimitUsage[]

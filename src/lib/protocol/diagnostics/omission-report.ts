@@ -44,9 +44,6 @@ export interface MissingMessage {
   ageMs: number
   /** Whether that signer must have had the message. Otherwise, it may not have received it either. */
   isCertain: boolean
-  /**
-   * Whether that signer has sent this kind of message, in the same role, for a later batch. Signers of
-   * release 0.10.0 omit it.
-   */
+  /** Whether that signer has sent this kind of message, in the same role, for a later batch. */
   hasResumed?: boolean
 }

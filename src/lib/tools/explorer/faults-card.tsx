@@ -13,7 +13,7 @@ import {
   proofsByKind,
   reportsByWeight,
   summarizeReasons,
-  undeliveredText,
+  uncheckedTexts,
 } from '../../inspect/faults/fault-summary.js'
 import type { FaultsData, ProvedFault } from '../../inspect/faults/merge-fault-reports.js'
 import { THIS_COMMAND } from '../../inspect/faults/observations.js'
@@ -74,7 +74,9 @@ export function FaultsCard({ faults, isOfOneSigner = false }: { faults: FaultsDa
           <Reasons of={disputed} />
         </>
       )}
-      {faults.undelivered && <p>{undeliveredText(faults.undelivered)}</p>}
+      {uncheckedTexts(faults).map((text) => (
+        <p>{text}</p>
+      ))}
       {dismissed.length > 0 && (
         <p class="faint">{`${count(dismissed.length, 'report')} dismissed: ${dismissalText(faults)}.`}</p>
       )}

@@ -142,11 +142,11 @@ test('a delay that recurred long ago does not excuse a signer that is silent now
   assert.is(judged({ minutesAgo: [1], witnesses: [0], isAbsent: true, suspicion }).verdict, 'Degraded')
 })
 
-test('the only signer that proposes batches puts a silent one in doubt, if no certificate has that one', () => {
+test('the only signer that proposes batches can dispute one that is in no certificate, but not put it in doubt', () => {
   const alone = { minutesAgo: [1], witnesses: [0] }
   const [present, absent] = [judged(alone), judged({ ...alone, isAbsent: true })]
   assert.equal([present.verdict, present.margin.doubtful], ['Healthy', []])
-  assert.equal([absent.verdict, absent.causes, absent.margin.doubtful], ['Degraded', '', [3]])
+  assert.equal([absent.verdict, absent.causes, absent.margin.doubtful], ['Degraded', '', []])
   assert.match(absent.warnings.join(), 'Signer 0 accuses signer 3; either side')
 })
 

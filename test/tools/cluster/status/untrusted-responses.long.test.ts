@@ -285,6 +285,18 @@ test('a malformed conduct is left out', async () => {
   }
 })
 
+test('a report or a proof that would take long to parse is refused', async () => {
+  const nodes = new FaultReportCollector(client, 5, 0)
+  const padded = (values: number) => JSON.stringify(statusOf(4, { padding: Array(values).fill(0) }))
+  for (const [values, isRead] of [[100_000, true] as const, [140_000, false] as const]) {
+    overrides[4] = { status: padded(values) }
+    assert.is(await client.briefStatus({ from: 4 }).then(Boolean, () => false), isRead)
+  }
+  overrides[4] = { 'small.json': padded(140_000), 'large.json': padded(270_000) }
+  assert.ok(await nodes.proof('signer 4', 'small.json', 60_000))
+  assert.is(await nodes.proof('signer 4', 'large.json', 60_000), undefined)
+})
+
 test('a cluster is halted only if too few signers are ready, and its warnings name the fatal transaction', async () => {
   const txId = 'ab'.repeat(32)
   const machine = {

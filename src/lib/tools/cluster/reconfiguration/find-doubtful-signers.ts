@@ -9,14 +9,11 @@ import { MusigError } from '../../../base/errors.js'
 import { provedIn } from '../../../inspect/faults/disruption.js'
 import { FaultCollector } from '../../../inspect/faults/fault-collector.js'
 import type { Manifest } from '../../../protocol/model/manifest.js'
-import { FaultReportCollector, type NodeFaultReport } from '../status/fault-reports.js'
+import { FaultReportCollector } from '../status/fault-reports.js'
 import type { ClusterAccess } from './probe-signers.js'
 
 /** Why a signer is in doubt: it is suspected of withholding its votes, or there is evidence against it. */
 export type Doubt = 'withholding' | 'faulty'
-
-/** The most proofs that are fetched from one signer, so that it cannot hold up the command. */
-const MAX_PROOFS = 16
 
 /**
  * Returns the doubts by public key in hex. The accusations of the `leaving` signers do not count, so
@@ -45,7 +42,7 @@ export async function findDoubtfulSigners(
   const faults = await new FaultCollector(
     crypto,
     { manifest, numbers, distrusted },
-    { reports: async () => current.map(withFewProofs), proof: (name, file) => nodes.proof(name, file) },
+    nodes.withReports(current),
   ).collect()
   const doubts = new Map<string, Doubt>()
   for (const [key, number] of numbers) {
@@ -53,10 +50,4 @@ export async function findDoubtfulSigners(
     else if (provedIn(faults).includes(number)) doubts.set(key, 'faulty')
   }
   return doubts
-}
-
-/** One proof against a signer is enough. */
-function withFewProofs(report: NodeFaultReport): NodeFaultReport {
-  const distinct = new Map(report.proofs.map((claim) => [String(claim.signers), claim]))
-  return { ...report, proofs: [...distinct.values()].slice(0, MAX_PROOFS) }
 }

@@ -8,7 +8,7 @@ import { disputesIn, disputeText, suspicionsIn } from '../../../inspect/batch/ve
 import { signerRanges, signersArgument, signersText } from '../../../inspect/drawing/signer-numbers.js'
 import { disruptionLines } from '../../../inspect/faults/describe-disruption.js'
 import { provedIn } from '../../../inspect/faults/disruption.js'
-import { undeliveredText } from '../../../inspect/faults/fault-summary.js'
+import { undeliveredText, unknownEpochText } from '../../../inspect/faults/fault-summary.js'
 import type { FaultsData } from '../../../inspect/faults/merge-fault-reports.js'
 import type { FaultKind } from '../../../inspect/faults/observations.js'
 import { stateName } from '../../../inspect/faults/state-names.js'
@@ -158,7 +158,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
 
 /** Returns the signs that some signer is faulty, although it is not known which. */
 function unprovedWarnings({ cluster, syncByzantineBound }: ClusterStatus, faults: FaultsData): string[] {
-  const { suspicion, undelivered = [] } = faults
+  const { suspicion, undelivered = [], unchecked } = faults
   const named = [
     ...provedIn(faults),
     ...suspicionsIn(faults).flatMap(({ signer, kind }) => (PASSING_SUSPICIONS.includes(kind) ? [] : signer)),
@@ -170,6 +170,7 @@ function unprovedWarnings({ cluster, syncByzantineBound }: ClusterStatus, faults
   return [
     ...(disputes.length > 0 ? [`${disputeText(disputes)} ${next}`] : []),
     ...(undelivered.length > syncByzantineBound ? [`${undeliveredText(undelivered)} ${next}`] : []),
+    ...(unchecked && unchecked.proofs.length > syncByzantineBound ? [`${unknownEpochText(unchecked)} ${next}`] : []),
   ]
 }
 

@@ -8,6 +8,7 @@ import { MusigError } from '../../../base/errors.js'
 import type { Client, NodeRef } from '../../../client/client.js'
 import { Unauthorized } from '../../../client/connections/http-call.js'
 import { queryAll, RESPONSE_TIMEOUT_MS } from '../../../client/query-all-nodes.js'
+import type { FaultReportSource } from '../../../inspect/faults/fault-sources.js'
 import type { ParticipationResponse } from '../../../protocol/contract/signer-set.js'
 import type {
   Brief,
@@ -20,11 +21,8 @@ import { readConduct, readPeerStatus, readSignerStatus } from '../validate-statu
 
 /** The maximum number of proofs read from one signer. */
 const MAX_PROOFS = 1024
-/**
- * The timeout for fetching one proof. A proof may be large, but a stopped node must not delay the
- * request to the next node for long.
- */
-const PROOF_TIMEOUT_MS = 3000
+/** The time that `musig inspect faults` gives nodes when it asks them again. It is part of the command's 15 s. */
+export const RETRY_MS = 4000
 
 /** The responses of one node. A field is null if the node did not respond. */
 export interface NodeFaultReport {
@@ -120,22 +118,31 @@ export class FaultReportCollector {
   /**
    * Fetches a proof from the node that holds it. Returns undefined if the node does not deliver it.
    */
-  async proof(name: string, file: string): Promise<unknown> {
+  async proof(name: string, file: string, timeoutMs: number): Promise<unknown> {
     const node = this.#nodes.get(name)
     if (node === undefined) return undefined
     const [document] = await queryAll([node], (from) =>
-      this.#client.evidence(file, { from, timeoutMs: PROOF_TIMEOUT_MS }).catch(blameNode),
+      this.#client.evidence(file, { from, timeoutMs }).catch(blameNode),
     )
     return document ?? undefined
   }
 
-  /** Fetches a node's chain of reconfigurations up to an epoch, if the node delivers it. */
-  async chain(name: string, epoch: number): Promise<unknown> {
+  /** Fetches a node's chain of reconfigurations between two epochs, if the node delivers it. */
+  async chain(name: string, until: number, after: number): Promise<unknown> {
     const node = this.#nodes.get(name)
     const [response] = await queryAll(node === undefined ? [] : [node], (from) =>
-      this.#client.reconfigurations(0, epoch, { from, timeoutMs: PROOF_TIMEOUT_MS }).catch(blameNode),
+      this.#client.reconfigurations(after, until, { from, timeoutMs: RESPONSE_TIMEOUT_MS }).catch(blameNode),
     )
     return response?.reconfigurations
+  }
+
+  /** Returns a source of these reports, which fetches proofs and chains from the nodes. */
+  withReports(reports: NodeFaultReport[]): FaultReportSource<NodeFaultReport> {
+    return { reports: async () => reports, proof: this.proof.bind(this), chain: this.chain.bind(this), now: this.now }
+  }
+
+  now(): number {
+    return performance.now()
   }
 }
 

@@ -3,7 +3,8 @@
 import { toHex } from '../../../base/bytes.js'
 import { Client } from '../../../client/client.js'
 import { marginText } from '../../../inspect/faults/describe-margin.js'
-import { type EvidenceContext, FaultCollector } from '../../../inspect/faults/fault-collector.js'
+import { FaultCollector } from '../../../inspect/faults/fault-collector.js'
+import type { EvidenceContext } from '../../../inspect/faults/fault-sources.js'
 import { spareSigners } from '../../../protocol/diagnostics/quorum-margin.js'
 import { loadCrypto } from '../../../system/crypto/load-crypto.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
@@ -13,9 +14,6 @@ import type { Poll } from './cluster-health.js'
 import { type ClusterStatus, clusterStatus, type StatusOptions } from './collect-status.js'
 import { disruptionOf } from './disruption-of-cluster.js'
 import { FaultReportCollector, faultReportOf, type NodeFaultReport } from './fault-reports.js'
-
-/** A signer whose proofs have taken this long in total is asked for no more of them. */
-const PROOF_BUDGET_MS = 3000
 
 /** Throws the errors of `clusterStatus`. */
 export async function pollCluster(location: ClusterLocation, options: Pick<StatusOptions, 'digests'>): Promise<Poll> {
@@ -61,25 +59,10 @@ async function collectFaults(
   nodes: FaultReportCollector,
   reports: NodeFaultReport[],
 ): Promise<Poll['faults']> {
-  const spentMs = new Map<string, number>()
-  async function proof(name: string, file: string): Promise<unknown> {
-    if ((spentMs.get(name) ?? 0) >= PROOF_BUDGET_MS) return undefined
-    const startedAt = performance.now()
-    const document = await nodes.proof(name, file)
-    spentMs.set(name, (spentMs.get(name) ?? 0) + performance.now() - startedAt)
-    return document
-  }
-  // One proof against each signer comes before further ones, which the budget may leave out.
-  const sorted = reports.map((report) => {
-    const distinct = new Map(report.proofs.map((claim) => [String(claim.signers), claim])).values()
-    return { ...report, proofs: [...new Set([...distinct, ...report.proofs])] }
-  })
   const crypto = loadCrypto()
   const hasProofs = reports.some(({ proofs }) => proofs.length > 0)
-  return new FaultCollector(crypto, hasProofs ? verifiedEpochs(location, crypto.bls) : storedEpochs(location), {
-    reports: async () => sorted,
-    proof,
-  }).collect()
+  const context = hasProofs ? verifiedEpochs(location, crypto.bls) : storedEpochs(location)
+  return new FaultCollector(crypto, context, nodes.withReports(reports)).collect()
 }
 
 /** Like `verifiedEpochs`, but skips the proofs of possession, which are slow to check and matter only for evidence. */
