@@ -52,7 +52,7 @@ Tree of batch a1b2c3d4 · ballot 0 · root 3 · depth 3 · 7 signers
 └─● signer 5 · berlin · 4.3 ms
   └─□ signer 1 · not known
 
-● voted 2   ◆ late 1   ■ adopted 1   ▲ invalid 1   ○ missing 1
+● voted 3   ■ of them adopted 1   ◆ late 1   ▲ invalid 1   ○ missing 1
 □ not known 1
 The batch travels down the tree, and the votes travel up. Times: voted →
 executed.

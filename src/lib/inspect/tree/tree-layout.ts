@@ -220,17 +220,31 @@ export function stateText({ state, adoptedBy }: ShownNode): string {
   return state === 'voted' || (state === 'adopted' && adoptedBy !== undefined) ? '' : STATES[state].word
 }
 
-/** Counts the signers in each vote state that occurs, in the order of the legend. */
-export function statesOf(nodes: readonly ShownNode[]): [ShownState, number][] {
-  const states = Object.keys(STATES) as ShownState[]
-  return states
-    .map((state): [ShownState, number] => [state, nodes.filter((node) => node.state === state).length])
-    .filter(([, number]) => number > 0)
+/**
+ * Counts the signers in each vote state that occurs, in the order of the legend. An adopted signer
+ * has voted too. Without it, the number of votes would contradict the verdict and the score.
+ */
+function statesOf(nodes: readonly ShownNode[]): [StateStyle, number][] {
+  const countOf = (...states: string[]) => nodes.filter(({ state }) => states.includes(state)).length
+  const { voted, adopted, ...others } = STATES
+  const counts: [StateStyle, number][] = [
+    [voted, countOf('voted', 'adopted')],
+    [{ ...adopted, word: `of them ${adopted.word}` }, countOf('adopted')],
+    ...Object.entries(others).map(([state, style]): [StateStyle, number] => [style, countOf(state)]),
+  ]
+  return counts.filter(([, number]) => number > 0)
+}
+
+/** Counts the signers in each vote state, as in “10 voted, 2 missing”. */
+export function statesText(nodes: readonly ShownNode[]): string {
+  return statesOf(nodes)
+    .map(([{ word }, number]) => `${number} ${word}`)
+    .join(', ')
 }
 
 /** Returns each mark that occurs in a tree, and how often it does. */
 export function legendOf({ nodes }: ShownTree): [StateStyle, number][] {
-  const marks = statesOf(nodes).map(([state, number]): [StateStyle, number] => [STATES[state], number])
+  const marks = statesOf(nodes)
   const omissions = nodes.filter(({ omission }) => omission !== '').length
   return omissions === 0 ? marks : [...marks, [OMISSION_STYLE, omissions]]
 }
@@ -246,7 +260,5 @@ export function treeTitle(data: ShownTree): string {
  */
 export function belowText(below: readonly ShownNode[]): string {
   if (below.length === 0) return ''
-  return `+${below.length} below: ${statesOf(below)
-    .map(([state, number]) => `${number} ${STATES[state].word}`)
-    .join(', ')}`
+  return `+${below.length} below: ${statesText(below)}`
 }

@@ -30,7 +30,7 @@ import {
   regionsOf,
   type ShownTree,
   STATES,
-  statesOf,
+  statesText,
   stateText,
   type TreeLayout,
   tagOf,
@@ -104,9 +104,7 @@ export function treeDrawing(indexed: TreeData): DrawingParts {
     verdict: treeVerdict(data),
     score: data.agreement,
     title,
-    description: `Signer ${data.root} is the root; edges go from parent to child. ${statesOf(data.nodes)
-      .map(([state, number]) => `${number} ${STATES[state].word}`)
-      .join(', ')}.`,
+    description: `Signer ${data.root} is the root; edges go from parent to child. ${statesText(data.nodes)}.`,
     width,
     height: bottom + (regions.size > 0 ? 4 : 3) * ROW + 4,
     body: [
