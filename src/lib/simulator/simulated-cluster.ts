@@ -102,6 +102,8 @@ export interface MessageInFlight {
 export interface RunObserver {
   /** Called for each message that is put in flight. */
   sent(flight: MessageInFlight): void
+  /** Called for each message that reaches a running host. */
+  received?(from: number, to: number, message: Message): void
   /** Called for each effect that a host releases, and for each record that becomes durable. */
   onEffect(host: number, effect: Effect): void
 }
@@ -522,6 +524,7 @@ export class World {
     const known = this.#hops[to]
     if (batchId !== undefined && known && (known.get(batchId) ?? 0) < hops) known.set(batchId, hops)
     const read = this.#options.scenario.bytes ? decodeMessage(this.#codec, this.#encode(message)) : message
+    if (this.hosts[to]?.isUp) this.#options.viewer?.received?.(from, to, message)
     if (isResultMessage(read)) this.results?.receive(from, to, read)
     else this.#deliver(to, { type: 'message', from, message: read })
   }

@@ -14,6 +14,7 @@ import {
 } from '../../../src/lib/simulator/playground/shareable-simulation-url.js'
 import { describeSigner } from '../../../src/lib/simulator/playground/signer-details.js'
 import { Player } from '../../../src/lib/simulator/playground/simulation-player.js'
+import { buildViewModel } from '../../../src/lib/simulator/playground/view-model.js'
 import { type FinalOrder, finalOrder } from '../../../src/lib/simulator/read-final-order.js'
 import type { Scenario } from '../../../src/lib/simulator/scenario.js'
 import { historyOf } from '../../../src/lib/simulator/set-up-simulation.js'
@@ -41,6 +42,22 @@ test('a run without user actions has the order, certificates and digests of the 
     const order = playedOut(new Session(scenario))
     assert.ok(order.batches.length > 0)
     assert.equal(order, orderOfRun(scenario))
+  }
+})
+
+test('a vote that is withheld or invalid does not count, and a decided batch has a quorum', () => {
+  const batchAfter = (actions: string) => {
+    const { scenario, acts } = parseFragment(`seed=1&do=${actions};0/submit/0/alice/a`)
+    const session = new Session(scenario, acts)
+    session.advance(3000)
+    return buildViewModel(session, {}).batches[0]
+  }
+  for (const strategy of ['silent', 'withhold', 'boast']) {
+    const { arrived, wait, decided } = batchAfter(`0/lie/3/${strategy};0/kill/4`) ?? {}
+    assert.equal([arrived?.count, decided], [3, null], strategy)
+    assert.match(wait ?? '', 'signer 3 (Byzantine) and signer 4 (down)', strategy)
+    const live = batchAfter(`0/lie/3/${strategy}`)
+    assert.equal([live?.arrived.count, live?.wait], [4, undefined], strategy)
   }
 })
 

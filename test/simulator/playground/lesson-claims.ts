@@ -60,7 +60,7 @@ const CYCLE = ['T1>T2 5:2 no quorum', 'T2>T3 5:2 no quorum']
 const CLAIMS: Record<string, readonly ((screen: Screen) => void)[]> = {
   one: [
     (s) => assert.equal([s.parents.length, s.clients, s.receivers('Proposal T1').length], [5, ['T1 to 0 waiting'], 2]),
-    (s) => assert.ok(s.batches[0]?.voted === 5 && s.receivers('Vote T1').length > 0),
+    (s) => assert.ok(s.signers.every(({ part }) => part === 'voted') && s.receivers('Vote T1').length > 0),
     (s) => assert.equal([s.quorum, s.decided], [4, ['fast']]),
     (s) => assert.ok(s.receivers('Certificate T1').length > 0 && s.clients[0] === 'T1 to 0 confirmed'),
     (s) => assert.equal(s.logs, times(5, 'T1')),

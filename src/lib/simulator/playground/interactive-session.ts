@@ -5,7 +5,7 @@
  */
 import { compareText, type Id, utf8 } from '../../base/bytes.js'
 import { SeededRandom } from '../../base/prng.js'
-import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
+import { signersText } from '../../inspect/drawing/signer-numbers.js'
 import {
   type AttackName,
   type AttackOptions,
@@ -90,6 +90,11 @@ export class Session {
   /** The signers that are Byzantine in this run. */
   get byzantineSigners(): ReadonlySet<number> {
     return this.#byzantineSigners
+  }
+
+  /** The attack strategy that the user or the scenario has given to a signer; undefined if it is honest. */
+  strategyOf(signer: number): string | undefined {
+    return this.#attacks.get(signer) ?? (this.#byzantineSigners.has(signer) ? this.scenario.lie : undefined)
   }
 
   /**
@@ -199,7 +204,7 @@ export class Session {
       case 'part': {
         const group = new Set(act.group)
         const others = hosts.map(({ index }) => index).filter((index) => !group.has(index))
-        this.watcher.log(act.atMs, `Network partition: signers ${signerRanges(act.group)} cannot reach the others.`)
+        this.watcher.log(act.atMs, `Network partition: ${signersText(act.group)} cannot reach the others.`)
         outages.sever([...group].flatMap((a) => others.map((b) => [a, b] as const)))
         return
       }

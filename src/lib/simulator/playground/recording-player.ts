@@ -7,6 +7,7 @@ import type { OrderData, TimelineData, TimelineStep } from '../../inspect/batch/
 import { batchScore } from '../../inspect/order/order-layout.js'
 import { drawOrderSvg } from '../../inspect/order/order-svg.js'
 import type { Message } from '../../protocol/model/message.js'
+import { ArrivedSignatures } from './arrived-signatures.js'
 import { EVENT_TEXTS } from './event-descriptions.js'
 import { styleIndexOf } from './message-styles.js'
 import { DEFAULT_PLAY_SCENARIO } from './shareable-simulation-url.js'
@@ -194,13 +195,24 @@ export class RecordedRun {
             ? '1b'
             : '1a',
       ballot: elapsedEvents.reduce((highest, { ballot = 0 }) => Math.max(highest, ballot), 0),
-      voted: count('voted'),
-      accepted: count('accepted'),
+      arrived: arrivedIn(elapsedEvents),
       executed: count('executed'),
       isRepeated: false,
       decided: decided ? (decided.ballot ?? 'fast') : null,
     }
   }
+}
+
+/** A timeline does not say whose signatures a message carries, so it counts as all that its sender holds. */
+function arrivedIn(events: Scene['events']): BatchViewModel['arrived'] {
+  const arrived = new ArrivedSignatures()
+  for (const { what, by, signer = by, ballot = 0 } of events) {
+    const kind = what === 'accepted' || what === 'accept received' ? ballot : 'votes'
+    if (what === 'voted' || what === 'accepted' || what === 'promise received') arrived.add(kind, by, [signer])
+    else if (what === 'vote received' || what === 'accept received') arrived.add(kind, by, arrived.heldBy(kind, signer))
+  }
+  const { what, signers } = arrived.best
+  return { what, count: signers.size }
 }
 
 const STAGE_ORDER: readonly BatchStage[] = ['nothing', 'has it', 'voted', 'accepted', 'executed']

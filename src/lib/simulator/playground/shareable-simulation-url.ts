@@ -6,6 +6,7 @@ import { MusigError } from '../../base/errors.js'
 import { boundsOf, parseTolerance } from '../../protocol/model/manifest.js'
 import { DEFAULT_SCENARIO, type Scenario, validateScenario } from '../scenario.js'
 import { flagOf, SETTINGS } from '../scenario-flags.js'
+import { MAX_SIGNERS } from './settings-fields.js'
 import { formatActions, parseActions, type TimedAction } from './user-actions.js'
 
 /** A run as a URL fragment describes it. `lesson` names the lesson that accompanies the run. */
@@ -24,9 +25,6 @@ export const DEFAULT_PLAY_SCENARIO: Scenario = {
   contention: 0,
   windowMs: 0,
 }
-
-/** The maximum number of signers. With more, each would be too small to see. */
-const MAX_SIGNERS = 255
 
 /** Returns the URL fragment of a run, without the #. */
 export function formatFragment({ scenario, acts, lesson }: RunDescription): string {
@@ -80,12 +78,12 @@ export function checkPlayable(scenario: Scenario): void {
 
 function parseSetting(name: keyof Scenario, typed: string): string | number | boolean {
   const usual = DEFAULT_PLAY_SCENARIO[name]
-  if (typeof usual === 'number') return parseNumber(name, typed)
+  if (typeof usual === 'number') return parseNumber(flagOf(name), typed)
   if (typeof usual === 'boolean') return typed === 'true'
   try {
     return decodeURIComponent(typed)
   } catch {
-    throw new MusigError('BAD_INPUT', `${name} is not valid URL encoding: ${typed}`)
+    throw new MusigError('BAD_INPUT', `${flagOf(name)} is not valid URL encoding: ${typed}`)
   }
 }
 

@@ -10,6 +10,7 @@ import { ATTACK_DESCRIPTIONS, type AttackName } from '../../protocol/attacks/att
 import type { Effect } from '../../protocol/core/events-and-effects.js'
 import type { Evidence, EvidenceKind } from '../../protocol/model/evidence.js'
 import { fairOrderOf, fairThresholdsOf, millisecondsOf, reportsOf } from '../../protocol/model/fair-order.js'
+import type { Manifest } from '../../protocol/model/manifest.js'
 import { batchIdOf, type Message } from '../../protocol/model/message.js'
 import { scoreOf } from '../../protocol/model/ordering-score.js'
 import { type Batch, transactionId } from '../../protocol/model/transaction.js'
@@ -17,6 +18,7 @@ import type { DurableRecord } from '../../protocol/model/write-ahead-log-records
 import type { Accusation } from '../history-of-simulated-run.js'
 import { type Run, verifyAccusation } from '../set-up-simulation.js'
 import { type MessageInFlight, type RunObserver, START_UNIX_SECONDS } from '../simulated-cluster.js'
+import { ArrivedSignatures, type Signatures, signaturesIn, signaturesOf } from './arrived-signatures.js'
 import { EVENT_TEXTS } from './event-descriptions.js'
 import { styleIndexOf } from './message-styles.js'
 import { DisplayNames } from './short-names-for-transactions.js'
@@ -37,6 +39,7 @@ export interface BatchProgress {
    */
   accepted: Set<number>
   acceptedIn: number
+  readonly arrived: ArrivedSignatures
   readonly executed: Set<number>
   /** Whether the batch was skipped, because all its transactions had already been executed. */
   isRepeated: boolean
@@ -164,6 +167,26 @@ export class Watcher implements RunObserver {
     for (const name of relayed) this.#logOnce(`relay ${name}`, leavesAt, EVENT_TEXTS.relayed(from, name))
   }
 
+  received(from: number, to: number, message: Message): void {
+    const batchId = batchIdOf(message)
+    const manifest = batchId === undefined ? undefined : this.#manifestOf(batchId)
+    if (!this.#run || batchId === undefined || !manifest) return
+    const sender = this.#run.world.signerIndexes.indexIn(manifest, from)
+    for (const signatures of signaturesIn(message, sender)) this.#collect(to, batchId, signatures)
+  }
+
+  #manifestOf(batchId: Id): Manifest | undefined {
+    const { batches, manifests } = this.#run?.world.recorder ?? {}
+    return manifests?.get(batches?.get(batchId)?.epoch ?? -1)
+  }
+
+  #collect(host: number, batchId: Id, [kind, indexes]: Signatures): void {
+    const { epoch = 0, n = 0 } = this.#manifestOf(batchId) ?? {}
+    // A Byzantine signer may name signers that do not exist.
+    const hosts = indexes.filter((index) => index >= 0 && index < n).map((index) => this.#hostOf(epoch, index))
+    this.#progressOf(batchId).arrived.add(kind, host, hosts)
+  }
+
   /** Describes a new batch. With fair order, the text gives the majority times. */
   #describeProposal(host: number, batch: Batch): string {
     const name = this.names.batch(batch.id)
@@ -204,6 +227,10 @@ export class Watcher implements RunObserver {
       case 'suspect': {
         const reasons = this.suspected.get(effect.signer) ?? new Set()
         this.suspected.set(effect.signer, reasons.add(effect.reason))
+        if (['invalid-vote-share', 'unknown-history'].includes(effect.code) && effect.batchId !== null) {
+          const signer = this.#hostOf(this.#manifestOf(effect.batchId)?.epoch ?? 0, effect.signer)
+          this.batches.get(effect.batchId)?.arrived.rejectVote(signer)
+        }
         return
       }
       case 'reply':
@@ -229,6 +256,7 @@ export class Watcher implements RunObserver {
         voted: new Set(),
         accepted: new Set(),
         acceptedIn: -1,
+        arrived: new ArrivedSignatures(),
         executed: new Set(),
         isRepeated: false,
         ballot: 0,
@@ -251,11 +279,13 @@ export class Watcher implements RunObserver {
       }
       case 'vote':
         this.#progressOf(record.batchId).voted.add(host)
+        this.#progressOf(record.batchId).arrived.add('votes', host, [host])
         return
       case 'accept':
       case 'accept-lock': {
         const { batchId, ballot } = record.type === 'accept' ? record.order : { ...record, ...record.lock }
         const progress = this.#progressOf(batchId)
+        progress.arrived.add(ballot, host, [host])
         if (ballot > progress.acceptedIn) {
           progress.accepted = new Set()
           progress.acceptedIn = ballot
@@ -268,6 +298,7 @@ export class Watcher implements RunObserver {
         const progress = this.#progressOf(certificate.batchId)
         if (progress.decided !== undefined) return
         const isFast = certificate.type === 'fast'
+        this.#collect(host, certificate.batchId, signaturesOf(certificate))
         // Count the certificate's signers too, because a Byzantine signer may sign without a
         // record.
         if (certificate.type === 'slow')

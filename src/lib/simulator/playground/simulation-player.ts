@@ -7,6 +7,7 @@ import { ATTACK_NAMES, type AttackName } from '../../protocol/attacks/attack-cat
 import type { Scenario } from '../scenario.js'
 import { Session } from './interactive-session.js'
 import { LESSONS, type Lesson, type LessonStep } from './lessons.js'
+import { readSettings } from './settings-fields.js'
 import { checkPlayable, formatFragment, parseFragment } from './shareable-simulation-url.js'
 import { makeSubmitAction, type TimedAction, type UserAction } from './user-actions.js'
 import { buildFrame, buildViewModel, type Frame, type UserSelection, type ViewModel } from './view-model.js'
@@ -14,8 +15,8 @@ import { buildFrame, buildViewModel, type Frame, type UserSelection, type ViewMo
 /** A request from the page to the worker. */
 export type Request =
   | { type: 'open'; address: string }
-  /** Starts a new run with these settings. */
-  | { type: 'set'; scenario: Scenario }
+  /** Starts a new run with the values in the form of settings, by the names of its fields. */
+  | { type: 'set'; typed: Readonly<Record<string, string>> }
   /** Plays up to `toMs`, skipping any period in which no message is in flight. */
   | { type: 'play'; toMs: number; isBrief: boolean }
   | { type: 'step' }
@@ -91,9 +92,7 @@ export class Player {
         this.#open(request.address || `lesson=${this.lessons[0]?.name}`)
         break
       case 'set':
-        checkPlayable(request.scenario)
-        this.#begin(request.scenario, [])
-        this.#lesson = undefined
+        this.#applySettings(request.typed)
         break
       case 'play':
         this.#play(request.toMs)
@@ -132,6 +131,20 @@ export class Player {
     const isAtStart = lesson?.steps[0]?.when
     if (isAtStart) this.#session.advance(MAX_LESSON_START_MS, () => isAtStart(this.#session))
     this.#stepTimes = [this.#session.now]
+  }
+
+  #applySettings(typed: Readonly<Record<string, string>>): void {
+    const settings = readSettings(typed)
+    const scenario: Scenario = {
+      ...this.#session.scenario,
+      ...(settings.txs ? { windowMs: 50, contention: 0.5 } : {}),
+      ...settings,
+      topology: typed['topology'] === 'star' ? 'star' : 'tree',
+      order: typed['order'] === 'fair' ? 'fair' : 'default',
+    }
+    checkPlayable(scenario)
+    this.#begin(scenario, [])
+    this.#lesson = undefined
   }
 
   #begin(scenario: Scenario, acts: readonly TimedAction[]): void {

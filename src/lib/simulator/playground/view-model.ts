@@ -10,6 +10,7 @@ import type { Session } from './interactive-session.js'
 import { type Check, checksOf } from './invariant-checks.js'
 import { buildLogRows, buildTallies, type LogRow, type PairTally } from './log-grid.js'
 import { drawOrderDiagram } from './order-diagram.js'
+import { quorumLossOf, waitOf } from './quorum-loss.js'
 import { describeSigner, type SignerFact } from './signer-details.js'
 import type { BatchProgress, LogLine } from './simulation-observer.js'
 
@@ -55,8 +56,10 @@ export interface BatchViewModel {
   readonly root: number
   readonly phase: string
   readonly ballot: number
-  readonly voted: number
-  readonly accepted: number
+  /** The most votes or accepts that have arrived at one signer. */
+  readonly arrived: { readonly what: 'votes' | 'accepts'; readonly count: number }
+  /** Says which signers the batch lacks, if the honest signers that run are too few to decide it. */
+  readonly wait?: string | undefined
   readonly executed: number
   /** Whether the batch contains only transactions that were already executed. */
   readonly isRepeated: boolean
@@ -80,7 +83,7 @@ export interface ViewModel {
   /** The styles of the messages that have been sent so far. */
   readonly marks: readonly number[]
   readonly cuts: readonly (readonly [number, number])[]
-  /** Says why nothing can be decided, if too few signers run and reach each other. */
+  /** Says why nothing can be decided, if too few signers run, vote and reach each other. */
   readonly quorumLoss: string | null
   readonly batches: readonly BatchViewModel[]
   /** The selected batch. `parents` holds each signer's parent in that batch's tree. */
@@ -158,27 +161,6 @@ export function buildViewModel(session: Session, { batchId, signer, why = false 
   }
 }
 
-function quorumLossOf({ run: { world, manifest: genesis } }: Session): string | null {
-  const manifest = [...world.recorder.manifests.values()].at(-1) ?? genesis
-  const running = world.hosts.filter(({ index, isUp }) => isUp && world.signerIndexes.indexIn(manifest, index) >= 0)
-  const ungrouped = new Set(running.map(({ index }) => index))
-  let largest = 0
-  for (const first of ungrouped) {
-    const group = [first]
-    ungrouped.delete(first)
-    for (const member of group)
-      for (const other of ungrouped)
-        if (world.faultInjector.reaches(member, other) && ungrouped.delete(other)) group.push(other)
-    largest = Math.max(largest, group.length)
-  }
-  if (largest >= manifest.quorum) return null
-  const [cause, wayOut] =
-    running.length < manifest.quorum
-      ? [`${running.length} of ${manifest.n} signers are running`, 'more signers run']
-      : [`the largest connected group has ${largest} of ${manifest.n} signers`, 'links are restored']
-  return `No quorum: ${cause}, and a decision needs ${manifest.quorum}. Transactions wait until ${wayOut}.`
-}
-
 function selectedBatchId({ watcher }: Session, wanted: Id | undefined): Id | undefined {
   if (wanted !== undefined && watcher.batches.has(wanted)) return wanted
   return [...watcher.batches.keys()].at(-1)
@@ -207,9 +189,11 @@ function stageOf(progress: BatchProgress | undefined, signer: number): BatchStag
   return progress?.held.has(signer) ? 'has it' : 'nothing'
 }
 
-function batchViewModel({ run, watcher }: Session, progress: BatchProgress): BatchViewModel {
+function batchViewModel(session: Session, progress: BatchProgress): BatchViewModel {
+  const { run, watcher } = session
   const { keys = [], initiator = -1 } = run.world.recorder.batches.get(progress.id) ?? {}
-  const { id, majorityTimes, voted, accepted, executed, isRepeated, ballot, phase, decided } = progress
+  const { id, majorityTimes, executed, isRepeated, ballot, phase, decided } = progress
+  const { what, signers } = progress.arrived.best
   return {
     id,
     name: watcher.names.batch(id),
@@ -218,8 +202,8 @@ function batchViewModel({ run, watcher }: Session, progress: BatchProgress): Bat
     phase,
     ballot,
     majorityTimes,
-    voted: voted.size,
-    accepted: accepted.size,
+    arrived: { what, count: signers.size },
+    wait: decided === undefined ? waitOf(session, signers) : undefined,
     executed: executed.size,
     isRepeated,
     decided: decided ?? null,

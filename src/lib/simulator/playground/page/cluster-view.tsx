@@ -5,15 +5,14 @@ import { toneOf } from '../message-styles.js'
 import type { BatchStage, ClientViewModel, SignerViewModel, ViewModel } from '../view-model.js'
 import { drawMessages } from './message-canvas.js'
 import type { Playback } from './playback.js'
-import { CLIENT_Y, type Layout, layOutSigners, type Point } from './signer-layout.js'
+import { CLIENT_Y, type Layout, layOutSigners, MIN_RADIUS_FOR_NUMBER, type Point } from './signer-layout.js'
 import { Chip } from './status-panels.js'
 
 /** The percentage of a signer's ring that is coloured at each stage of the selected batch. */
 const FILLED: Record<BatchStage, number> = { nothing: 0, 'has it': 25, voted: 50, accepted: 75, executed: 100 }
 
-/** The smallest radii, in pixels, at which a signer shows a sign, its number, and a word. */
+/** The smallest radii, in pixels, at which a signer shows a sign and a word. */
 const MIN_RADIUS_FOR_SIGN = 5
-const MIN_RADIUS_FOR_NUMBER = 10
 const MIN_RADIUS_FOR_WORD = 20
 /** If more links than this are cut, they are not drawn. */
 const MAX_CUTS = 300

@@ -3,6 +3,7 @@
  */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { Card, Notice } from '../../../inspect/style/components.js'
+import { SETTINGS_FIELDS } from '../settings-fields.js'
 import type { DisplayState, Playback } from './playback.js'
 
 /** An error, which scrolls into view because the control that caused it may be far away. */
@@ -60,42 +61,21 @@ export function SubmitForm({ playback, shown }: { playback: Playback; shown: Dis
   )
 }
 
-const FIELDS = [
-  { name: 'n', label: 'Signers', type: 'number' },
-  { name: 'seed', label: 'Seed', type: 'number' },
-  { name: 'txs', label: 'Random transactions', type: 'number' },
-  { name: 'delay', label: 'Message delay (ms)', type: 'text' },
-  { name: 'deltaMs', label: 'Guard Δ (ms, 0 is off)', type: 'number' },
-  { name: 'tolerance', label: 'Tolerance', type: 'text' },
-] as const
-
 export function Settings({ playback, shown }: { playback: Playback; shown: DisplayState }) {
   const { scenario } = shown
   const begin = (event: SubmitEvent) => {
     event.preventDefault()
     const given = new FormData(event.currentTarget as HTMLFormElement)
-    const changed = FIELDS.map(({ name, type }) => {
-      const typed = String(given.get(name) ?? '')
-      return [name, type === 'number' ? Number(typed) : typed]
-    })
-    const txs = Number(given.get('txs'))
-    const scattered = txs > 0 ? { windowMs: 50, contention: 0.5 } : {}
     void playback.request({
       type: 'set',
-      scenario: {
-        ...scenario,
-        ...scattered,
-        ...Object.fromEntries(changed),
-        topology: given.get('topology') === 'star' ? 'star' : 'tree',
-        order: given.get('order') === 'fair' ? 'fair' : 'default',
-      },
+      typed: Object.fromEntries([...given].map(([name, text]) => [name, `${text}`])),
     })
   }
   return (
     <details class="card">
       <summary>Settings</summary>
       <form class="fields" key={shown.address.replace(/&do=.*/, '')} onSubmit={begin}>
-        {FIELDS.map(({ name, label }) => (
+        {SETTINGS_FIELDS.map(({ name, label }) => (
           <label key={name}>
             {label}
             <input name={name} maxLength={40} required defaultValue={String(scenario[name])} />

@@ -48,8 +48,8 @@ export function Batches({ playback, viewModel: { batches, meant, n, quorum } }: 
   return (
     <Card id="transactions" title="Transactions">
       {batches.map((batch) => {
-        const { id, name, keys, accepted, voted, executed, isRepeated, majorityTimes } = batch
-        const [count, what] = accepted > 0 ? [accepted, 'accepted'] : [voted, 'voted']
+        const { id, name, keys, arrived, wait, executed, isRepeated, majorityTimes } = batch
+        const { count, what } = arrived
         return (
           <button
             type="button"
@@ -64,9 +64,9 @@ export function Batches({ playback, viewModel: { batches, meant, n, quorum } }: 
             <Progress batch={batch} />
             <Bar n={n} quorum={quorum} left={[name, count]} />
             <small>
-              {count} of {n} {what}
+              {count} of {n} {what} arrived
               {executed > 0 && `, ${isRepeated ? 'skipped' : 'executed'} by ${executed} of ${n}`}
-              {majorityTimes && `. ${majorityTimes}`}
+              {(wait || majorityTimes) && `. ${[wait, majorityTimes].filter(Boolean).join(' ')}`}
             </small>
           </button>
         )
