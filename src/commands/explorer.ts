@@ -15,7 +15,7 @@ export default class ExplorerCommand extends MusigCommand {
   static override summary =
     'Show a running cluster in the browser: its signers, its data, and why each transaction has its position.'
   static override description =
-    'Serves web pages on this machine until you press Ctrl-C: an overview of the cluster, its transactions with their diagrams, the stored keys and tables, and each signer with the findings against it. The printed address has a secret, without which other users of this machine see nothing. The page that this command opens can also change the cluster, for example by killing a signer. See docs/building/testing.md.'
+    'Serves web pages on this machine until you press Ctrl-C: an overview of the cluster, its transactions with their diagrams, the stored keys and tables, and each signer with the findings against it. The printed address has a secret, without which other users of this machine see nothing. The pages can also change the cluster, for example by killing a signer. See docs/building/testing.md.'
   static override examples = [
     '<%= config.bin %> explorer',
     '<%= config.bin %> explorer --no-open --port 8080',

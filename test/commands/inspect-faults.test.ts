@@ -125,7 +125,7 @@ longTest('evidence survives a restart of its signer and is reported again', asyn
 
 test('a pause warns that it leaves no reliable quorum, and a proof fails the command only until the eviction', async () => {
   const { stderr } = await cluster.good(['cluster', 'pause', '1'])
-  assert.match(stderr, /the cluster now (has no quorum|depends on signer 3)/)
+  assert.match(stderr, /the cluster now (has no quorum|stops unless signer 3 votes)/)
   await cluster.good(['cluster', 'resume', '1'])
   await cluster.good(['cluster', 'evict', String(LIAR)])
   assert.match((await cluster.good(['inspect', 'faults'])).stdout, /^✗ Signer 3 is provably faulty and evicted/)

@@ -32,6 +32,15 @@ test('one signer can neither invent a stall nor name the cause of a real one', (
   assert.not.match(text, /signer 1\b/)
 })
 
+test('a stall claims no quorum if the quorum needs a signer that is in doubt', () => {
+  const reports = [0, 1].map((by) => ({ backstop: { stall }, by, numbers: [0, 1, 2, 3] }))
+  const disruption = mergeDisruption(reports, 1, { n: 4, quorum: 3, states: [[2, 'down']], distrusted: [3] })
+  assert.match(
+    disruptionLines({ disruption, evidence: [] }, '')[0] ?? '',
+    '25 s, and the cluster stops unless signer 3',
+  )
+})
+
 test('two reports name a suspect by its number, and one of them cannot inflate the facts', () => {
   const text = describe(accusing(3, 40), accusing(3, 9999))
   assert.match(text, /40 overdue batches of signer 7.*musig cluster ignore 7/)

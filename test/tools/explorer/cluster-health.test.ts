@@ -4,8 +4,11 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { marginText } from '../../../src/lib/inspect/faults/describe-margin.js'
 import type { MachineStatus } from '../../../src/lib/protocol/contract/machine-status.js'
+import { boundsOf } from '../../../src/lib/protocol/model/manifest.js'
 import { healthOf } from '../../../src/lib/tools/cluster/status/cluster-health.js'
+import { withExecution } from '../../../src/lib/tools/cluster/status/stall.js'
 import { haltWarnings } from '../../../src/lib/tools/cluster/status/state-machine-warnings.js'
+import { consequenceOfEviction } from '../../../src/lib/tools/explorer/action-consequences.js'
 import type { Overview } from '../../../src/lib/tools/explorer/cluster-data-source.js'
 import { LoadHistory } from '../../../src/lib/tools/explorer/throughput-history.js'
 import { sampleOverview } from './sample-cluster.js'
@@ -100,6 +103,32 @@ test('a stall names what waits for whom, and an eviction is advised only if it c
   assert.not.match(adviceOn(stalled), /cluster evict/)
 })
 
+test('a transaction that an honest signer has executed is not said to wait for a quorum', async () => {
+  const { status, ...rest } = sampleOverview(5)
+  const reported = { txId: 'ab'.repeat(32), awaits: 'decision' as const, waitedMs: 244_000, signers: [4] }
+  const warningIfExecutedBy = async (count: number) => {
+    const show = async (_: string, signer: number) => ({ status: signer < count ? 'executed' : 'pending' })
+    const overdue = await withExecution(reported, status, status.signers, show)
+    return healthOf({ ...rest, status: { ...status, overdue } }).warnings.join()
+  }
+  assert.match(await warningIfExecutedBy(2), 'has waited 244 s for a quorum')
+  assert.match(await warningIfExecutedBy(3), /signer 4: .* unfinished there after 244 s, although other signers have/)
+})
+
+test('an eviction is judged by the quorum of the smaller signer set', () => {
+  const evict = (n: number, absent: number[], doubtful: number[], signer: number) => {
+    const tolerance = { a: 1, b: 3 }
+    const { quorum, crashBound: tolerated } = boundsOf(n, tolerance)
+    return consequenceOfEviction({ n, quorum, tolerance, margin: { absent, doubtful, tolerated }, signer }).text
+  }
+  assert.match(evict(7, [], [5], 5), 'the cluster can lose 1 more signer.')
+  assert.match(evict(7, [], [5], 4), 'the cluster can lose no more signers besides signer 5')
+  assert.match(evict(7, [6], [5], 4), 'The cluster stops unless signer 5 votes.')
+  assert.match(evict(7, [4, 6], [5], 5), 'the cluster has no quorum')
+  assert.match(evict(5, [0], [1], 0), 'itself needs a quorum, and at present the cluster stops unless signer 1 votes')
+  assert.match(evict(1, [], [], 0), 'will be refused')
+})
+
 test('evidence against an evicted signer does not count against the cluster', () => {
   const { status, ...rest } = sampleOverview(6, { proved: [5] })
   const signers = status.signers.map((signer) =>
@@ -138,6 +167,16 @@ test('there is no latency without traffic, and one node cannot invent traffic', 
   )
 })
 
+test('the last load of a cluster that has stopped is not its present load', () => {
+  const [history, poll] = [new LoadHistory(), sampleOverview(5)]
+  const busy = reporting(poll, [0, 1, 2, 3, 4], { transactions: 17 })
+  for (const [i, one] of [poll, busy, { ...poll, reports: [] }].entries()) history.add(one, 2000 * i)
+  assert.equal(
+    history.samples.map(({ perSecond }) => perSecond),
+    [5, null],
+  )
+})
+
 test('the load history keeps five minutes, however long the explorer runs', () => {
   const [history, poll] = [new LoadHistory(), sampleOverview(5)]
   for (let minute = 0; minute < 1440; minute++) history.add(poll, 60_000 * minute)
@@ -149,8 +188,10 @@ test('a provably faulty signer is no part of the margin', () => {
     marginText(healthOf(sampleOverview(5, faults)).margin)
   assert.is(margin({}), 'can lose 1 more signer')
   assert.is(margin({ down: [0] }), 'stops if one more signer fails')
-  assert.is(margin({ proved: [2] }), 'depends on signer 2, which is faulty or may not vote, if one more fails')
-  assert.is(margin({ down: [0], proved: [2] }), 'depends on signer 2, which is faulty or may not vote')
+  assert.is(margin({ proved: [2] }), 'can lose no more signers besides signer 2, which is faulty or may not vote')
+  assert.is(margin({ down: [0], proved: [2] }), 'stops unless signer 2 votes')
+  assert.is(margin({ proved: [2, 3] }), 'stops unless 1 of signers 2, 3 votes')
+  assert.is(margin({ down: [0], proved: [2, 3] }), 'stops unless signers 2, 3 vote')
 })
 
 test.run()

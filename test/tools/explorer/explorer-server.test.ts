@@ -239,11 +239,7 @@ if (chromiumPath === undefined) {
         await tab.goto(url)
         const next = await cluster.tx(['submit', 'another', '--deps', 'a'])
         await tab.locator(`a[href$="/tx/${next.txId}"]`).waitFor()
-        assert.is(
-          await tab.getByRole('button', { name: 'Submit' }).count(),
-          0,
-          'without the secret nothing can be changed',
-        )
+        assert.ok(await tab.getByRole('button', { name: 'Submit' }).isVisible(), 'a further tab has the actions')
         await tab.getByRole('searchbox').fill(txId.slice(0, 12))
         await tab.keyboard.press('Enter')
         await tab.getByText('globalThis.hurt=1').first().waitFor()

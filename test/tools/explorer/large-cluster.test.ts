@@ -1,20 +1,15 @@
 // runs in CI
 // time limit: 300 s
-/**
- * The explorer of a real cluster of 31 signers in a browser, on a laptop and on a phone. With
- * `MUSIG_TEST_PICTURES=DIR`, the test saves a picture of each page there.
- */
-import { join } from 'node:path'
+/** The explorer of a real cluster of 31 signers in a browser, on a laptop and on a phone. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { chromiumPath } from '../../package/chromium.js'
 import { crowding } from '../../package/crowding.js'
 import { skipped } from '../../skip.js'
 import { OpenedExplorer } from './opened.js'
+import { savePictures, WIDTHS } from './pictures.js'
 
 const N = 31
-const WIDTHS = [1280, 390]
-const PICTURES = process.env['MUSIG_TEST_PICTURES']
 
 /** Runs in the page, and counts the diagrams and tables that scroll sideways. */
 const SCROLLING_PARTS = `[...document.querySelectorAll('.wide')]
@@ -42,10 +37,9 @@ test('the overview, a transaction and a batch are complete and legible', async (
       await page.goto(explorer.url + path)
       const text = (await page.locator('main').textContent()) ?? ''
       for (const part of shows) assert.ok(text.includes(part), `the ${name} lacks “${part}”: ${text}`)
-      for (const width of PICTURES === undefined ? [] : WIDTHS) {
-        await page.setViewportSize({ width, height: 800 })
-        await page.screenshot({ path: join(PICTURES ?? '', `${name}-${width}.png`), fullPage: true })
-      }
+      await savePictures(page, name)
+      const counted = /Votes counted: (\d+)/.exec(text)?.[1]
+      if (name !== 'overview') assert.match((await page.locator('.outline p').textContent()) ?? '', `voted ${counted}`)
       assert.equal(await crowding(page, WIDTHS), [], name)
       await page.setViewportSize({ width: 1280, height: 800 })
       assert.is(await page.evaluate(SCROLLING_PARTS), 0, `on a laptop, the ${name} shows all signers without scrolling`)

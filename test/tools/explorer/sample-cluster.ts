@@ -26,7 +26,8 @@ export function sampleTransaction(): TransactionResult {
 
 /** A cluster of `n` signers. `text` stands in every field that a node or a manifest chooses. */
 export function sampleOverview(n: number, { down = [], cutOff = [], proved = [] }: Trouble = {}, text = 'a'): Overview {
-  const bounds = boundsOf(n, { a: 1, b: 2 })
+  const tolerance = { a: 1, b: 2 }
+  const bounds = boundsOf(n, tolerance)
   const all = [...Array(n).keys()]
   const reached = (index: number) =>
     all.filter((other) => other !== index && !down.includes(other) && cutOff.includes(other) === cutOff.includes(index))
@@ -55,6 +56,7 @@ export function sampleOverview(n: number, { down = [], cutOff = [], proved = [] 
       machine: { name: text, compared: [], majority: [], differing: [] },
       network: { partition: [], links: [] },
     },
+    tolerance,
     faults: { evidence, suspicion: [], asked: [text], silent: [text], advice: text },
     reports,
     latest: [sampleTransaction()],

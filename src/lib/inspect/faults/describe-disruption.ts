@@ -4,6 +4,7 @@ import type { HoldBackReason } from '../../protocol/core/shares/hold-back-reason
 import { type Margin, spareSigners } from '../../protocol/diagnostics/quorum-margin.js'
 import { signersText } from '../drawing/signer-numbers.js'
 import { shortId } from '../drawing/terminal-formatting.js'
+import { marginText } from './describe-margin.js'
 import { type Disruption, provedIn, type RootCost } from './disruption.js'
 
 /** `evidence` has been verified. */
@@ -30,9 +31,9 @@ export function disruptionLines({ disruption, evidence, evicted = [] }: Disrupti
   const lines: string[] = []
   if (stall) {
     const batch = stall.batchId === null ? 'a batch' : `batch ${shortId(stall.batchId, 16)}`
-    const cause = proved.length + suspects.length === 0 ? '; cause unknown' : ''
+    const cause = stallCause(disruption.margin, faulty.length > 0)
     lines.push(
-      `${reporting(stall.by)} a stall: ${batch} has waited ${seconds(stall.waitedMs)} although a quorum is linked${cause}. The signers try to end it by ignoring one another in turn.`,
+      `${reporting(stall.by)} a stall: ${batch} has waited ${seconds(stall.waitedMs)}${cause}. The signers try to end it by ignoring one another in turn.`,
       ...proved.map((one) => `Signer ${one} is provably faulty, and may cause the stall. ${advice(one)}`),
     )
   }
@@ -62,6 +63,12 @@ export function disruptionLines({ disruption, evidence, evicted = [] }: Disrupti
       `Some batches are held back, because ${HOLD_BACK_CAUSES[heldBackFor]}. Load or any signer can cause that. If it lasts, compare the signers’ costs (musig inspect faults${at}).`,
     )
   return lines
+}
+
+/** Links to a quorum mean little if that quorum needs a signer that is in doubt. */
+function stallCause(margin: Margin | undefined, hasSuspects: boolean): string {
+  if (margin && margin.doubtful.length > 0 && spareSigners(margin) < 0) return `, and the cluster ${marginText(margin)}`
+  return ` although a quorum is linked${hasSuspects ? '' : '; cause unknown'}`
 }
 
 /** Offers the command only if a quorum remains without all signers that are absent, in doubt or `faulty`. */

@@ -10,7 +10,11 @@ export function marginText(margin: Margin, stopping: readonly number[] = []): st
   if (!hasQuorumWithout(margin, stopping)) return 'has no quorum, and commits nothing'
   if (doubtful.length === 0)
     return spare > 0 ? `can lose ${count(spare, 'more signer')}` : 'stops if one more signer fails'
-  const who = `${fewSigners(doubtful)}, which ${doubtful.length === 1 ? 'is' : 'are'} faulty or may not vote`
-  if (spare > 0) return `can lose ${count(spare, 'more signer')} besides ${who}`
-  return `depends on ${who}${spare === 0 ? ', if one more fails' : ''}`
+  const who = fewSigners(doubtful)
+  if (spare < 0) {
+    const needed = -spare < doubtful.length ? `${-spare} of ${who}` : who
+    return `stops unless ${needed} ${spare === -1 ? 'votes' : 'vote'}`
+  }
+  const more = spare > 0 ? count(spare, 'more signer') : 'no more signers'
+  return `can lose ${more} besides ${who}, which ${doubtful.length === 1 ? 'is' : 'are'} faulty or may not vote`
 }

@@ -175,9 +175,9 @@ export interface ClockStatus {
   skewMs: (number | null)[]
 }
 
-/** A transaction that a signer has accepted and not finished. A batch is named by its first one. */
+/** A transaction that a signer has accepted and not finished. A batch is named by its first such one. */
 export interface Wait {
-  /** The transaction, or the first transaction of the batch. */
+  /** The transaction, or the first unfinished transaction of the batch. */
   txId: Id
   /** What it waits for. */
   awaits: 'batch' | 'decision' | 'predecessor' | 'epoch' | 'execution'

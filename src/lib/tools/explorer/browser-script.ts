@@ -4,8 +4,8 @@
  * positions and open folds are preserved. The script also verifies certificates and receipts,
  * replays the arrival of votes, copies ids, and runs the forms.
  *
- * The secret for actions is in the URL fragment, which browsers never send to a server. The script
- * keeps the secret in the tab's session storage. Without the secret, the page hides its forms.
+ * Actions need the secret that the sign-in page has stored (`sign-in.tsx`). Without it, the page hides
+ * its forms.
  */
 import { BASE_PATTERN } from './base-path.js'
 
@@ -86,10 +86,13 @@ const replaceContent = (content, next) => {
 const runOf = (page) => page.getElementById('content')?.dataset.run
 const refresh = async () => {
   if (!document.querySelector('[data-live]') || isInUse()) return
-  const html = await fetch(location.href, { redirect: 'error', cache: 'no-store' }).then((response) => response.text()).catch(() => '')
+  const response = await fetch(location.href, { redirect: 'error', cache: 'no-store' }).catch(() => undefined)
+  const html = (await response?.text().catch(() => '')) ?? ''
   const next = new DOMParser().parseFromString(html, 'text/html')
   const isRunning = runOf(next) !== undefined && runOf(next) === runOf(document)
-  const alarm = isRunning ? '' : 'The explorer has stopped, so this page is out of date. Start it again with musig explorer.'
+  const alarm = isRunning ? '' : response?.status === 401
+    ? 'The explorer was restarted, so this page is out of date. Open the new address that musig explorer has printed.'
+    : 'The explorer has stopped, so this page is out of date. Start it again with musig explorer.'
   const stopped = document.getElementById('stopped')
   if (stopped.textContent !== alarm) stopped.textContent = alarm
   if (!isRunning || isInUse()) return
@@ -97,7 +100,11 @@ const refresh = async () => {
   replaceContent(document.getElementById('content'), next.getElementById('content'))
   // The forms stay, with their input and outcomes. Only their consequences depend on the cluster.
   if (!document.getElementById('actions')) document.querySelector('main').append(...next.querySelectorAll('#actions'))
-  for (const { id, textContent } of next.querySelectorAll('.confirm p')) document.getElementById(id)?.replaceChildren(textContent)
+  for (const { id, textContent, parentElement } of next.querySelectorAll('.confirm p')) {
+    const shown = document.getElementById(id)
+    shown?.replaceChildren(textContent)
+    shown?.parentElement.setAttribute('class', parentElement.className)
+  }
 }
 // Poll less often when responses are slow: wait 30 times the last duration, up to 10 s.
 const refreshLoop = async () => {
@@ -108,11 +115,8 @@ const refreshLoop = async () => {
 setTimeout(refreshLoop, 2_000)
 activate(document)
 
-if (location.hash.startsWith('#secret=')) {
-  sessionStorage.setItem('secret', location.hash.slice(8))
-  history.replaceState(null, '', location.pathname)
-}
-const secret = sessionStorage.getItem('secret')
+// This is read only once. With the secret of a later explorer, an outdated page could change another cluster.
+const secret = localStorage.getItem('secret')
 document.documentElement.toggleAttribute('data-able', secret !== null)
 
 const quoted = (value) => /^[\\w.,:/-]+$/.test(value) ? value : "'" + value.replaceAll("'", "'\\\\''") + "'"

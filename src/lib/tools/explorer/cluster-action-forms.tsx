@@ -5,7 +5,8 @@
 
 import { Card } from '../../inspect/style/components.js'
 import { clusterFlagSuffix } from '../cluster/cluster-folder.js'
-import type { Action, ActionGroups, Situation } from './run-actions-from-web-page.js'
+import type { Situation } from './action-consequences.js'
+import type { Action, ActionGroups } from './run-actions-from-web-page.js'
 
 /** The card with one form per action. */
 export function ActionsCard({ cluster, groups, at }: { cluster: string; groups: ActionGroups; at: Situation }) {
@@ -27,7 +28,8 @@ export function ActionsCard({ cluster, groups, at }: { cluster: string; groups: 
 }
 
 function ActionForm({ cluster, action, at }: { cluster: string; action: Action; at: Situation }) {
-  const { name, label, fields, consequence } = action
+  const { name, label, fields } = action
+  const consequence = action.consequence?.(at)
   const command = `musig ${action.command.replace('SIGNER', String(at.signer))}${clusterFlagSuffix(cluster)}`
   return (
     <form class="act stack" action={`/do/${name}`}>
@@ -61,13 +63,13 @@ function ActionForm({ cluster, action, at }: { cluster: string; action: Action; 
       </div>
       {consequence && (
         <div
-          class="confirm notice warn stack"
+          class={`confirm notice ${consequence.isGrave ? 'bad' : 'warn'} stack`}
           role="alertdialog"
           aria-label={label}
           aria-describedby={`${name}-consequence`}
           hidden
         >
-          <p id={`${name}-consequence`}>{consequence(at)}</p>
+          <p id={`${name}-consequence`}>{consequence.text}</p>
           <div class="row">
             <button type="submit" class="danger primary">
               Yes, {label.toLowerCase()}

@@ -18,11 +18,12 @@ import { fetchReport } from '../../inspect/report/fetch-report.js'
 import { withThresholds } from '../../inspect/report/format-transaction.js'
 import type { ReportBatch, ReportData } from '../../inspect/report/report-data.js'
 import type { TransactionPage, TransactionResult } from '../../protocol/contract/transactions.js'
-import { manifestToJson } from '../../protocol/model/manifest.js'
+import { manifestToJson, type Tolerance } from '../../protocol/model/manifest.js'
 import type { ProofFile } from '../../protocol/results/proof-file.js'
 import { nodeRecord } from '../cluster/cluster-folder.js'
 import { verifiedEpochs } from '../cluster/load-and-verify-manifests.js'
 import type { ClusterConnection, ClusterLocation } from '../cluster/open-cluster-client.js'
+import type { Poll } from '../cluster/status/cluster-health.js'
 import { type ClusterStatus, clusterStatus } from '../cluster/status/collect-status.js'
 import { FaultReportCollector, type NodeFaultReport } from '../cluster/status/fault-reports.js'
 import { batchSource, type ViewSource } from './batch-source.js'
@@ -32,6 +33,7 @@ import { withFallback } from './with-fallback.js'
 /** The state of the whole cluster. */
 export interface Overview {
   readonly status: ClusterStatus
+  readonly tolerance: Tolerance
   readonly faults: FaultsData
   readonly reports: readonly NodeFaultReport[]
   /** The latest transactions, newest first. */
@@ -42,7 +44,7 @@ export interface Overview {
 /** The kinds of things that a search finds. */
 export type SearchResult = 'id' | 'sender' | 'key' | 'signer' | 'prefix'
 
-const SIGNER_NUMBER = /^signer\s*#?(\d{1,4})$/i
+const SIGNER_NUMBER = /^signer[\s-]*#?(\d{1,4})$/i
 const ID = /^(?:0x)?([0-9a-f]{6,64})$/
 
 /** The transactions and batches of a report. */
@@ -111,7 +113,7 @@ export class ClusterInspector {
   }
 
   /** Polls the cluster once, with all digests. Throws `UNREACHABLE` if no node responds. */
-  async poll(): Promise<Omit<Overview, 'latest'>> {
+  async poll(): Promise<Poll> {
     const [faults, status] = [await this.faults(), await clusterStatus(this.#connection.folder)]
     return { status, faults, reports: this.#faultCollector().faults.reports }
   }
@@ -146,6 +148,7 @@ export class ClusterInspector {
     // If no node responded, the collector still has the reports of an earlier poll.
     return {
       status,
+      tolerance: this.#connection.manifest.tolerance,
       faults,
       reports: faults.asked.length > 0 ? this.#faultCollector().faults.reports : [],
       latest,
@@ -201,7 +204,6 @@ export class ClusterInspector {
    * matches.
    */
   async resolveSearchTerm(typed: string): Promise<[kind: SearchResult, value: string] | undefined> {
-    const { manifest, numbering } = this.#connection
     let isPruned = false
     const exists = (options: ListOptions) =>
       this.list({ ...options, limit: 1 }).then(({ transactions, isCutByPruning = false }) => {
@@ -214,8 +216,9 @@ export class ClusterInspector {
     if (id && (await exists({ client: id }))) return ['sender', id]
     const keys = [typed, `acct:${typed}`, `doc:${typed}`]
     for (const key of keys) if (await exists({ key })) return ['key', key]
-    const signerIndex = manifest.signers.findIndex(({ name }) => name === typed)
-    if (signerIndex >= 0) return ['signer', String(numbering.numberOf(manifest, signerIndex))]
+    // A replacement may have the name of the signer that it has replaced.
+    const named = this.#connection.folder.read().signers.findLast(({ name }) => name === typed)
+    if (named) return ['signer', String(named.index)]
     const [, signerNumber] = SIGNER_NUMBER.exec(typed) ?? []
     if (signerNumber !== undefined) return ['signer', String(Number(signerNumber))]
     for (const prefix of keys) if (await exists({ prefix })) return ['prefix', prefix]
@@ -276,9 +279,10 @@ export class ClusterInspector {
 
   /**
    * Returns what a signer reports about itself and what other nodes report about it. Of an evicted
-   * signer, only its identity and the evidence against it remain.
+   * signer, only its identity and the evidence against it remain. Without the results of a `poll`,
+   * it asks the nodes, and throws `UNREACHABLE` if none responds.
    */
-  async signer(index: number): Promise<SignerData> {
+  async signer(index: number, poll?: Pick<Poll, 'faults' | 'reports'>): Promise<SignerData> {
     const { proved, faults: live } = this.#faultCollector()
     const { manifest } = proved
     const { publicKey } = nodeRecord(this.#connection.folder.read(), index)
@@ -286,11 +290,11 @@ export class ClusterInspector {
     const signerIndex = manifest.signers.findIndex(hasKey)
     const entry = [manifest, ...proved.earlier].flatMap(({ signers }) => signers).find(hasKey)
     if (!entry) throw new MusigError('BAD_INPUT', `signer ${index} is in no signer set; see musig cluster status`)
-    const all = await live.collect()
+    const { faults: all, reports } = poll ?? { faults: await live.collect(), reports: live.reports }
     const isEvicted = signerIndex < 0
-    const own = isEvicted ? undefined : live.reports.find(({ node }) => node === index)
+    const own = isEvicted ? undefined : reports.find(({ node }) => node === index)
     const status = own?.status && 'index' in own.status ? own.status : null
-    const seen = live.reports.flatMap(({ name, node, status: nodeStatus, conduct }) => {
+    const seen = reports.flatMap(({ name, node, status: nodeStatus, conduct }) => {
       // Skip nodes in another epoch, where the index may belong to another signer, and evicted
       // signers, which receive no new certificates.
       const isPresent =

@@ -63,7 +63,9 @@ interface Page {
 export class Explorer {
   readonly #location: ClusterLocation
   readonly #crypto: Crypto
-  readonly #load = new LoadHistory()
+  #load = new LoadHistory()
+  /** Identifies the cluster whose load is recorded. */
+  #identity: string | undefined
   readonly #visitors = new Visitors()
   /** Aborts running actions when the server closes. */
   readonly #closing = new AbortController()
@@ -160,6 +162,10 @@ export class Explorer {
     this.#opened?.connection.client.close()
     const view = new ClusterInspector(this.#location, connection, this.#crypto)
     this.#opened = { connection, view, writtenAt: statSync(connection.folder.file).mtimeMs }
+    this.#cachedOverview = undefined
+    const identity = identityOf(connection.folder)
+    if (identity !== this.#identity) this.#load = new LoadHistory()
+    this.#identity = identity
     return view
   }
 
@@ -235,8 +241,8 @@ export class Explorer {
       case 'data':
         return { body: await this.#dataPage(view, searchParams) }
       case 'signer': {
-        const signer = await view.signer(parseNumber(wanted))
-        return { body: signerPage(await this.#overview(), signer) }
+        const [index, overview] = [parseNumber(wanted), await this.#overview()]
+        return { body: signerPage(overview, await view.signer(index, overview)) }
       }
       case 'evidence': {
         const document = await view.proof(wanted)
@@ -298,13 +304,14 @@ export class Explorer {
   /** Returns the overview of the cluster, from the cache if it is recent. */
   #overview(): Promise<Overview> {
     const at = Date.now()
+    const view = this.#view()
+    // A poll of a cluster that is replaced meanwhile must not reach the charts of the new one.
+    const load = this.#load
     if (!this.#cachedOverview || at - this.#cachedOverview.at > OVERVIEW_CACHE_MS) {
-      const overview = this.#view()
-        .overview(PAGE_SIZE)
-        .then((seen) => {
-          this.#load.add(seen, at)
-          return seen
-        })
+      const overview = view.overview(PAGE_SIZE).then((seen) => {
+        load.add(seen, at)
+        return seen
+      })
       this.#cachedOverview = { at, overview }
     }
     return this.#cachedOverview.overview
@@ -321,6 +328,12 @@ export class Explorer {
       `Nothing matches “${typed}”. Senders and key prefixes are searched among the latest ${API_LIMITS.searched.toLocaleString('en-US')} transactions. Pruned transactions cannot be found.`,
     )
   }
+}
+
+/** Clusters that were created from the same seed have the same id, but each gets a new token. */
+function identityOf(folder: ClusterFolder): string {
+  const { id, tokenFile } = folder.read()
+  return `${id} ${statSync(folder.resolve(tokenFile), { throwIfNoEntry: false })?.mtimeMs}`
 }
 
 function signInRequired(): Page {

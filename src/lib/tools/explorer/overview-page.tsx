@@ -5,6 +5,7 @@ import { stateName } from '../../inspect/faults/state-names.js'
 import { boundsText } from '../../inspect/manifest/format-fault-bounds.js'
 import { Badge, Card, Icon, Notice, Table } from '../../inspect/style/components.js'
 import { USAGE_FORMATS } from '../../node/process/capacity-limit-warnings.js'
+import { spareSigners } from '../../protocol/diagnostics/quorum-margin.js'
 import { displayName } from '../../protocol/machines/state-machine-versions.js'
 import { networkLines } from '../cluster/local/inject-network-faults.js'
 import { type ClusterHealth, healthOf, rankOf } from '../cluster/status/cluster-health.js'
@@ -23,11 +24,12 @@ import { roughDuration, Sentences, Stats } from './values.js'
 const LISTED = 10
 
 export function overviewPage(overview: Overview, load: readonly LoadSample[]): string {
-  const { status, faults, latest } = overview
-  const { cluster, quorum, peers, machine } = status
+  const { status, faults, latest, tolerance } = overview
+  const { cluster, peers, machine } = status
   const health = healthOf(overview)
   const next = latest.length > LISTED ? latest[LISTED - 1]?.txId : undefined
-  const actions = <ActionsCard cluster={cluster} groups={clusterActions(machine.name)} at={{ quorum, ...health }} />
+  const at = { ...status, tolerance, margin: health.margin }
+  const actions = <ActionsCard cluster={cluster} groups={clusterActions(machine.name)} at={at} />
   return explorerPage(
     { cluster, title: health.verdict, section: 'Overview', isLive: true, actions },
     <>
@@ -37,6 +39,7 @@ export function overviewPage(overview: Overview, load: readonly LoadSample[]): s
         <LoadCharts samples={load} />
         <Card id="signers" title="Signers" aside={<small>{boundsText(status)}</small>}>
           <SignerTable signers={health.signers} />
+          <EvictedSigners of={status.signers} />
         </Card>
       </div>
       {peers.length > 0 && (
@@ -65,10 +68,11 @@ export function overviewPage(overview: Overview, load: readonly LoadSample[]): s
 }
 
 function HealthCard({ overview: { status, reports }, health }: { overview: Overview; health: ClusterHealth }) {
-  const { verdict, tone, causes, warnings, voters } = health
-  const { n, quorum, epoch, machine, ready, order } = status
-  const failure = status.stalled ? 'Has a quorum, but accepted work waits too long' : 'Executes nothing'
-  const facts = [ready ? `Has a quorum, and ${marginText(health.margin)}` : failure, displayName(machine.name)]
+  const { verdict, tone, causes, warnings, voters, margin } = health
+  const { n, quorum, epoch, machine, stalled, order } = status
+  const facts = [progressText(status, margin), displayName(machine.name)]
+  const doubtful = voters.filter((signer) => margin.doubtful.includes(signer)).length
+  const voting = voters.length - doubtful
   return (
     <Card id="health" class={tone}>
       <Icon name={tone} />
@@ -81,7 +85,9 @@ function HealthCard({ overview: { status, reports }, health }: { overview: Overv
       </div>
       <Stats
         of={{
-          Voting: [voters.length, `of ${n}`],
+          // In a stall, a signer that is not yet in doubt may be the one that withholds its vote.
+          [stalled && voting >= quorum ? 'Claim to vote' : 'Voting']: [voting, `of ${n}`],
+          ...(doubtful > 0 && { 'In doubt': [doubtful] as const }),
           Quorum: [quorum],
           Transactions: [executedTransactions(reports)?.toLocaleString('en-US')],
         }}
@@ -89,6 +95,20 @@ function HealthCard({ overview: { status, reports }, health }: { overview: Overv
       <Sentences of={[...warnings, ...networkLines(status.network)]} />
     </Card>
   )
+}
+
+/** Claims a quorum only if the cluster makes progress, and needs no signer that is in doubt. */
+function progressText({ ready, stalled }: Overview['status'], margin: ClusterHealth['margin']): string {
+  if (!ready && !stalled) return 'Executes nothing'
+  if (spareSigners(margin) < 0) return `The cluster ${marginText(margin)}`
+  return stalled ? 'Accepted work waits too long' : `Has a quorum, and ${marginText(margin)}`
+}
+
+function EvictedSigners({ of }: { of: Overview['status']['signers'] }) {
+  const links = of
+    .filter(({ evictedIn }) => evictedIn !== null)
+    .flatMap(({ index }, i) => [i > 0 && ', ', <a href={`/signer/${index}`}>signer {index}</a>])
+  return links.length === 0 ? null : <p id="evicted-signers">Evicted: {links}</p>
 }
 
 /**

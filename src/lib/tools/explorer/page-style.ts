@@ -124,7 +124,7 @@ time{white-space:nowrap}
 .act :is(input,select){width:100%;font-size:var(--normal)}
 .act label:has([placeholder^="{"],select){flex-basis:11rem}
 .act [role=status]:empty{position:absolute}
-.download{text-decoration:underline}
+.download,#evicted-signers a{text-decoration:underline}
 .act code{flex:1 1 auto;color:var(--faint)}
 .act .row:has(label) code{flex-basis:100%}
 .act .row:not(:has(label)){align-items:center;gap:.75rem}

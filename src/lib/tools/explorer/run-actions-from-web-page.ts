@@ -6,7 +6,6 @@
 import { utf8 } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { plain } from '../../base/sanitize-output.js'
-import { marginText } from '../../inspect/faults/describe-margin.js'
 import { deletePayload, documentsDraft } from '../../protocol/machines/json-document-store.js'
 import { openPayload, transferPayload } from '../../protocol/machines/ledger.js'
 import { typedName } from '../../protocol/machines/parse-operation-payloads.js'
@@ -17,8 +16,8 @@ import { changeLink, healCluster, partitionCluster } from '../cluster/local/inje
 import { killNodes, pauseNodes, restartNodes, resumeNodes } from '../cluster/local/kill-pause-restart.js'
 import type { ClusterLocation } from '../cluster/open-cluster-client.js'
 import { admitSigner, evictSigner } from '../cluster/reconfiguration/reconfigure-local-cluster.js'
-import type { ClusterHealth } from '../cluster/status/cluster-health.js'
 import { type OpenInput, type SubmitResult, submitOne } from '../cluster/submission/submit-one.js'
+import { type Consequence, consequenceOfEviction, consequenceOfStop, type Situation } from './action-consequences.js'
 
 type Values = Readonly<Record<string, string>>
 
@@ -30,13 +29,6 @@ interface Outcome {
 }
 
 type ActionHandler = (location: ClusterLocation, values: Values, signal: AbortSignal) => Promise<Outcome>
-
-/** The state of the cluster, and the signer to act on, from which a consequence follows. */
-export interface Situation {
-  readonly quorum: number
-  readonly margin: ClusterHealth['margin']
-  readonly signer?: number
-}
 
 /** Actions under their headings. */
 export type ActionGroups = Readonly<Record<string, readonly Action[]>>
@@ -53,7 +45,7 @@ export interface Action {
   /** The form's fields, each with an example value or a list of choices. */
   readonly fields: Readonly<Record<string, string | readonly string[]>>
   /** What a destructive action will cause. The page shows it, and asks before it acts. */
-  readonly consequence?: (situation: Situation) => string
+  readonly consequence?: (situation: Situation) => Consequence
   readonly work: ActionHandler
 }
 
@@ -105,11 +97,6 @@ const toOverview =
     await work(location, values, signal)
     return { ok: true, message, path: '/' }
   }
-
-/** Says whether the cluster can commit without the signer. */
-function withoutSigner({ margin, signer }: Situation): string {
-  return `Without it, the cluster ${marginText(margin, signer === undefined ? [] : [signer])}.`
-}
 
 /** Creates a handler that injects a fault into both directions of the link between two signers. */
 const linking = (message: string, faults: (values: Values) => { delayMs?: number; loss?: number }): ActionHandler =>
@@ -178,7 +165,7 @@ const TRANSACTION_ACTIONS: Readonly<Record<string, readonly Action[]>> = {
       label: 'Delete a document',
       command: 'tx delete ID',
       fields: { id: 'doc:1' },
-      consequence: () => 'The document is removed from the state. This cannot be undone.',
+      consequence: () => ({ text: 'The document is removed from the state. This cannot be undone.' }),
       work: submitting(({ id = '' }) => deletePayload(typedName(id, 'doc:')), 'documents'),
     },
   ],
@@ -206,8 +193,9 @@ const CLUSTER_ACTIONS: readonly Action[] = [
     label: 'Partition the network',
     command: 'cluster partition GROUPS',
     fields: { groups: '0-1/2-4' },
-    consequence: ({ quorum }) =>
-      `Until you heal the network, the groups cannot reach each other, and a group of fewer than ${quorum} signers commits nothing.`,
+    consequence: ({ quorum }) => ({
+      text: `Until you heal the network, the groups cannot reach each other, and a group of fewer than ${quorum} signers commits nothing.`,
+    }),
     work: toOverview('The network is partitioned.', ({ home, cluster }, { groups = '' }) =>
       partitionCluster(home, cluster, groups),
     ),
@@ -224,7 +212,7 @@ const CLUSTER_ACTIONS: readonly Action[] = [
     label: 'Cut a link',
     command: 'cluster link FROM TO --loss 1',
     fields: { from: '0', to: '1' },
-    consequence: () => 'Until you heal the network, every message between these two signers is lost.',
+    consequence: () => ({ text: 'Until you heal the network, every message between these two signers is lost.' }),
     work: linking('The link is cut.', () => ({ loss: 1 })),
   },
   {
@@ -253,7 +241,7 @@ const SIGNER_ACTIONS: readonly Action[] = [
     label: 'Kill',
     command: 'cluster kill SIGNER',
     fields: {},
-    consequence: (at) => `Signer ${at.signer} will be down until you restart it. ${withoutSigner(at)}`,
+    consequence: (at) => consequenceOfStop(at, `Signer ${at.signer} will be down until you restart it.`),
     work: onSigner('was killed', ({ home, cluster }, signer, signal) => killNodes(home, cluster, [signer], signal)),
   },
   {
@@ -261,7 +249,7 @@ const SIGNER_ACTIONS: readonly Action[] = [
     label: 'Pause',
     command: 'cluster pause SIGNER',
     fields: {},
-    consequence: (at) => `Signer ${at.signer} will be frozen until you resume it. ${withoutSigner(at)}`,
+    consequence: (at) => consequenceOfStop(at, `Signer ${at.signer} will be frozen until you resume it.`),
     work: onSigner('was paused', ({ home, cluster }, signer, signal) => pauseNodes(home, cluster, [signer], signal)),
   },
   {
@@ -285,8 +273,9 @@ const SIGNER_ACTIONS: readonly Action[] = [
     label: 'Make it Byzantine',
     command: 'cluster restart SIGNER --byzantine LIE',
     fields: { lie: SOLO_STRATEGIES },
-    consequence: ({ signer }) =>
-      `Signer ${signer} restarts with this attack strategy. It may slow or stop the cluster, and evidence against it stays.`,
+    consequence: ({ signer }) => ({
+      text: `Signer ${signer} restarts with this attack strategy. It may slow or stop the cluster, and evidence against it stays.`,
+    }),
     work: onSigner('was restarted with this strategy', ({ home, cluster }, signer, signal, { lie: strategy = '' }) =>
       restartNodes(home, cluster, [signer], signal, { lie: strategy }),
     ),
@@ -296,8 +285,7 @@ const SIGNER_ACTIONS: readonly Action[] = [
     label: 'Evict',
     command: 'cluster evict SIGNER',
     fields: {},
-    consequence: ({ signer }) =>
-      `Signer ${signer} leaves the signer set permanently, and the others start a new epoch. This cannot be undone.`,
+    consequence: consequenceOfEviction,
     work: toOverview('The signer was evicted.', ({ home, cluster }, { signer }, signal) =>
       evictSigner(home, cluster, parseNumber(signer, 'signer'), signal),
     ),

@@ -2,14 +2,16 @@
  * Keeps the other users of this machine out of the explorer. The address that `musig explorer` prints
  * has a secret in its fragment, which browsers never send. A request without it gets the sign-in page,
  * whose script exchanges the secret for a cookie, so that links, downloads and further tabs work.
- * The cookie is valid below a random path (`base-path.ts`). The script keeps that path in the local
- * storage, which other ports cannot read, and redirects every other address of the explorer there.
+ * The cookie is valid below a random path (`base-path.ts`), to which the script redirects every other
+ * address of the explorer. It keeps that path and the secret, which actions need, in the local storage,
+ * which all tabs share and other ports cannot read.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { Card } from '../../inspect/style/components.js'
 import { renderDocument } from '../../inspect/style/render-document.js'
 import { TokenCheck, tokenOf } from '../../node/api/access/authentication.js'
+import { HttpError } from '../../node/api/request-validation.js'
 import { BASE_PATTERN, newBasePath } from './base-path.js'
 import { PAGE_STYLE } from './page-style.js'
 
@@ -19,15 +21,16 @@ const COOKIE = 'musig-explorer'
 /** Pasting the address into a tab that shows this page changes only the fragment. */
 const SCRIPT = `
 const signIn = async () => {
-  if (location.hash.startsWith('#secret=')) {
-    const headers = { authorization: 'Bearer ' + location.hash.slice(8) }
-    const response = await fetch('${SIGN_IN_PATH}', { method: 'POST', headers })
-    if (response.ok) localStorage.setItem('base', await response.text())
+  const secret = /^#secret=(.*)/.exec(location.hash)?.[1]
+  if (secret !== undefined) {
+    const response = await fetch('${SIGN_IN_PATH}', { method: 'POST', headers: { authorization: 'Bearer ' + secret } })
+    if (response.ok) Object.assign(localStorage, { base: await response.text(), secret })
   }
   const base = localStorage.getItem('base')
   // Without this check, a browser that refuses the cookie would reload for ever.
   if (base === null || !(await fetch(base + '${SIGN_IN_PATH}')).ok) return
-  location.replace(base + location.pathname.replace(${BASE_PATTERN}, '') + location.search + location.hash)
+  const hash = secret === undefined ? location.hash : ''
+  location.replace(base + location.pathname.replace(${BASE_PATTERN}, '') + location.search + hash)
 }
 addEventListener('hashchange', signIn)
 signIn()
@@ -52,10 +55,14 @@ export function signInPage(): string {
   )
 }
 
+function accepts(check: TokenCheck, request: IncomingMessage, given: string | undefined): boolean {
+  return given !== undefined && check.matches(check.digestOf(request, given))
+}
+
 export class Visitors {
   readonly secret = randomBytes(24).toString('hex')
   readonly #base = newBasePath()
-  /** Every tab of the browser has the cookie, so it allows no actions. */
+  /** A browser sends the cookie by itself, so it allows no actions. */
   readonly #cookie = randomBytes(24).toString('hex')
   /** A browser never sends this, so the next server at the port cannot pass its pages off as these. */
   readonly #run = randomBytes(16).toString('hex')
@@ -64,15 +71,17 @@ export class Visitors {
 
   /** Throws an `HttpError` with status 401 unless the request has the secret. */
   checkSecret(request: IncomingMessage): void {
-    this.#secretCheck.check(request)
+    if (accepts(this.#secretCheck, request, tokenOf(request))) return
+    const reason =
+      'The secret of the explorer changes at each start. Open the new address that musig explorer has printed.'
+    throw new HttpError(401, reason, { 'www-authenticate': 'Bearer' })
   }
 
   /** `base` is the base path of the request. */
   mayRead(request: IncomingMessage, base: string): boolean {
     const [, cookie] = new RegExp(`(?:^|; )${COOKIE}=(\\w+)`).exec(request.headers.cookie ?? '') ?? []
-    const accepts = (check: TokenCheck, given: string | undefined) =>
-      given !== undefined && check.matches(check.digestOf(request, given))
-    return (accepts(this.#cookieCheck, cookie) && base === this.#base) || accepts(this.#secretCheck, tokenOf(request))
+    const hasCookie = accepts(this.#cookieCheck, request, cookie) && base === this.#base
+    return hasCookie || accepts(this.#secretCheck, request, tokenOf(request))
   }
 
   /** Marks a visitor's page, because an open tab takes over only content that has the mark of its own. */

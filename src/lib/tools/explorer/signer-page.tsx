@@ -6,7 +6,7 @@ import { SKEW_WARNING_MS, skewText } from '../../base/time.js'
 import { milliseconds } from '../../inspect/drawing/terminal-formatting.js'
 import type { SignerData } from '../../inspect/faults/format-signer-report.js'
 import { stateName } from '../../inspect/faults/state-names.js'
-import { Badge, Card, Facts, Table } from '../../inspect/style/components.js'
+import { Badge, Card, Facts, Notice, Table } from '../../inspect/style/components.js'
 import { USAGE_FORMATS } from '../../node/process/capacity-limit-warnings.js'
 import { healthOf, type SignerHealth } from '../cluster/status/cluster-health.js'
 import { ActionsCard } from './cluster-action-forms.js'
@@ -21,7 +21,7 @@ const STEPS = { vote: 'voted', commit: 'decided', execute: 'executed' } as const
 
 export function signerPage(overview: Overview, data: SignerData): string {
   const { index, name, region, publicKey, linkKey, state, votes, latencyMs, seen, faults } = data
-  const { cluster, quorum, n } = overview.status
+  const { cluster, n } = overview.status
   const health = healthOf(overview)
   const signer = health.signers.find((one) => one.index === index)
   const times = Object.entries(STEPS).flatMap(([step, label]) => {
@@ -31,7 +31,7 @@ export function signerPage(overview: Overview, data: SignerData): string {
   // The cluster's record decides, because a Byzantine signer can report any state.
   const evictedIn = overview.status.signers.find((one) => one.index === index)?.evictedIn ?? null
   const isEvicted = evictedIn !== null
-  const at = { quorum, ...health, signer: index }
+  const at = { ...overview.status, tolerance: overview.tolerance, margin: health.margin, signer: index }
   const actions = !isEvicted && <ActionsCard cluster={cluster} groups={signerActions} at={at} />
   const proofs = faults.evidence.length > 0 && <FaultsCard faults={faults} isOfOneSigner />
   return explorerPage(
@@ -78,7 +78,11 @@ export function signerPage(overview: Overview, data: SignerData): string {
           </Card>
         )}
       </div>
-      {!proofs && <FaultsCard faults={faults} isOfOneSigner />}
+      {faults.asked.length === 0 ? (
+        <Notice tone="bad">No node is responding.</Notice>
+      ) : (
+        !proofs && <FaultsCard faults={faults} isOfOneSigner />
+      )}
     </>,
   )
 }

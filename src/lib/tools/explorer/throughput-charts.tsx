@@ -52,7 +52,7 @@ function Chart(props: {
       <p>
         {figure?.number ?? '–'}{' '}
         <small>
-          {figure?.unit ?? (latest ? 'no traffic' : 'measuring')}
+          {figure?.unit ?? (!latest ? 'measuring' : latest.perSecond === null ? 'no response' : 'no traffic')}
           {highFigure && ` · p99 ${highFigure.number} ${highFigure.unit}`}
         </small>
       </p>

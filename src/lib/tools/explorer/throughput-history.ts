@@ -8,8 +8,8 @@ import type { Overview } from './cluster-data-source.js'
 export interface LoadSample {
   /** The time of the sample, in milliseconds since the Unix epoch. */
   readonly at: number
-  /** The number of transactions executed per second since the previous poll. */
-  readonly perSecond: number
+  /** The number of transactions executed per second since the previous poll. Null if no node responded. */
+  readonly perSecond: number | null
   /** The median time from a batch's arrival to its execution. Null if nothing was executed. */
   readonly p50Ms: number | null
   readonly p99Ms: number | null
@@ -35,13 +35,15 @@ export class LoadHistory {
     const transactions = executedTransactions(reports)
     const last = this.#last
     this.#last = transactions === null ? undefined : { at, transactions }
+    this.#samples = this.#samples.filter((sample) => at - sample.at <= KEPT_MS)
+    // Without a sample, the charts would show the last load of a stopped cluster as its present one.
+    if (transactions === null) this.#samples.push({ at, perSecond: null, p50Ms: null, p99Ms: null, fastPercent: null })
     if (!last || transactions === null || at <= last.at) return
     const executed = Math.max(0, transactions - last.transactions)
     // Nodes keep reporting the timings of their latest batches, however old those are.
     const times = executed === 0 ? [] : reports.flatMap(({ conduct }) => conduct?.latencyMs.execute ?? [])
     const decided = executed === 0 ? [] : latest.filter(({ path }) => path !== null).slice(0, executed)
     const fast = decided.filter(({ path }) => path === 'fast')
-    this.#samples = this.#samples.filter((sample) => at - sample.at <= KEPT_MS)
     this.#samples.push({
       at,
       perSecond: executed / ((at - last.at) / 1000),

@@ -85,8 +85,8 @@ test('a signer that keeps omitting some messages does not shed its earlier witne
 
 test('a silent signer is no part of the margin, and stays in doubt for as long as the cluster is idle', () => {
   const { margin } = judged({ minutesAgo: [1] })
-  assert.is(marginText(margin), 'depends on signer 3, which is faulty or may not vote, if one more fails')
-  assert.is(marginText(margin, [1]), 'depends on signer 3, which is faulty or may not vote')
+  assert.is(marginText(margin), 'can lose no more signers besides signer 3, which is faulty or may not vote')
+  assert.is(marginText(margin, [1]), 'stops unless signer 3 votes')
   assert.is(marginText(margin, [3]), 'stops if one more signer fails')
   assert.is(marginText(margin, [1, 2]), 'has no quorum, and commits nothing')
   const idle = judged({ minutesAgo: [500], idleMinutes: 500 })

@@ -49,8 +49,10 @@ export function oldestWaitOf(state: NodeState, queued: QueuedTransaction | undef
     const waitedMs = Math.max(0, Math.round(now - since))
     if (txId && awaits && waitedMs > (oldest?.waitedMs ?? -1)) oldest = { txId, awaits, waitedMs }
   }
+  // A client that gets no response submits again, so another batch may have executed a transaction long ago.
+  const isUnfinished = (txId: Id) => !executor.isExecuted(txId)
   for (const [batchId, { since, txIds }] of executor.waiting.batches)
-    consider(since, txIds[0], awaitedBy(state, batchId))
+    consider(since, txIds.find(isUnfinished), awaitedBy(state, batchId))
   const closing = journal.closingReconfiguration
   if (closing !== undefined && !executor.waiting.batches.has(closing))
     consider(executor.waiting.reconfiguredAt, journal.get(closing)?.batch.txIds[0], 'epoch')

@@ -52,7 +52,7 @@ import { findMajorityHead } from './majority-head.js'
 import { type Software, softwareOf } from './node-versions.js'
 import { findDivergentOrders } from './order-divergence.js'
 import { findSlowMessages, type RoundTripReport, type SlowMessages } from './slow-messages.js'
-import { expiresNewTransactions, findOverdue, type Overdue } from './stall.js'
+import { expiresNewTransactions, findOverdue, type Overdue, withExecution } from './stall.js'
 import { type Agreement, type ComparedNode, compareMachines } from './state-machine-divergence.js'
 
 /**
@@ -367,7 +367,9 @@ async function collectStatus(
     ready: hasQuorum && !isStalled,
     halted,
     stalled: hasQuorum && isStalled,
-    overdue,
+    overdue: await withExecution(overdue, manifest, signers, (txId, from) =>
+      client.show(txId, { from, timeoutMs: STATUS_TIMEOUT_MS }),
+    ),
     signers,
     unstarted: n - signers.filter(({ seat: manifestIndex }) => manifestIndex !== null).length,
     ended: record.signers.flatMap(({ index, pid }) =>

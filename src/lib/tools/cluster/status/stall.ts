@@ -12,6 +12,8 @@ import { clusterFlagSuffix } from '../cluster-folder.js'
 export interface Overdue extends Wait {
   /** The signers that report overdue work. */
   signers: number[]
+  /** Present if more signers have executed the transaction than may be Byzantine. */
+  isExecuted?: true
 }
 
 interface Reporter {
@@ -45,6 +47,26 @@ export function findOverdue(
   }
 }
 
+/**
+ * Asks the ready signers whether the overdue transaction is executed. A signer that lags or lies reports
+ * a wait for a transaction that has succeeded long ago.
+ */
+export async function withExecution(
+  overdue: Overdue | null,
+  { syncByzantineBound }: Pick<Manifest, 'syncByzantineBound'>,
+  signers: readonly Pick<Reporter, 'index' | 'state'>[],
+  show: (txId: string, signer: number) => Promise<{ status: string }>,
+): Promise<Overdue | null> {
+  if (!overdue) return null
+  const results = await Promise.all(
+    signers
+      .filter(({ state }) => state === 'ready')
+      .map(({ index }) => show(overdue.txId, index).catch(() => undefined)),
+  )
+  const executed = results.filter((result) => result?.status === 'executed')
+  return executed.length > syncByzantineBound ? { ...overdue, isExecuted: true } : overdue
+}
+
 /** Whether most signers report an agreed time by which new transactions have already expired. */
 export function expiresNewTransactions(
   manifest: Manifest,
@@ -65,11 +87,17 @@ export function overdueLines(
   absent: readonly number[],
 ): string[] {
   if (!overdue) return []
-  const { awaits, waitedMs, signers } = overdue
+  const { awaits, waitedMs, signers, isExecuted } = overdue
   const [txId, at] = [overdue.txId.slice(0, SHOWN_ID_DIGITS), clusterFlagSuffix(cluster)]
   // A later release may wait for other things.
   const what = Object.hasOwn(AWAITED, awaits) ? AWAITED[awaits] : awaits
-  const wait = `Work is overdue at ${named(signers)}: transaction ${txId} has waited ${Math.round(waitedMs / 1000)} s for ${what}; for details, run: musig tx why ${txId}${at}`
+  const seconds = Math.round(waitedMs / 1000)
+  const fact = !isExecuted
+    ? `transaction ${txId} has waited ${seconds} s for ${what}`
+    : awaits === 'epoch'
+      ? `transaction ${txId} is executed, but the epoch has not ended within ${seconds} s`
+      : `transaction ${txId} is still unfinished there after ${seconds} s, although other signers have executed it`
+  const wait = `Work is overdue at ${named(signers)}: ${fact}; for details, run: musig tx why ${txId}${at}`
   if (!stalled) return [wait]
   if (awaits === 'execution') return [wait, 'A migration or slow transactions keep the state machine busy.']
   return [
