@@ -11,6 +11,7 @@ import { FailureDetector } from '../../src/lib/client/connections/failure-detect
 import { ConnectionFailed } from '../../src/lib/client/connections/http-call.js'
 import { SignerSelector } from '../../src/lib/client/submitting/signer-selection.js'
 import { TransactionSender } from '../../src/lib/client/submitting/transaction-sender.js'
+import { until } from '../until.js'
 
 const EVERY_MS = 10
 const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
@@ -152,6 +153,30 @@ test('a missed probe is repeated with more time if the other signers have turned
   await once(signal, 'abort')
   end()
   assert.equal(limits, [2, 8])
+})
+
+test('new requests do not postpone the check while their interval shrinks slowly', () => {
+  const detector = new FailureDetector<string>(async () => true)
+  const timers = mock.method(globalThis, 'setTimeout')
+  const waits = [8_000, 7_999, 7_998].map((everyMs) => detector.wait('a', ['b'], everyMs))
+  timers.mock.restore()
+  for (const { end } of waits) end()
+  assert.is(timers.mock.callCount(), 1)
+})
+
+test('an urgent request neither waits for the long probe of a patient one, nor makes that one fail over', async () => {
+  const PATIENT_MS = 20
+  let isProbed = false
+  const detector = new FailureDetector<string>((place, timeoutMs) => {
+    isProbed = true
+    return place === 'a' && timeoutMs === PATIENT_MS ? new Promise(() => {}) : Promise.resolve(place === 'b')
+  })
+  const patient = detector.wait('a', ['b'], PATIENT_MS, () => PATIENT_MS)
+  await until('the first probe', () => isProbed)
+  const urgent = detector.wait('a', ['b'], 2, () => 2)
+  await until('the failover', () => urgent.signal.aborted)
+  for (const { end } of [patient, urgent]) end()
+  assert.not.ok(patient.signal.aborted)
 })
 
 test('a signer that was left is no longer checked, although its request is still open', async () => {

@@ -44,8 +44,20 @@ test('the same answer counts for a wait with a longer limit', async () => {
   assert.is(await joinAsTheAnswerArrives(60_000), true)
 })
 
-/** Returns the path of a probe, and how slow the signers count as after this answer to it, which takes 20 s. */
-async function answerLate(status: string) {
+test('a wait that has joined a shorter probe asks again if that one fails', async () => {
+  const [endpoint] = createEndpoints([address], 'signer', { connections: 1 })
+  assert.ok(endpoint)
+  const probes = new HealthProbes(closing.signal)
+  const answer = ({ url }: IncomingMessage, response: ServerResponse) =>
+    response.end(JSON.stringify({ status: url === '/healthz?within=3000' ? 'ready' : 'no quorum' }))
+  server.on('request', answer)
+  const outcomes = await Promise.all([probes.canCommit(endpoint, 500), probes.canCommit(endpoint, 60_000)])
+  server.off('request', answer)
+  assert.equal(outcomes, [false, true])
+})
+
+/** Returns the path of a probe, and how slow the signers count as after this answer to it. */
+async function answerLate(status: string, afterMs = 20_000) {
   const [endpoint] = createEndpoints([address], 'signer', { connections: 1 })
   assert.ok(endpoint)
   const probes = new HealthProbes(closing.signal)
@@ -54,7 +66,7 @@ async function answerLate(status: string) {
   try {
     const outcome = probes.canCommit(endpoint, 60_000)
     const [request, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
-    now += 20_000
+    now += afterMs
     response.end(JSON.stringify({ status }))
     await outcome
     const atOnceMs = probes.slowestResponseMs
@@ -71,6 +83,10 @@ test('a slow answer is remembered for a while, and a long probe asks for no more
 
 test('a signer that waits in vain for a quorum does not count as slow', async () => {
   assert.is((await answerLate('no quorum')).atOnceMs, 0)
+})
+
+test('an hour in which the client was suspended counts only as long as the request could have lasted', async () => {
+  assert.is((await answerLate('ready', 3_600_000)).atOnceMs, 63_000)
 })
 
 test.run()

@@ -28,4 +28,8 @@ test('a signer that delays both cannot lengthen the wait beyond a quarter of the
   assert.is(probeIntervalMs({ latencyMs: 8_000, waitedMs: 0, probeMs: 8_000, timeoutMs: 10_000 }), 3_000)
 })
 
+test('a transaction that has used most of its timeout keeps time for the next signer', () => {
+  assert.is(probeIntervalMs({ latencyMs: 20, waitedMs: 8_000, probeMs: 4_000, timeoutMs: 10_000 }), 500)
+})
+
 test.run()

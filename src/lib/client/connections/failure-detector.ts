@@ -1,7 +1,7 @@
 /**
  * A failure detector. It probes a node while the client waits for its responses, because a frozen
  * process keeps its connections open but never responds. All requests that wait for one node share
- * one probe at a time. The requests fail over only if another node does respond; otherwise a
+ * its checks. The requests fail over only if another node does respond; otherwise a
  * cluster that is slow as a whole would receive every request again.
  */
 import { isLargeCluster } from '../../protocol/model/large-cluster.js'
@@ -20,13 +20,14 @@ const MAX_BACKOFF_MS = 3_000
  */
 const MIN_FIRST_CHECK_MS = 300
 
-/** A missed probe does not count if the interval has grown by more than this factor since it was sent. */
-const EXCUSING_GROWTH = 1.25
+/** Two intervals count as the same unless they differ by more than this factor. */
+const TOLERANCE = 1.25
 
 interface Wait<Endpoint> {
   /** The endpoints to which the request may fail over. */
   readonly others: readonly Endpoint[]
-  readonly everyMs: () => number
+  readonly everyMs: number
+  readonly neededMs: () => number
 }
 
 /** The requests that wait for one endpoint. */
@@ -42,11 +43,9 @@ interface EndpointWaits<Endpoint> {
 }
 
 export class FailureDetector<Endpoint> {
-  /** Resolves with whether an endpoint responds within the timeout. */
+  /** Resolves with whether an endpoint responds within the timeout. Concurrent calls should share one request. */
   readonly #responds: (endpoint: Endpoint, timeoutMs: number) => Promise<boolean>
   readonly #waits = new Map<Endpoint, EndpointWaits<Endpoint>>()
-  /** The probe in flight for each endpoint. */
-  readonly #probes = new Map<Endpoint, Promise<boolean>>()
   /** Gives the waits of each endpoint another first turn. */
   #nextTurn = 0
 
@@ -55,16 +54,16 @@ export class FailureDetector<Endpoint> {
   }
 
   /**
-   * Starts a wait for an endpoint, which is probed at least every `everyMs` until the wait ends. That
-   * interval may grow to `laterMs()`. `signal` aborts when the request should fail over to one of
-   * `others`, and on `close`.
+   * Starts a wait for an endpoint, which is probed about every `everyMs` until the wait ends. While
+   * endpoints are slow, that interval grows to `neededMs()`, and a shorter probe does not count for this
+   * wait. `signal` aborts when the request should fail over to one of `others`, and on `close`.
    * `isUnresponsive` returns whether no probed endpoint responded at the last check.
    */
   wait(
     endpoint: Endpoint,
     others: readonly Endpoint[],
     everyMs: number,
-    laterMs = (): number => everyMs,
+    neededMs = (): number => 0,
   ): { signal: AbortSignal; isUnresponsive: () => boolean; end: () => void } {
     const controller = new AbortController()
     const waits: EndpointWaits<Endpoint> = this.#waits.get(endpoint) ?? {
@@ -73,9 +72,10 @@ export class FailureDetector<Endpoint> {
       isAllUnresponsive: false,
       turn: this.#nextTurn++,
     }
-    waits.all.set(controller, { others, everyMs: laterMs })
+    waits.all.set(controller, { others, everyMs, neededMs })
     this.#waits.set(endpoint, waits)
-    if (others.length > 0 && everyMs < waits.everyMs) {
+    // An interval that shrinks slowly would otherwise restart the timer with each request, and no check would come.
+    if (others.length > 0 && TOLERANCE * everyMs < waits.everyMs) {
       waits.everyMs = everyMs
       this.#scheduleCheck(endpoint, waits, Math.min(everyMs, Math.max(MIN_FIRST_CHECK_MS, everyMs / 2)))
     }
@@ -106,34 +106,29 @@ export class FailureDetector<Endpoint> {
     const everyMs = shortestInterval(waiting)
     waits.everyMs = everyMs
     if (!Number.isFinite(everyMs)) return
-    const isResponsive = await this.#probe(endpoint, everyMs)
+    const isResponsive = await this.#responds(endpoint, everyMs)
     const all = isResponsive || waits.all.size === 0 ? [] : [...new Set(waiting.flatMap(([, { others }]) => others))]
     // Evenly spaced, because neighbours often share a process or a region.
     const stride = Math.ceil(all.length / MAX_ALTERNATIVES)
     const turn = waits.turn++
     const others = all.filter((_, i) => (i + turn) % stride === 0)
-    const isAnotherResponsive = await isAnyTrue(others.map((other) => this.#probe(other, everyMs)))
+    const isAnotherResponsive = await isAnyTrue(others.map((other) => this.#responds(other, everyMs)))
     waits.isAllUnresponsive = !isResponsive && !isAnotherResponsive
-    // The answers to other probes may just have shown that all endpoints need more time.
-    const isExcused = shortestInterval(waiting) > EXCUSING_GROWTH * everyMs
-    if (isAnotherResponsive && !isExcused) for (const [controller] of waiting) controller.abort()
+    // The probe may have had the interval of a more urgent request, or the answers to other probes
+    // may just have shown that all endpoints need more time.
+    if (isAnotherResponsive)
+      for (const [controller, { neededMs }] of waiting) if (neededMs() <= TOLERANCE * everyMs) controller.abort()
     const isOverloaded = waits.isAllUnresponsive && isLargeCluster({ n: all.length + 1 })
     const backoffMs = isOverloaded ? Math.min(BACKOFF_INTERVALS * everyMs, MAX_BACKOFF_MS) : 0
     if (waits.all.size > 0) this.#scheduleCheck(endpoint, waits, waits.everyMs + backoffMs)
-  }
-
-  #probe(endpoint: Endpoint, timeoutMs: number): Promise<boolean> {
-    const probe =
-      this.#probes.get(endpoint) ?? this.#responds(endpoint, timeoutMs).finally(() => this.#probes.delete(endpoint))
-    this.#probes.set(endpoint, probe)
-    return probe
   }
 }
 
 /** Infinite if no request can fail over. */
 function shortestInterval<Endpoint>(waiting: readonly [AbortController, Wait<Endpoint>][]): number {
   let shortestMs = Number.POSITIVE_INFINITY
-  for (const [, { others, everyMs }] of waiting) if (others.length > 0) shortestMs = Math.min(shortestMs, everyMs())
+  for (const [, { others, everyMs, neededMs }] of waiting)
+    if (others.length > 0) shortestMs = Math.min(shortestMs, Math.max(everyMs, neededMs()))
   return shortestMs
 }
 

@@ -9,8 +9,8 @@ const FACTOR = 4
 const MIN_INTERVAL_MS = 300
 /** A slow state machine lengthens the writes, but not the probes, and must not delay a failover beyond this. */
 const USUAL_MAX_INTERVAL_MS = API_LIMITS.healthCheckMs
-/** Even among slow signers, most of a timeout must remain for the next signer. */
-const MAX_PART_OF_TIMEOUT = 1 / 4
+/** Even among slow signers, most of the time that is left must remain for the next signer. */
+const MAX_PART_OF_TIME_LEFT = 1 / 4
 
 /** What the interval depends on, in milliseconds. */
 export interface ProbeTimes {
@@ -23,12 +23,17 @@ export interface ProbeTimes {
   readonly timeoutMs: number
 }
 
-export function probeIntervalMs({ latencyMs, waitedMs, probeMs, timeoutMs }: ProbeTimes): number {
-  const usualMs = Math.min(USUAL_MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, FACTOR * latencyMs))
+export function probeIntervalMs(times: ProbeTimes): number {
+  const usualMs = Math.min(USUAL_MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, FACTOR * times.latencyMs))
+  return Math.max(usualMs, starvedIntervalMs(times))
+}
+
+/**
+ * Signers that are short of processor time need seconds for a probe. If the client took one for frozen, a second
+ * signer would propose the same transactions, miss its probes too, and so on until nothing is decided in time.
+ */
+export function starvedIntervalMs({ latencyMs, waitedMs, probeMs, timeoutMs }: ProbeTimes): number {
   // After a sudden rise of the load, the average is out of date until the first results arrive.
   const writeMs = Math.max(latencyMs, waitedMs)
-  // Signers that are short of processor time need seconds for a probe. If the client took one for frozen, a second
-  // signer would propose the same transactions, miss its probes too, and so on until nothing is decided in time.
-  const starvedMs = Math.min(FACTOR * probeMs, FACTOR * writeMs, MAX_PART_OF_TIMEOUT * timeoutMs)
-  return Math.max(usualMs, starvedMs)
+  return Math.min(FACTOR * probeMs, FACTOR * writeMs, MAX_PART_OF_TIME_LEFT * (timeoutMs - waitedMs))
 }
