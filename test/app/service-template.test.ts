@@ -1,12 +1,14 @@
 // runs in CI
 // time limit: 400 s
 /** The template `service`: its own tests, and the commands of its README under `npm run dev`. */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { present } from '../../src/lib/base/errors.js'
 import { packageFolder } from '../../src/lib/system/package-folder.js'
+import { BIN } from '../commands/musig.js'
 import { freePorts } from '../free-ports.js'
 import { until } from '../until.js'
 import { BookingProject } from './booking-project.js'
@@ -45,7 +47,7 @@ test('the project checks its types, builds and passes its tests, with the packag
   const own = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')).devDependencies
   for (const [name, range] of Object.entries(project.dependencies))
     if (name !== 'musig-paxos' && name !== '@types/node') assert.is(range, `^${own[name]}`, name)
-  assert.match(await project.run('npm test'), /^. pass 3\n. fail 0/m)
+  assert.match(await project.run('npm test'), /^. pass 4\n. fail 0/m)
 })
 
 test('one back end seals an invoice, and the other opens and accepts it', async () => {
@@ -65,6 +67,20 @@ test('the next start keeps the data, and upgrades the application', async () => 
   await project.run('node build.js')
   await startDev()
   assert.equal(await curl(0), { ok: false, code: 'EXISTS', message: 'we have the invoice first', field: 'id' })
+})
+
+test('an upgrade removes a company’s key, and anyone can then enact that', async () => {
+  await endProcess(present(dev, 'the second start'))
+  project.edit('src/machine/decided.ts', "// ['west', null]", "['south', null]")
+  await project.run('node build.js')
+  await startDev()
+  assert.is((await curl(0))['code'], 'NO_COMPANY')
+  const enact = present(/musig (tx submit .* --deps auto)/.exec(project.read('README.md'))?.[1], 'the command')
+  const cluster = /CLUSTER = '(.*)'/.exec(project.read('dev.js'))?.[1]
+  const printed = await project.run(
+    `node '${BIN}' ${enact.replace('east', 'south')} --home .musig --cluster ${cluster} --json`,
+  )
+  assert.is(JSON.parse(printed).receipt.ok, true, printed)
 })
 
 test.run()

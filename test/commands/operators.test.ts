@@ -228,7 +228,7 @@ test('the other operators evict a signer that is down, and approvals of somethin
   )
 })
 
-longTest('an address that a remaining signer has is rejected by propose, approve and change', async () => {
+longTest('an address that a remaining signer has is rejected by propose and change', async () => {
   const file = join(bench.folder, 'taken.json')
   const taken = `${links.get('carol')?.replace('127.0.0.1', 'LOCALHOST.')}/`
   const reason = /^two signers listen at wss:\/\/localhost\.:\d+: grace and carol \(as wss:\/\/127/
@@ -244,7 +244,7 @@ longTest('an address that a remaining signer has is rejected by propose, approve
   edit({ ...joiner, url: taken })
   await bench.refused(changing, 2, 'BAD_INPUT', reason)
   const approving = ['manifest', 'approve', file, '--keys', of('bob', 'keys'), '--out', of('bob', 'never.json')]
-  await bench.refused([...approving, '--addresses', of('bob', 'addresses.json')], 2, 'BAD_INPUT', reason)
+  await bench.refused([...approving, '--addresses', of('bob', 'addresses.json')], 2, 'BAD_INPUT', /deploy --address/)
   edit({ ...joiner, url: 'wss://0.0.0.0:7000' })
   await bench.refused(changing, 2, 'BAD_INPUT', /does not identify a host/)
   edit(joiner, joiner)
@@ -261,14 +261,14 @@ longTest('a new signer replaces another, using the first manifest and the new ad
   const shown = await bench.musig(['manifest', 'show', replace])
   assert.match(shown.stdout, /dave leaves .*\nfrank joins, at wss:/)
   const staying = ['alice', 'bob', 'carol'] as const
-  const approvals = await Promise.all(
-    [...staying, 'dave' as const].map((name) => approve(name, replace, '--addresses', of(name, 'addresses.json'))),
-  )
+  const approvals = await Promise.all([...staying, 'dave' as const].map((name) => approve(name, replace)))
   const byLeaver = ['manifest', 'change', replace, ...approvals, ...asking('dave')]
   await bench.refused(byLeaver, 2, 'BAD_INPUT', /the signer of dave leaves with this change; give the approvals to/)
   const made = await make('alice', replace, ...approvals)
   assert.equal([made.epoch, made.n], [2, 4])
-  copyFileSync(of('alice', 'addresses.json'), of('frank', 'addresses.json'))
+  // The others learn the new address from the signer itself, although it was not deployed by a command.
+  const [own, known] = [replace, of('frank', 'addresses.json')].map((file) => JSON.parse(readFileSync(file, 'utf8')))
+  writeFileSync(of('frank', 'addresses.json'), JSON.stringify([...known, { index: known.length, ...own.addresses[0] }]))
   await start('frank')
   await stop('dave')
   await works(2, [...staying, 'frank'])

@@ -9,7 +9,6 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex } from '../../src/lib/base/bytes.js'
 import { Client, type ClientOptions } from '../../src/lib/client/client.js'
 import type { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import { manifestToJson } from '../../src/lib/protocol/model/manifest.js'
@@ -156,6 +155,7 @@ test('if one signer does not know a token, the other signers serve the request',
   assert.is((await connect('late', tokenFile('late'))).code, 0)
   const shown = await bench.musig(['cluster', 'status', '--cluster', 'late'])
   assert.is(shown.code, 0, shown.stdout)
+  assert.match(shown.stdout, /^Degraded: signer 3 .*is refusing your token/)
   assert.match(shown.stdout, /your token is not known to signer 3/, shown.stdout)
   const { signers } = jsonOf(await bench.musig(['cluster', 'status', '--cluster', 'late', '--json']))
   const said = (signers as { state: string; knowsToken: boolean }[]).map(({ state, knowsToken }) => [state, knowsToken])
@@ -250,7 +250,7 @@ longTest('commands follow a remote cluster through an admission', async () => {
   const shared = files.configs[0]
   assert.ok(shared)
   for (const [i, out] of approvals.entries()) {
-    const by = ['--keys', files.folder, '--key', `key-${i}`, '--addresses', shared.addresses, '--out', out]
+    const by = ['--keys', files.folder, '--key', `key-${i}`, '--out', out]
     assert.is((await bench.musig(['manifest', 'approve', proposal, ...by])).code, 0)
   }
   const next = join(bench.folder, 'manifest-1.json')
@@ -258,16 +258,10 @@ longTest('commands follow a remote cluster through an admission', async () => {
   assert.is((await far('manifest', 'change', proposal, ...approvals, '--out', next, '--force')).epoch, 1)
   const url = `https://127.0.0.1:${apiPort}`
   const eve = { key: join(keys, 'eve.json'), store: join(bench.folder, 'eve'), joins: true, api: url, access }
-  running.push(await startSigner({ configs: [{ ...shared, ...eve }] }, 0))
+  const [own, known] = [proposal, shared.addresses].map((file) => JSON.parse(readFileSync(file, 'utf8')))
+  const links = bench.file('links.json', JSON.stringify([...known, { index: N, ...own.addresses[0] }]))
+  running.push(await startSigner({ configs: [{ ...shared, ...eve, addresses: links }] }, 0))
 
-  const { publicKey } = JSON.parse(readFileSync(join(keys, 'eve.pub.json'), 'utf8'))
-  const founders = files.manifest.signers.map((signer, i) => ({
-    url: addresses[i],
-    publicKey: toHex(signer.publicKey),
-  }))
-  const apis = [...founders, { url, publicKey }].map((one, index) => ({ index, ...one }))
-  const now = ['--manifest', next, '--addresses', bench.file('apis.json', JSON.stringify(apis))]
-  assert.is((await bench.musig(['cluster', 'connect', 'far', ...now, '--token-file', tokenFile('alice')])).code, 0)
   await until('eve is ready', async () => {
     const { epoch, signers: all } = await far('cluster', 'status')
     return epoch === 1 && (all as { state: string }[]).filter(({ state }) => state === 'ready').length === N + 1

@@ -25,13 +25,14 @@ test('deploy prints signer init for an added signer, and keeps it out of scripts
   const eve = { index: 1, url: 'wss://127.0.0.1:7001', publicKey: JSON.parse(read('eve', 'eve.pub.json')).publicKey }
   const addresses = bench.file('all.json', JSON.stringify([...JSON.parse(read('bank', 'addresses.json')), eve]))
   const deploy = ['deploy', 'systemd', '--manifest', at('bank', 'manifest.json'), '--addresses', addresses]
-  const printed = await outputOf(...deploy, '--keys', at('eve'), '--out', at('out'))
+  const added = [...deploy, '--keys', at('eve'), '--offline']
+  const printed = await outputOf(...added, '--out', at('out'))
   const store = /--store (\S+)/.exec(read('out', 'musig-signer@.service'))?.[1]?.replace('%i', 'bank-1') ?? ''
   assert.match(read('out', 'bank-1', 'environment'), '--joins')
   assert.match(printed, `sudo musig signer init --store ${store}\n`)
   await outputOf('signer', 'init', '--store', at(store))
   assert.ok(isFirstStore(at(store)))
-  assert.not.match(await outputOf(...deploy, '--keys', at('eve'), '--out', at('again'), '--json'), 'signer init')
+  assert.not.match(await outputOf(...added, '--out', at('again'), '--json'), 'signer init')
   assert.not.match(await outputOf(...deploy, '--keys', at('ann'), '--out', at('founder')), 'signer init')
 })
 

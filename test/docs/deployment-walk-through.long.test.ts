@@ -65,7 +65,7 @@ else {
   async function deploy(operator: Party) {
     const command =
       operator === eve
-        ? commandIn(RECONFIGURATION, 'musig deploy systemd')
+        ? commandIn(RECONFIGURATION, 'musig deploy systemd', { 'wss://eve.example:7000': found(eve.signer, /wss:.*/) })
         : commandIn(DEPLOYMENT, 'musig deploy systemd', { ' --web-certificate web.pem': '' })
     const printed = await operator.run(command)
     if (operator === eve) await operator.run(found(printed, /sudo musig signer init --store \S+/))
@@ -75,13 +75,11 @@ else {
     services.start(service, operator.onHost)
   }
 
-  async function connect(manifest: string) {
-    const files = { 'manifest.json': manifest, 'erin.token': 'bank/operator.token' }
-    await alice.run(commandIn(NETWORK, 'musig cluster connect bank', files))
+  async function awaitHealthy() {
     let status = ''
     const isHealthy = async () => {
       status = await alice.run(commandIn(DEPLOYMENT, 'musig cluster status')).catch(String)
-      return status.includes('Healthy') && !status.includes('access file')
+      return status.includes('Healthy')
     }
     await until(() => `the cluster is healthy\n${status}\n${services.log}`, isHealthy, 120_000, 1000)
   }
@@ -92,10 +90,8 @@ else {
     const own = { 'admit-eve': proposal }
     alice.send([`${proposal}.json`], approvers)
     for (const operator of approvers) {
-      operator.send([`root/etc/musig/${operator.name}/addresses.json`], [operator])
       await operator.run(commandIn(RECONFIGURATION, 'musig manifest show', own))
       await operator.run(commandIn(RECONFIGURATION, 'musig manifest approve', own))
-      await operator.run(commandIn(RECONFIGURATION, 'sudo cp addresses', { NAME: signerOf(operator).service.name }))
       operator.send([`${proposal}.${operator.name}.json`], [alice])
     }
     return found(await alice.run(commandIn(RECONFIGURATION, 'musig manifest change', own)), /manifest-\d+\.json/)
@@ -130,14 +126,11 @@ else {
     await alice.run(create)
     alice.send([ARCHIVE], founders)
     for (const operator of founders) await deploy(operator)
-    const add = (operator: Party, words: string, values = {}) =>
-      operator.run(
-        commandIn(NETWORK, `sudo musig access add erin --role submit ${words}`, { NAME: operator.name, ...values }),
-      )
-    const HEX = found(await add(alice, '--file'), /(?<=--digest )\w+/)
-    for (const operator of [bob, carol, dan]) await add(operator, '--digest', { HEX })
+    await awaitHealthy()
+    await alice.run(commandIn(NETWORK, 'musig access add erin'))
     alice.send(['bank/api.json'], [alice])
-    await connect('manifest.json')
+    alice.send(['manifest.json', 'api.json', 'erin.token'], [ann])
+    await ann.run(commandIn(NETWORK, 'musig cluster connect bank'))
     const PAYLOAD = `'{"op":"setFee","user":"admin","percent":10}'`
     const first = `musig tx submit ${PAYLOAD} --deps auto --as admin --timeout 60000 --cluster bank`
     assert.deepEqual(JSON.parse(await alice.run(`${first} --json`)).receipt, { ok: true, result: { percent: 10 } })
@@ -146,7 +139,7 @@ else {
   test('two customers use it with the role user', async () => {
     alice.send(['manifest.json', 'api.json'], [ann, ben])
     alice.send(['bank/customers.token'], [ann])
-    bob.send(['bank/customers.token'], [ben])
+    carol.send(['bank/customers.token'], [ben])
     for (const customer of [ann, ben]) writeFileSync(customer.at('secret-key'), randomBytes(32))
     await act(ann, { op: 'offer', seconds: 86_400 }, 100)
     await act(ben, { op: 'bid', amount: 10 }, 90)
@@ -160,17 +153,17 @@ else {
       'bob2.pub.json=wss://bob.example:7000': eve.signer,
     })
     latestManifest = await reconfigure(propose, [alice, carol, dan])
-    alice.send([ARCHIVE, 'addresses.json', 'root/etc/musig/alice/access.json'], [eve])
+    alice.send([ARCHIVE], [eve])
     await deploy(eve)
     eve.send(['bank/api.json'], [alice])
-    await connect(latestManifest)
+    await awaitHealthy()
     // This customer has not heard of the replacement yet.
     await act(ben, { op: 'bid', amount: 30 }, 70)
     await services.stop(signerOf(dan).service, 'SIGKILL')
     alice.send([latestManifest, 'api.json'], [ben])
     await act(ben, { op: 'bid', amount: 40 }, 60, latestManifest)
     services.start(signerOf(dan).service, dan.onHost)
-    await connect(latestManifest)
+    await awaitHealthy()
   })
 
   test('an auditor without a network finds every bid, and notices a missing epoch', async () => {

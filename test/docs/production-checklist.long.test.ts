@@ -181,16 +181,11 @@ async function followChecklist(operators: Operators, database: PostgresServer): 
     all.length,
   )
   await operators.follow(4)
-  const [peer = ''] = await operators.follow(5)
+  const [peer = ''] = await operators.follow(5, { lines: [0, 1] })
   values.set('KEY', found(peer, /(?<=--peer )[0-9a-f]{64}/))
-  operators.handovers.push(...[alice, bob, dan].map(({ name }) => `the peer’s key to ${name}`))
-
-  await operators.follow(6, { only: [alice, carol, dan], lines: [0, 1] })
-  await operators.awaitStatus(dan, (status) => /^Healthy.*The access file of signer \d \(bob\) differs/s.test(status))
-  await operators.follow(6, { only: [bob], lines: [0, 1] })
-  await operators.awaitStatus(dan, (status) => status.startsWith('Healthy') && !status.includes('access file'))
-  for (const status of await operators.follow(6, { lines: [1, 2] }))
-    assert.doesNotMatch(status, /token|access file|Warning/)
+  for (const operator of all) await operators.awaitStatus(operator, (status) => status.startsWith('Healthy'))
+  await operators.follow(5, { lines: [1, 3] })
+  for (const status of await operators.follow(6)) assert.doesNotMatch(status, /token|access file|Warning/)
 
   await operators.follow(7)
   const hosts = [...'abcd'].map((host) => `MAP ${host}.example ${network}.${host.charCodeAt(0)}`)

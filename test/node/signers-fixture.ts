@@ -8,6 +8,7 @@ import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig } from '../../src/lib/node/signer/signer-config.js'
+import type { SignerMembers } from '../../src/lib/node/signer/signer-members.js'
 import type { PeerStatusResponse } from '../../src/lib/protocol/contract/status.js'
 import { loadCrypto } from '../../src/lib/system/crypto/load-crypto.js'
 import { freePorts } from '../free-ports.js'
@@ -27,7 +28,7 @@ export async function startSigner(
   const config = files.configs[index]
   if (!config) throw new Error(`no signer ${index}`)
   const loaded = await loadConfig(config, crypto, new ManifestCache(crypto), (message) => log.warn(message))
-  return RunningSigner.start({
+  const signer = await RunningSigner.start({
     config: loaded,
     crypto,
     log,
@@ -39,6 +40,17 @@ export async function startSigner(
       throw error
     },
   })
+  await endWaitForLists(signer)
+  return signer
+}
+
+/**
+ * With TLS, a new store serves no token until it has heard other signers. These tests use their tokens
+ * at once, and some run a signer alone, so each other signer is taken to hold the same lists.
+ */
+async function endWaitForLists(signer: RunningSigner): Promise<void> {
+  const { keeper } = (Object(signer).members ?? {}) as Partial<SignerMembers>
+  if (keeper) for (const other of keeper.others) await keeper.onGreeting(other, keeper.greeting)
 }
 
 /**

@@ -1,5 +1,5 @@
 /** What the description says about one route, beyond the entry in the route table. */
-import type { Role } from '../../../src/lib/node/api/access/token-file.js'
+import type { Role } from '../../../src/lib/protocol/members/entries.js'
 import { count, type JsonSchema } from './schema.js'
 
 /** A parameter of a request. */

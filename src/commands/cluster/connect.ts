@@ -8,7 +8,7 @@ import { registerRemoteCluster } from '../../lib/tools/cluster/deployment/regist
 export default class ClusterConnect extends MusigCommand {
   static override summary = 'Register a remote cluster, whose signers run on other machines.'
   static override description =
-    'Afterwards, “--cluster NAME” selects this cluster in every command that queries signers or submits transactions. Only the signer keys in the manifest are trusted. After a reconfiguration, run this command again with the new manifest and addresses. See docs/operating/network.md.'
+    'Afterwards, “--cluster NAME” selects this cluster in every command that queries signers or submits transactions. Only the signer keys in the manifest are trusted. “musig cluster status” keeps the registration up to date when signers join, leave or move. See docs/operating/network.md.'
   static override examples = [
     '<%= config.bin %> cluster connect bank --manifest manifest.json --addresses api.json --token-file alice.token',
   ]

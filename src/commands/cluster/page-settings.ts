@@ -10,7 +10,7 @@ import { ClusterFolder } from '../../lib/tools/cluster/cluster-folder.js'
 export default class ClusterPageSettings extends MusigCommand {
   static override summary = 'Write the manifest and the signers’ addresses into one file for a web page.'
   static override description =
-    'The file holds no secret, so ship it with the page. The page creates its client with “new Client({ addresses, manifest: readManifest(manifest), … })”. Write the file again after a signer has been added or replaced. A server can call “pageSettingsOf” instead. See docs/operating/deployment.md.'
+    'The file holds no secret, so ship it with the page. The page creates its client with “new Client({ addresses, manifest: readManifest(manifest), … })”. A page finds signers that join or move later, as long as it reaches one of these. A server can call “pageSettingsOf” instead. See docs/operating/deployment.md.'
   static override examples = ['<%= config.bin %> cluster page-settings --cluster bank --out public/settings.json']
   static override flags = {
     out: fileFlag({ description: 'The file to write or replace.', default: 'page-settings.json' }),

@@ -2,8 +2,8 @@
 import { resolve } from 'node:path'
 import { toHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
-import { manifestToJson } from '../protocol/model/manifest.js'
-import { watchCluster } from './platform/cluster-file.js'
+import { type Manifest, manifestToJson, type SignerEntry } from '../protocol/model/manifest.js'
+import { savedManifestsOf, watchCluster } from './platform/cluster-file.js'
 
 /** What a page needs to reach and verify a cluster. It is plain JSON, and holds no secret. */
 export interface PageSettings {
@@ -19,16 +19,20 @@ export interface PageSettings {
  * `{ addresses, manifest: readManifest(manifest) }`. Throws `NOT_FOUND` or `BAD_INPUT`.
  */
 export function pageSettingsOf(clusterFile: string): PageSettings {
-  const { manifest, addresses, publicKeys = [] } = watchCluster(clusterFile).content
-  if (!manifest)
+  const { manifest: latest, addresses, publicKeys = [] } = watchCluster(clusterFile).content
+  if (!latest)
     throw new MusigError('NOT_FOUND', `the manifest that ${resolve(clusterFile)} names is missing; restore it`)
-  const urls = manifest.signers.map(({ name, publicKey }) => {
-    const url = addresses[publicKeys.indexOf(toHex(publicKey))]
-    if (url !== undefined) return url
-    throw new MusigError(
-      'NOT_FOUND',
-      `${resolve(clusterFile)} has no address for the signer ${name}; give the new addresses to: musig cluster connect`,
-    )
-  })
-  return { manifest: manifestToJson(manifest), addresses: urls }
+  const addressOf = ({ publicKey }: SignerEntry) => addresses[publicKeys.indexOf(toHex(publicKey))]
+  const isComplete = ({ signers }: Manifest) => signers.every(addressOf)
+  // A new signer has no address until it has started. A page finds it from the manifest before.
+  const manifest = isComplete(latest) ? latest : savedManifestsOf(clusterFile).findLast(isComplete)
+  if (manifest)
+    return {
+      manifest: manifestToJson(manifest),
+      addresses: manifest.signers.flatMap((signer) => addressOf(signer) ?? []),
+    }
+  throw new MusigError(
+    'NOT_FOUND',
+    `${resolve(clusterFile)} has no address for the signer ${latest.signers.find((signer) => !addressOf(signer))?.name}; give the new addresses to: musig cluster connect`,
+  )
 }

@@ -5,8 +5,10 @@ import type { MusigError } from '../base/errors.js'
 export interface Caller {
   /** A stranger has not authenticated. A service has a token whose role is not `user`. */
   readonly type: 'stranger' | 'service' | 'user'
-  /** The name of its token. */
+  /** Names its token, and no other. */
   readonly token: string
+  /** The share of the member to which the token belongs, if it belongs to one. */
+  readonly share?: string | undefined
   /**
    * The groups that it belongs to, from the largest to the smallest. A pool is divided level by
    * level, so a caller who invents many names at one level gains nothing at an earlier one.
@@ -14,7 +16,12 @@ export interface Caller {
   readonly names: readonly string[]
 }
 
-export const serviceCaller = (token: string): Caller => ({ type: 'service', token, names: [token] })
+/** All tokens of a member divide one share, so that a member gains nothing by listing many. */
+export function serviceCaller(token: string, share?: string): Caller {
+  return share === undefined
+    ? { type: 'service', token, names: [token] }
+    : { type: 'service', token, share, names: [share, token] }
+}
 
 /** All strangers together count like one token. */
 export function strangerAt(address: string | undefined): Caller {
@@ -22,8 +29,15 @@ export function strangerAt(address: string | undefined): Caller {
 }
 
 /** A visitor is the account in a user's ticket, or else the user's address. */
-export function userCaller(token: string, group: 'guests' | 'customers', visitor: string, publicKey: string): Caller {
-  return { type: 'user', token, names: [token, group, visitor, publicKey] }
+export function userCaller(
+  token: string,
+  group: 'guests' | 'customers',
+  visitor: string,
+  publicKey: string,
+  share?: string,
+): Caller {
+  if (share === undefined) return { type: 'user', token, names: [token, group, visitor, publicKey] }
+  return { type: 'user', token, share, names: [share, `${token} ${group}`, visitor, publicKey] }
 }
 
 /** How many of a user's names identify its visitor. */

@@ -1,19 +1,13 @@
 // runs in CI
 /** Concurrent changes to the files that signers follow, and what a signer makes of a bad file. */
-import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { digestOfToken } from '../../../src/lib/node/api/access/token-digests.js'
-import {
-  addPeer,
-  addToken,
-  readAccess,
-  removeAccess,
-  TokenRegistry,
-} from '../../../src/lib/node/api/access/token-file.js'
-import { addAddresses } from '../../../src/lib/node/process/config-files.js'
+import { addPeer, addToken, readAccess, removeAccess } from '../../../src/lib/node/api/access/token-file.js'
+import { TokenRegistry } from '../../../src/lib/node/api/access/token-registry.js'
 import { WatchedFile } from '../../../src/lib/system/watched-file.js'
 import { writeGenesisFiles } from '../../../src/lib/tools/cluster/deployment/genesis-manifest.js'
 import { until } from '../../until.js'
@@ -39,14 +33,6 @@ test('concurrent additions and revocations all take effect', async () => {
   const twins = await Promise.allSettled([add('twin'), add('twin')])
   assert.equal(twins.map(({ status }) => status).sort(), ['fulfilled', 'rejected'])
   assert.equal(readdirSync(folder), ['concurrent.json'])
-})
-
-test('concurrent approvals keep all addresses', async () => {
-  const file = join(folder, 'addresses.json')
-  writeFileSync(file, '[]')
-  const joiners = [1, 2, 3].map((i) => ({ publicKey: new Uint8Array(48).fill(i), url: `wss://s${i}.example` }))
-  await Promise.all(joiners.map((joiner) => addAddresses(file, [joiner])))
-  assert.is(JSON.parse(readFileSync(file, 'utf8')).length, 3)
 })
 
 test('of two manifests that are created in one folder at once, one is refused', async () => {

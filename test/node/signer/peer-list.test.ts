@@ -4,13 +4,8 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import {
-  addPeer,
-  addToken,
-  readAccess,
-  removeAccess,
-  watchPeerList,
-} from '../../../src/lib/node/api/access/token-file.js'
+import { addPeer, addToken, readAccess, removeAccess } from '../../../src/lib/node/api/access/token-file.js'
+import { watchPeerList } from '../../../src/lib/node/api/access/token-registry.js'
 import { Bench } from '../../commands/musig.js'
 import { until } from '../../until.js'
 

@@ -86,14 +86,20 @@ function latestManifestIn(json: unknown, folder: string): Manifest | undefined {
   return path !== undefined && existsSync(path) ? readManifestFile(path) : undefined
 }
 
+/** Returns the manifests of all epochs that a cluster file lists, oldest first. Throws `BAD_INPUT` or `BAD_ENCODING`. */
+export function savedManifestsOf(file: string): Manifest[] {
+  return manifestsIn(readJsonText(readText(readLimitedSync(file), file), file), dirname(file))
+}
+
+function manifestsIn(json: unknown, folder: string): Manifest[] {
+  const { manifest, epochs } = json as { manifest: string; epochs: { manifest: string }[] }
+  return [{ manifest }, ...epochs].map((epoch) => readManifestFile(resolve(folder, epoch.manifest)))
+}
+
 /** Returns the link key of each signer, from the manifests of all epochs that the file lists. */
 function linkKeysIn(json: unknown, folder: string): (Uint8Array | undefined)[] {
-  const { signers, manifest, epochs } = json as {
-    signers: { publicKey: string }[]
-    manifest: string
-    epochs: { manifest: string }[]
-  }
-  const manifests = [{ manifest }, ...epochs].map((epoch) => readManifestFile(resolve(folder, epoch.manifest)))
+  const { signers } = json as { signers: { publicKey: string }[] }
+  const manifests = manifestsIn(json, folder)
   const keys = new Map(
     manifests.flatMap((one) => one.signers.map((signer) => [toHex(signer.publicKey), signer.linkKey])),
   )

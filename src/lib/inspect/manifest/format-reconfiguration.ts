@@ -104,7 +104,7 @@ export function nextStepsText(manifest: Manifest, step: ReconfigurationStep): st
   if (removed) tasks.push(`stop ${signerName(manifest, removed)}’s signer`)
   if (added)
     tasks.push(
-      `start ${added.name}’s signer with the cluster’s genesis manifest and the new addresses (with the steps that musig deploy prints, such as pods.sh replace, or with musig signer init and then musig signer start --joins)`,
+      `start ${added.name}’s signer with the steps that musig deploy prints; under systemd: musig deploy systemd NAME.cluster.tar --address wss://HOST:PORT --out DIR`,
     )
   return tasks.length === 0 ? undefined : `Next: ${tasks.join('; ')}`
 }

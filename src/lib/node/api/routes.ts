@@ -19,12 +19,14 @@ import {
   checkHealth,
   type Handler,
   json,
+  listHandler,
   pathIn,
   queryState,
   showGuidance,
   showMetrics,
   showStatus,
   showTransaction,
+  storeStatements,
 } from './route-handlers.js'
 import { readOpenApiDescription } from './serve-openapi-description.js'
 import { participationResponse } from './status/participation-statistics.js'
@@ -281,6 +283,31 @@ export const ROUTES: readonly Route[] = [
     summary: 'Get the chain of reconfigurations that leads from one epoch to a later one.',
     handler: json(({ node, url }) => reconfigurationsResponse(node.state.journal, url)),
     forUsers: isPublic,
+  },
+  {
+    method: 'GET',
+    path: '/api/addresses',
+    summary: 'Get the addresses that the signers have signed.',
+    handler: json(({ node }) => node.members?.addresses()),
+    forUsers: isPublic,
+  },
+  {
+    method: 'GET',
+    path: '/api/members',
+    summary: 'Get the digests of the members’ lists, and the last use of each token and peer.',
+    handler: listHandler((members) => members.summary()),
+  },
+  {
+    method: 'GET',
+    path: '/api/members/{list}',
+    summary: 'Get the list of one member.',
+    handler: listHandler((members, { parameter }) => members.read(parameter)),
+  },
+  {
+    method: 'POST',
+    path: '/api/members/{list}',
+    summary: 'Add signed statements to the list of one member.',
+    handler: listHandler(storeStatements),
   },
   {
     method: 'POST',

@@ -49,6 +49,7 @@ export class PeerTransport implements Transport {
   readonly #links: LinkTable
   readonly #diallers = new Map<number, LinkDialler>()
   readonly #webSockets = new Map<number, WebSocket>()
+  readonly #addDialler: (signer: number, address: string) => LinkDialler
   #hasAnnouncedHalt = false
   #handlers: TransportHandlers | undefined
   #stopped = false
@@ -68,7 +69,7 @@ export class PeerTransport implements Transport {
     const timing = { ...LINK_TIMING, ...given }
     const problems = new LinkProblems(log)
     this.problems = problems
-    const sharedKey = new Map(follow.map((signer) => [signer, new SharedKeyWarning(log)]))
+    const sharedKey = new Map<number, SharedKeyWarning>()
     this.#links = new LinkTable({
       end: 'signer',
       caps: LINK_LIMITS,
@@ -90,8 +91,9 @@ export class PeerTransport implements Transport {
         if (!this.#stopped) this.#handlers?.disconnected(signer)
       },
     })
-    for (const signer of follow) {
-      const url = linkUrl(addresses[signer] ?? '', `the address of signer ${signer}`)
+    this.#addDialler = (signer, address) => {
+      sharedKey.set(signer, new SharedKeyWarning(log))
+      const url = linkUrl(address, `the address of signer ${signer}`)
       const isLocal = url.protocol !== 'wss:'
       const headers = { ...endorsement, ...(isLocal && token !== undefined && proveToken(token, self.key)) }
       const opened: LinkDiallerOptions['opened'] = (connection) =>
@@ -99,8 +101,19 @@ export class PeerTransport implements Transport {
           this.#webSockets.set(signer, connection.webSocket)
           return new WebSocketLink(connection, link)
         })
-      this.#diallers.set(signer, new LinkDialler({ signer, url, context, timing, metrics, problems, headers, opened }))
+      const dialler = new LinkDialler({ signer, url, context, timing, metrics, problems, headers, opened })
+      this.#diallers.set(signer, dialler)
+      return dialler
     }
+    for (const signer of follow) this.#addDialler(signer, addresses[signer] ?? '')
+  }
+
+  /** Follows a signer that has joined or moved, at this address. Does nothing unless the transport runs. */
+  setAddress(signer: number, address: string): void {
+    if (!this.#handlers || this.#stopped) return
+    const dialler = this.#diallers.get(signer)
+    if (dialler) dialler.moveTo(linkUrl(address))
+    else this.#addDialler(signer, address).dial()
   }
 
   async start(handlers: TransportHandlers): Promise<void> {

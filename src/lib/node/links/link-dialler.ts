@@ -46,8 +46,8 @@ const STALLED_DIAL_MS = 500
 const dialSlots = new Semaphore(16)
 
 export class LinkDialler {
-  readonly #options: LinkDiallerOptions
-  readonly #agent: LinkAgent | undefined
+  #options: LinkDiallerOptions
+  #agent: LinkAgent | undefined
   #attempts = 0
   #timer: NodeJS.Timeout | undefined
   #dialledAt = Number.NEGATIVE_INFINITY
@@ -63,6 +63,19 @@ export class LinkDialler {
   constructor(options: LinkDiallerOptions) {
     this.#options = options
     this.#agent = linkAgent(options.url, options.signer, options.context, options.timing.handshakeMs)
+  }
+
+  /** Dials another address from now on. An open link stays. */
+  moveTo(url: URL): void {
+    const { signer, context, timing } = this.#options
+    if (url.href === this.#options.url.href) return
+    this.#options = { ...this.#options, url }
+    this.#agent = linkAgent(url, signer, context, timing.handshakeMs)
+    const hanging = this.#webSocket
+    if (hanging) this.#endDial()
+    hanging?.terminate()
+    this.#attempts = 0
+    this.dial()
   }
 
   /** Dials as soon as a slot is free, unless a dial is in progress or the link is open. */

@@ -6,7 +6,7 @@
  * private key, and the manifest says whose key it is. The link handshake (`handshake.ts`) follows.
  */
 
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, RequestListener } from 'node:http'
 import { createServer } from 'node:https'
 import type { Server as NetServer, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
@@ -23,6 +23,8 @@ export interface LinkServerOptions {
   readonly self: number
   readonly manifest: Manifest
   linkSecretKey: Uint8Array
+  /** Answers the requests that open no link. */
+  readonly onRequest?: RequestListener | undefined
   /** The timeout in milliseconds for the TLS handshake, and then again for the HTTP request. */
   handshakeMs?: number
   /**
@@ -90,7 +92,10 @@ export function createLinkServer(options: LinkServerOptions): LinkServer {
     // Once the transport has stopped, nothing else would close the socket, not even a restart.
     if (server.listenerCount('upgrade') === 1) socket.destroy()
   })
-  server.on('request', (_request, response) => response.writeHead(404, { connection: 'close' }).end())
+  server.on('request', (request, response) => {
+    if (options.onRequest) options.onRequest(request, response)
+    else response.writeHead(404, { connection: 'close' }).end()
+  })
   closeLateHandshakes(server)
   return server
 }

@@ -70,6 +70,8 @@ export interface TransportLog {
 export interface PeerList {
   has(key: Id): boolean
   nameOf?(key: Id): string | undefined
+  /** Names the member that lists a peer, whose peers together get one share of the places. */
+  shareOf?(key: Id): string | undefined
   /** A peer that proves this token needs no entry. */
   token?: string | undefined
   /** Whether the signer was started without an access file, so that an entry alone would not help. */

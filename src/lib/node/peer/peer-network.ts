@@ -20,6 +20,7 @@ export class PeerNetwork implements Network {
   /** The links of the latest state sync. */
   temporary: PeerLinks | undefined
   #own: PeerLinks | undefined
+  #isIdle = false
   #addresses: AddressBook = new Map()
 
   constructor(private readonly options: { config: LoadedPeer; crypto: Crypto; log: Logger }) {}
@@ -36,8 +37,19 @@ export class PeerNetwork implements Network {
   ownLinks(manifest: Manifest, isIdle: boolean): Links {
     const options = this.#linkOptions(manifest)
     const transport = new PeerTransport(isIdle ? { ...options, follow: [] } : options)
+    this.#isIdle = isIdle
     this.#own = { manifest, follow: options.follow, transport }
     return transport
+  }
+
+  /** Adopts the address at which a signer has proved its key. */
+  setAddress(publicKey: Uint8Array, address: string): void {
+    for (const links of [this.#isIdle ? undefined : this.#own, this.temporary]) {
+      const signer = links ? signerIndexOf(links.manifest, publicKey) : -1
+      if (!links || signer < 0 || this.chosenSigners(links.manifest)?.includes(signer) === false) continue
+      if (!links.follow.includes(signer)) links.follow = [...links.follow, signer].sort((a, b) => a - b)
+      links.transport.setAddress(signer, address)
+    }
   }
 
   temporaryLinks(manifest: Manifest): Links {

@@ -7,7 +7,7 @@ import type { Manifest } from '../../protocol/model/manifest.js'
 import { checkPrivateFile, readPrivateFile, writePrivateFile } from '../../system/private-files.js'
 import { isPrivateFromGenesis } from '../api/access/private-nodes.js'
 import { newToken } from '../api/access/token-digests.js'
-import { TokenRegistry } from '../api/access/token-file.js'
+import { TokenRegistry } from '../api/access/token-registry.js'
 import { type WebCertificate, webCertificate } from '../api/browser-tls-certificate.js'
 import { type ListenAddress, parseListenAddress } from '../process/listen-address.js'
 

@@ -32,9 +32,10 @@ import { Suspicions } from '../process/suspected-signers.js'
 import { type Following, following } from '../replica/following.js'
 import type { ReplicaOptions } from '../replica/options.js'
 import { Replica, type ReplicaObserver } from '../replica/replica.js'
+import { PeerAddresses } from './peer-addresses.js'
 import type { LoadedPeer } from './peer-config.js'
 import { type PeerLinks, PeerNetwork } from './peer-network.js'
-import { type Discovered, SignerDiscovery } from './signer-discovery.js'
+import { type Discovered, epochAhead, SignerDiscovery } from './signer-discovery.js'
 
 export interface RunningPeerOptions extends Omit<ReplicaOptions, 'clock' | 'network' | 'laterEpoch'> {
   config: LoadedPeer
@@ -74,20 +75,25 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
   #health: PeerHealth | undefined
 
   /** Throws `BUSY` if the port or the store is in use, and like `Replica.open`. */
-  static async start(options: RunningPeerOptions): Promise<RunningPeer> {
+  static async start(given: RunningPeerOptions): Promise<RunningPeer> {
+    const addresses = await PeerAddresses.open(given)
+    const options = addresses
+      ? { ...given, config: { ...given.config, addresses: addresses.contacts.addresses } }
+      : given
     const { key, confirm, fromSnapshot, first } = options.config
     const network = new PeerNetwork(options)
     const replica = await Replica.open(
       { ...options, ...options.discovered, network, clock: systemClock },
       following({ publicKey: key.linkKey, confirm, fromSnapshot, firstSource: first }),
     )
-    return RunningNode.launch(replica, () => new RunningPeer(replica, network, options))
+    return RunningNode.launch(replica, () => new RunningPeer(replica, network, options, addresses))
   }
 
   private constructor(
     replica: Replica<Following>,
     private readonly network: PeerNetwork,
     private readonly options: RunningPeerOptions,
+    addresses: PeerAddresses | undefined,
   ) {
     const { config, log } = options
     super(replica, config.url, new Metrics(config.name, () => true))
@@ -100,9 +106,20 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
       ownerSecretKey: config.key.linkSecretKey,
       token: config.token,
       isNeeded: (hasUnknownSigners) =>
-        replica.pruningReports.suggestRetention || (hasUnknownSigners && this.#hasTooFewLinks),
+        replica.pruningReports.suggestRetention ||
+        ((hasUnknownSigners || addresses?.contacts.suspectsUnknownSigners === true) && this.#hasTooFewLinks),
     })
     this.services.push(limits, discovery, this.#newHaltAnnouncer())
+    if (addresses) {
+      addresses.manifest = () => epochAhead(options.discovered, replica.journal.manifest) ?? replica.journal.manifest
+      addresses.followed = () => {
+        const manifest = addresses.manifest()
+        const chosen = network.chosenSigners(manifest)
+        return manifest.signers.filter((_, signer) => chosen?.includes(signer) ?? true)
+      }
+      addresses.onAddress = (publicKey, address) => network.setAddress(publicKey, address)
+      this.services.push(addresses)
+    }
     const { url, key, remoteApi, token } = config
     const server = createApiServer(url, key.linkSecretKey, remoteApi?.certificateByHost, [hostOf(url)])
     this.servers = [token === undefined || remoteApi ? server : answerChallenges(server, token)]

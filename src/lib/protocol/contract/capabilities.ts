@@ -14,7 +14,7 @@ export const BASE_CAPABILITIES: readonly string[] = `
   .split(/\s+/)
 
 /** The names of the capabilities of this version. */
-export const OWN_CAPABILITIES: readonly string[] = BASE_CAPABILITIES
+export const OWN_CAPABILITIES: readonly string[] = [...BASE_CAPABILITIES, 'member-lists']
 
 /** The response header that holds the node's software version. */
 export const VERSION_HEADER = 'musig-version'

@@ -235,8 +235,6 @@ export interface EvidenceSummary {
 export interface SignerStatusResponse extends NodeStatus {
   /** The signer’s index, or −1 outside the signer set. @schema integer */
   index: number
-  /** The digest of the tokens and peers in the signer’s access file, whatever their order. */
-  accessDigest?: string
   /** The signer’s name. */
   name: string
   /** The signer’s BLS public key. @schema hex48 */

@@ -11,9 +11,9 @@ import { create, extract } from 'tar'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { parse, parseAllDocuments } from 'yaml'
-import { accessDigestOf } from '../../../../src/lib/node/api/access/access-digest.js'
 import { digestOfNewToken } from '../../../../src/lib/node/api/access/token-digests.js'
 import { readAccess } from '../../../../src/lib/node/api/access/token-file.js'
+import { readAnnouncements } from '../../../../src/lib/node/members/member-files.js'
 import { listen } from '../../../../src/lib/node/process/bind-server.js'
 import { parseListenAddress } from '../../../../src/lib/node/process/listen-address.js'
 import { parsePostgresUrl } from '../../../../src/lib/node/replica/sinks/postgres-url.js'
@@ -58,6 +58,14 @@ function changed(name: string, change: (folder: string) => void): string {
 const replaceIn = (file: string, from: string, to: string) => (folder: string) =>
   writeFileSync(join(folder, file), readFileSync(join(folder, file), 'utf8').replace(from, to))
 
+const TOKEN = { name: 'erp', role: 'operate', sha256: 'ab'.repeat(32) }
+const withTokens =
+  (...tokens: object[]) =>
+  (folder: string) =>
+    writeFileSync(join(folder, 'access.json'), JSON.stringify({ schema: 1, tokens }))
+const announcedIn = async (...path: string[]) =>
+  (await readAnnouncements(at(...path, 'addresses.json')))[0]?.tokens ?? []
+
 test.before(async () => {
   await musig('keys', 'gen', '-n', '4', '--name=bank', '--insecure')
   await makeCluster('made', (i) => `wss://host-${i}.example:7000`)
@@ -69,7 +77,7 @@ test('the fingerprint changes with an address or a right, and not with the packi
     archive,
     changed('same', () => undefined),
     changed('moved', replaceIn('addresses.json', 'host-1', 'evil')),
-    changed('lowered', replaceIn('access.json', 'operate', 'read')),
+    changed('raised', withTokens(TOKEN)),
   ]
   const prints = []
   for (const file of archives) prints.push((await musig('manifest', 'show', file)).fingerprint)
@@ -99,15 +107,12 @@ test('the fingerprint tells a module from a program with the same bytes', async 
 test('two archives that list the same things in another order are refused, or differ in their fingerprints', async () => {
   const fingerprintAfter = async (name: string, change: (folder: string) => void) =>
     (await musig('manifest', 'show', changed(name, change))).fingerprint
-  const editJson = (file: string, edit: (json: { tokens: object[] } & object[]) => void) => (folder: string) => {
+  const editJson = (file: string, edit: (json: object[]) => void) => (folder: string) => {
     const json = JSON.parse(readFileSync(join(folder, file), 'utf8'))
     edit(json)
     writeFileSync(join(folder, file), JSON.stringify(json))
   }
-  const twice = changed(
-    'token-twice',
-    editJson('access.json', ({ tokens }) => tokens.push({ ...tokens[0], role: 'read' })),
-  )
+  const twice = changed('token-twice', withTokens(TOKEN, { ...TOKEN, role: 'read' }))
   await bench.refused(['deploy', 'systemd', twice, `--out=${at('no')}`], 2, 'BAD_INPUT', /lists one token twice/)
 
   const bothKinds = (module: string, program: string) => (folder: string) => {
@@ -197,14 +202,15 @@ test('an archive with a link, a stray file or missing parts is refused, and noth
   assert.not.ok(existsSync(at('no')))
 })
 
-test('each operator derives the listed token from its own key, and the archive holds none', async () => {
+test('each operator derives its token from its own key, and neither the archive nor the access file lists one', async () => {
   const tokens = []
   for (const name of ['bank-1', 'bank-2']) {
     mkdirSync(at(`keys-${name}`), { mode: 0o700 })
     bench.file(`keys-${name}/mine.json`, readFileSync(keyFile(name), 'utf8'), 0o600)
     await musig('deploy', 'systemd', archive, `--keys=${at(`keys-${name}`)}`, `--out=${at(name)}`)
     const token = read(name, 'operator.token').trim()
-    const listed = readAccess(at(name, name, 'access.json')).tokens.find((one) => one.name === `operator-${name}`)
+    const listed = (await announcedIn(name, name)).find((one) => one.name === `operator-${name}`)
+    assert.equal(readAccess(at(name, name, 'access.json')).tokens, [])
     assert.equal([...(listed?.sha256 ?? [])], [...digestOfNewToken(token)])
     assert.not.match(readFileSync(archive, 'latin1'), token.slice(-64))
     tokens.push(token)
@@ -225,7 +231,8 @@ test('each operator derives its own token for pages, if the archive lists one', 
       `--out=${at(out)}`,
     )
     const token = readFileSync(customersToken, 'utf8').trim()
-    const listed = readAccess(at(out, name, 'access.json')).tokens.find((one) => one.name === `customers-${name}`)
+    const listed = (await announcedIn(out, name)).find((one) => one.name === `customers-${name}`)
+    assert.equal(readAccess(at(out, name, 'access.json')).tokens, [], 'the creator’s token is not accepted')
     assert.equal([listed?.role, listed?.origins], ['user', ['https://shop.example']])
     assert.equal([...(listed?.sha256 ?? [])], [...digestOfNewToken(token)])
     assert.not.match(readFileSync(file, 'latin1'), token.slice(-64))
@@ -250,14 +257,19 @@ test('a deployment says that an earlier registration of its name stays as it is'
   assert.match(stdout, /^ {2}musig cluster connect bank /m)
 })
 
-test('the printed command gives another access file the same entry', async () => {
-  const flags = ['--role=user', '--origin=https://a.example', '--per-second=7', '--guest-bytes=9']
-  const { stdout } = await bench.here(['access', 'add', 'shop', ...flags, `--file=${at('a.json')}`, `--out=${at('t')}`])
-  const words = /^ {2}musig (access .*)/m.exec(stdout)?.[1]?.replaceAll("'", '').split(' ') ?? []
-  await musig(...words, `--file=${at('b.json')}`)
-  assert.is(accessDigestOf(readAccess(at('b.json'))), accessDigestOf(readAccess(at('a.json'))))
-  await bench.refused([...words.with(2, 'again'), `--file=${at('b.json')}`], 2, 'ALREADY_EXISTS', /lists this token/)
+test('the tokens of a stored archive stay in the access file, and are not announced', async () => {
+  const operators = JSON.stringify({ schema: 1, exchangeKey: `09${'00'.repeat(31)}` })
+  const stored = changed('stored', (folder) => {
+    withTokens({ ...TOKEN, name: 'operator-bank-1' })(folder)
+    writeFileSync(join(folder, 'operators.json'), operators)
+  })
+  await musig('deploy', 'systemd', stored, `--keys=${at('keys-bank-1')}`, `--out=${at('of-stored')}`)
+  assert.is(readAccess(at('of-stored/bank-1/access.json')).tokens.length, 1)
+  assert.equal([existsSync(at('of-stored/operator.token')), await announcedIn('of-stored/bank-1')], [true, []])
 })
+
+test('a flag that the lists have replaced names its replacement', () =>
+  bench.refused(['access', 'add', 'shop', `--digest=${TOKEN.sha256}`], 2, 'BAD_INPUT', /access add NAME --cluster/))
 
 test('on every target, a key runs under its own name', async () => {
   const files = ['manifest', 'addresses'].map((name) => `--${name}=${at('made', `${name}.json`)}`)

@@ -6,7 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { equalBytes } from '../../../../src/lib/base/bytes.js'
 import { digestOfNewToken } from '../../../../src/lib/node/api/access/token-digests.js'
-import { readAccess } from '../../../../src/lib/node/api/access/token-file.js'
+import { readAnnouncements } from '../../../../src/lib/node/members/member-files.js'
 import { bundleOfText } from '../../../app/notes-kit.js'
 import { Bench } from '../../../commands/musig.js'
 
@@ -39,7 +39,7 @@ test('with an issuer, each operator gets a token with the role user, which no pa
   const { customersToken } = await createAndDeploy('register', { north: 'ab'.repeat(32) })
   assert.ok(customersToken, 'the operator has a token')
   const digest = digestOfNewToken(readFileSync(customersToken, 'utf8').trim())
-  const { tokens } = readAccess(at('register/deployed/firm-0/access.json'))
+  const [{ tokens = [] } = {}] = await readAnnouncements(at('register/deployed/firm-0/addresses.json'))
   const listed = tokens.find(({ sha256 }) => equalBytes(sha256, digest))
   assert.equal([listed?.name, listed?.role, listed?.origins], ['customers-firm-0', 'user', undefined])
 })

@@ -278,7 +278,8 @@ test('systemd: the address list identifies a signer that joined later', async ()
   const known = JSON.parse(readFileSync(at('founded', 'addresses.json'), 'utf8')) as object[]
   const eve = { index: N, url: 'wss://eve.example:7000', publicKey }
   const addresses = bench.file('with-eve.json', JSON.stringify([...known, eve]))
-  const joining = ['--manifest', at('founded', 'manifest.json'), '--addresses', addresses, '--keys', at('eve-keys')]
+  const files = ['--manifest', at('founded', 'manifest.json'), '--addresses', addresses]
+  const joining = [...files, '--keys', at('eve-keys'), '--offline']
   const { signers } = await good(['deploy', 'systemd', ...joining, '--out', at('eve')])
   assert.equal(signers, [{ index: N, name: 'the-bank-5', key: 'eve' }])
   assert.match(readFileSync(at('eve', 'the-bank-5', 'environment'), 'utf8'), / --joins( |$)/m)

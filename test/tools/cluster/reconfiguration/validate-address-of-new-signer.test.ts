@@ -1,10 +1,12 @@
 /** A joining signer and the signers that stay must be able to reach each other. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../../src/lib/base/bytes.js'
 import { type SignerEntry, signerEntry } from '../../../../src/lib/protocol/model/manifest.js'
 import { loadCrypto } from '../../../../src/lib/system/crypto/load-crypto.js'
-import { checkJoinerAddresses } from '../../../../src/lib/tools/cluster/reconfiguration/validate-address-of-new-signer.js'
+import type { Report } from '../../../../src/lib/tools/cluster/reconfiguration/probe-signers.js'
+import { checkAgainstSigners } from '../../../../src/lib/tools/cluster/reconfiguration/validate-address-of-new-signer.js'
 import { testManifest } from '../../../manifest.js'
 
 const crypto = loadCrypto()
@@ -18,9 +20,11 @@ const [old, joiner] = [entry('a'), entry('b')]
 
 function check(oldUrl: string, url: string): void {
   const addresses = [{ publicKey: joiner.publicKey, url }]
-  checkJoinerAddresses(
+  const report = { signers: [{ publicKey: toHex(old.publicKey), address: oldUrl }] } as Report
+  checkAgainstSigners(
     { manifest: testManifest([old]), step: { type: 'admit', signer: joiner }, why: '', addresses },
-    new Map([[toHex(old.publicKey), oldUrl]]),
+    [],
+    [report],
   )
 }
 

@@ -1,17 +1,19 @@
 /**
  * Authentication and authorization of API requests. Everything except /healthz needs a token, but a
  * loopback API has a few more public paths, and may have open reads (`private-nodes.ts`). Each token
- * has a role, a rate limit, and the origins of the web pages that may use it (`token-file.ts`).
+ * has a role, a rate limit, and the origins of the web pages that may use it (`token-registry.ts`).
  */
 
 import { timingSafeEqual } from 'node:crypto'
-import { equalBytes } from '../../../base/bytes.js'
+import { equalBytes, toHex } from '../../../base/bytes.js'
+import { getOrAdd } from '../../../base/collections.js'
 import { MusigError } from '../../../base/errors.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
 import { CAPABILITIES_HEADER, VERSION_HEADER } from '../../../protocol/contract/capabilities.js'
 import { isCredential, isUserCredential } from '../../../protocol/contract/credentials.js'
 import { FAIR_ORDER_HEADER } from '../../../protocol/contract/fair-order-header.js'
 import { ECHO_HEADER, QUERY_HEADER } from '../../../protocol/contract/query-header.js'
+import type { Role } from '../../../protocol/members/entries.js'
 import { type Caller, LOCAL_CALLER, serviceCaller } from '../../../system/caller.js'
 import { TokenRateLimiter } from '../admission/token-rate-limiter.js'
 import {
@@ -30,8 +32,10 @@ import {
   UserCredentialCheck,
   type UserSettings,
 } from '../users/user-credential-check.js'
+import { type AcceptedToken, callerNameOf, type TokenForm } from './accepted-token.js'
 import { digestOfToken } from './token-digests.js'
-import type { KnownToken, Role, TokenRegistry } from './token-file.js'
+import { DEFAULT_PER_SECOND } from './token-file.js'
+import type { TokenRegistry } from './token-registry.js'
 
 /** Decides which requests are allowed. The checks throw a `Refusal` with status 401, 403 or 429. */
 export interface Authenticator {
@@ -50,6 +54,8 @@ export interface Authenticator {
   checkWrite(request: RequestHead, resource: string): void
   /** Authorizes an export of the whole state. Absent if every reader may export. */
   checkExport?(request: RequestHead): void
+  /** Authorizes a request for the members' lists. Absent on a node that keeps none. */
+  checkLists?(request: RequestHead): void
   /**
    * Repeats the checks for a request that is still open, without counting it against the rate
    * limit. Absent if tokens cannot be revoked.
@@ -160,6 +166,7 @@ export function localAuthenticator(
   const local: Authenticator = {
     check: (request) => void checkOrigin(request),
     checkWrite: (request) => clusterToken.check(request),
+    checkLists: (request) => clusterToken.check(request),
   }
   const remote = remoteAuthenticator(token, linkKey, access, users)
   const isTrusted = (request: RequestHead) => {
@@ -191,6 +198,7 @@ export function localAuthenticator(
     isNewCredential: (request) => remote.isNewCredential?.(request) === true,
     checkWrite: (request, resource) => checksFor(request).checkWrite(request, resource),
     checkExport: (request) => checksFor(request).checkExport?.(request),
+    checkLists: (request) => checksFor(request).checkLists?.(request),
     identify: (request) => checksFor(request).identify?.(request) ?? LOCAL_CALLER,
     mustShare: (request) => checksFor(request) === remote,
     isPermanent,
@@ -215,8 +223,20 @@ const WRITABLE_RESOURCES: Readonly<Record<Role, readonly string[]>> = {
   user: ['transactions'],
 }
 
+type Rights = Omit<AcceptedToken, 'sha256'>
+
 /** The rights of the cluster's token: every operation, with no rate limit. */
-const CLUSTER_TOKEN_RIGHTS: Omit<KnownToken, 'sha256'> = { name: '--token-file', role: 'operate' }
+const CLUSTER_TOKEN_RIGHTS: Rights = { name: '--token-file', id: '', role: 'operate' }
+/**
+ * The paths at which a member's link key serves as a token. A member can then revoke a token and add
+ * another even if it has none left.
+ */
+const MEMBER_PATHS = /^\/api\/(members(\/\w+)?|addresses|manifest|reconfigurations)$/
+/** The paths that hold no data of the application, which a signer serves while it waits for the members' lists. */
+const PATHS_WITHOUT_DATA =
+  /^\/(metrics|api\/(members(\/\w+)?|addresses|manifest|reconfigurations|status|signer-set|conduct))$/
+const WAITING_FOR_LISTS =
+  'this signer has a new store, and serves no data until more signers have told it which tokens were revoked'
 /** For this long after a request with the cluster's token, the only listed token is not alone. */
 const CLUSTER_TOKEN_IN_USE_MS = 600_000
 
@@ -247,11 +267,24 @@ export function remoteAuthenticator(
   const rateLimiter = new TokenRateLimiter()
   const userCheck = users && new UserCredentialCheck(linkKey, access, users)
   const userOf = (given = '') => (isUserCredential(given) ? userCheck?.check(given) : undefined)
-  const rightsOf = (request: RequestHead, given: string) => {
+  const memberRights = new Map<string, Rights>()
+  const rightsOfMember = (request: RequestHead, digest: Uint8Array): Rights | undefined => {
+    if (!access?.isOfMember(digest) || !MEMBER_PATHS.test(urlOf(request).pathname)) return undefined
+    const id = toHex(digest)
+    return getOrAdd(memberRights, id, () => ({
+      name: `link key ${id}`,
+      id: '',
+      role: 'operate',
+      perSecond: DEFAULT_PER_SECOND,
+    }))
+  }
+  const rightsOf = (request: RequestHead, given: string, form: TokenForm): Rights | undefined => {
     const user = userOf(given)
     if (user) return user.token
     const digest = clusterToken.digestOf(request, given)
-    const known = clusterToken.matches(digest) ? CLUSTER_TOKEN_RIGHTS : access?.find(digest)
+    const known = clusterToken.matches(digest)
+      ? CLUSTER_TOKEN_RIGHTS
+      : (rightsOfMember(request, digest) ?? access?.find(digest, form))
     if (known?.role === 'user') throw missingKeyError()
     if (known && !isCredential(given)) access?.reportExposed(known)
     return known
@@ -259,7 +292,7 @@ export function remoteAuthenticator(
   const callerOf = (request: RequestHead) => {
     const inHeader = tokenOf(request)
     const given = inHeader ?? urlTokenOf(request)
-    const caller = given === undefined ? undefined : rightsOf(request, given)
+    const caller = given === undefined ? undefined : rightsOf(request, given, inHeader === undefined ? 'url' : 'header')
     if (caller && inHeader === undefined && caller.role !== 'read')
       throw new HttpError(
         403,
@@ -285,6 +318,12 @@ export function remoteAuthenticator(
     // signer can commit. Browsers send no token in a CORS preflight request.
     if (isCorsPreflight(request) || isHealthCheck(request)) return undefined
     const caller = callerOf(request)
+    if (
+      access?.members?.isWaiting &&
+      caller !== CLUSTER_TOKEN_RIGHTS &&
+      !PATHS_WITHOUT_DATA.test(urlOf(request).pathname)
+    )
+      throw waitingError()
     if (origin !== undefined && !caller.origins?.includes(origin))
       throw new HttpError(
         403,
@@ -298,10 +337,10 @@ export function remoteAuthenticator(
     if (!WRITABLE_RESOURCES[role].includes(resource))
       throw new HttpError(403, `this token has the role “${role}”, which does not allow writing to /api/${resource}`)
   }
-  const checkOperator = (request: RequestHead) => {
+  const checkOperator = (request: RequestHead, action: string) => {
     const { role } = callerOf(request)
     if (role !== 'operate')
-      throw new HttpError(403, `this token has the role “${role}”, but exporting the state needs the role “operate”`)
+      throw new HttpError(403, `this token has the role “${role}”, but ${action} needs the role “operate”`)
   }
   /** The authorization that each request has passed, so that `recheck` can repeat it. */
   const authorizations = new WeakMap<RequestHead, () => void>()
@@ -314,6 +353,7 @@ export function remoteAuthenticator(
     check(request) {
       const caller = admit(request)
       if (caller === CLUSTER_TOKEN_RIGHTS) clusterTokenUsedAt = performance.now()
+      if (caller?.id) access?.members?.recordUse(caller.id)
       const user = caller?.role === 'user' ? userOf(tokenOf(request)) : undefined
       // A token that is used without a ticket is taken to be public. A request for the manifest
       // does not count, because operators try a new token that way.
@@ -327,12 +367,16 @@ export function remoteAuthenticator(
       if (given === undefined) return false
       return userCheck && isUserCredential(given) ? userCheck.isNew(given) : clusterToken.isChange(request, given)
     },
-    identify: (request) => serviceCaller(callerOf(request).name),
+    identify(request) {
+      const caller = callerOf(request)
+      return serviceCaller(callerNameOf(caller), caller.share)
+    },
     mustShare: (request) =>
       callerOf(request) !== CLUSTER_TOKEN_RIGHTS &&
       (access?.size !== 1 || performance.now() - clusterTokenUsedAt < CLUSTER_TOKEN_IN_USE_MS),
     checkWrite: (request, resource) => authorize(request, () => checkRole(request, resource)),
-    checkExport: (request) => authorize(request, () => checkOperator(request)),
+    checkExport: (request) => authorize(request, () => checkOperator(request, 'exporting the state')),
+    checkLists: (request) => authorize(request, () => checkOperator(request, 'reading the members’ lists')),
     recheck(request) {
       if (admit(request)?.readOnly && withOwnGrants.has(request))
         throw new HttpError(403, 'this token has become read-only; sign in to get a ticket')
@@ -345,6 +389,11 @@ export function remoteAuthenticator(
         : {}
     },
   }
+}
+
+/** A client tries another signer after this error. */
+function waitingError(): MusigError {
+  return new MusigError('UNREACHABLE', WAITING_FOR_LISTS, { isMaybe: false })
 }
 
 function explainRefusal(given: string | undefined, isForged: boolean): string {

@@ -1,4 +1,4 @@
-/** Enforces the rate limit of each token. A count restarts when the access file is reloaded. */
+/** Enforces the rate limit of each token. A count restarts when the token's entry changes. */
 
 import { getOrAdd } from '../../../base/collections.js'
 import type { Caller } from '../../../system/caller.js'

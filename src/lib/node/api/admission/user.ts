@@ -3,6 +3,7 @@
 import type { Id } from '../../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../../base/collections.js'
 import { type Caller, networkOf, userCaller } from '../../../system/caller.js'
+import { callerNameOf } from '../access/accepted-token.js'
 import type { KnownToken } from '../access/token-file.js'
 import type { HttpError, RequestHead } from '../request-validation.js'
 import type { NodeStatusSource } from '../status/node-status.js'
@@ -93,7 +94,7 @@ export class Users {
       ? guests
       : remember(accounts, holder, () => limitsOf(token, quotas.account, 'this user', false))
     const visitor = account ?? networkOf(request.socket.remoteAddress)
-    const caller = userCaller(token.name, isGuest ? 'guests' : 'customers', visitor, publicKey)
+    const caller = userCaller(callerNameOf(token), isGuest ? 'guests' : 'customers', visitor, publicKey, token.share)
     const charge = (count = 1, bytes = 0) => {
       const charges: Charge[] = [
         [rate, count],
@@ -111,7 +112,7 @@ export class Users {
       publicKey,
       grants,
       caller,
-      payer: { token: token.name, holder },
+      payer: { token: caller.token, share: caller.share, holder },
       quota: isGuest ? quotas.guests : quotas.account,
       charge,
       recentSenders: this.#recentSenders,

@@ -19,6 +19,8 @@ const MAX_IDLE_HOLDERS = 4096
 /** Whose share of the state machine some work uses. */
 export interface Payer {
   token: string
+  /** The share of the member to which the token belongs, if it belongs to one. */
+  share?: string | undefined
   /**
    * A user's account, or one name for all guests. It is never a guest's key, because anyone could
    * then get further shares by making further keys.
@@ -27,6 +29,8 @@ export interface Payer {
 }
 
 interface Token {
+  /** The tokens of the same member that have calls, including this one while it has any. */
+  siblings: Set<Token>
   recentMs: FadingSum
   active: Map<string, WorkAllowance>
   idle: Map<string, WorkAllowance>
@@ -35,11 +39,13 @@ interface Token {
 export class WorkShares {
   readonly #tokens = new Map<string, Token>()
   readonly #active = new Set<Token>()
+  readonly #activeByShare = new Map<string, Set<Token>>()
   readonly #recentMs = new FadingSum(RECENT_HALF_LIFE_MS)
 
   /** Add work to the result at once, because an idle allowance may be forgotten. */
-  allowanceOf({ token: name, holder = '' }: Payer, quotaMs = 0): WorkAllowance {
+  allowanceOf({ token: name, share, holder = '' }: Payer, quotaMs = 0): WorkAllowance {
     const token = getOrAdd(this.#tokens, name, () => ({
+      siblings: share === undefined ? new Set<Token>() : getOrAdd(this.#activeByShare, share, () => new Set<Token>()),
       recentMs: new FadingSum(RECENT_HALF_LIFE_MS),
       active: new Map(),
       idle: new Map(),
@@ -47,6 +53,7 @@ export class WorkShares {
     const known = token.idle.get(holder)
     token.idle.delete(holder)
     this.#active.add(token)
+    token.siblings.add(token)
     const budgetMs = () => this.#budgetOf(token) / Math.max(1, token.active.size)
     const allowance = getOrAdd(token.active, holder, () => known ?? new WorkAllowance(budgetMs))
     allowance.quotaMs = quotaMs
@@ -62,7 +69,7 @@ export class WorkShares {
     if (durationMs <= BUDGET_MS.min) return
     const budgetMs = this.#budgetOf(token)
     // A token that brings in all the work through this signer needs no rest.
-    const contention = (BUDGET_MS.max - budgetMs) / (BUDGET_MS.max - BUDGET_MS.min)
+    const contention = Math.min(1, (BUDGET_MS.max - budgetMs) / (BUDGET_MS.max - BUDGET_MS.min))
     const restMs = Math.round(REST_FACTOR * contention * (durationMs - budgetMs))
     if (restMs > 0) token.active.get(payer.holder ?? '')?.rest(restMs)
   }
@@ -75,12 +82,14 @@ export class WorkShares {
         token.active.delete(holder)
         dropOldest(token.idle.set(holder, allowance), MAX_IDLE_HOLDERS)
       }
-      if (token.active.size === 0) this.#active.delete(token)
+      if (token.active.size > 0) continue
+      this.#active.delete(token)
+      token.siblings.delete(token)
     }
   }
 
-  #budgetOf({ recentMs }: Token): number {
+  #budgetOf({ recentMs, siblings }: Token): number {
     const part = recentMs.value / Math.max(this.#recentMs.value, BUDGET_MS.max)
-    return Math.max(BUDGET_MS.min, part * BUDGET_MS.max)
+    return Math.max(BUDGET_MS.min / Math.max(1, siblings.size), part * BUDGET_MS.max)
   }
 }

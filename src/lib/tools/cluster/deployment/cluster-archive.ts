@@ -6,7 +6,6 @@ import { existsSync } from 'node:fs'
 import { rm, stat, symlink } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { create, extract, type ReadEntry } from 'tar'
-import { toHex } from '../../../base/bytes.js'
 import { MusigError, namesPath, reasonOf, withOriginalPath } from '../../../base/errors.js'
 import { excerpt } from '../../../base/normalize-user-input.js'
 import { type Access, writeAccess } from '../../../node/api/access/token-file.js'
@@ -14,7 +13,6 @@ import { GENESIS_FILE } from '../../../node/execution/genesis-state.js'
 import { installMachineFile, listMachineFiles } from '../../../node/execution/machine-files.js'
 import { writePrivateFile } from '../../../system/private-files.js'
 import { makeTemporaryFolder } from '../../../system/temporary-folder.js'
-import { writeJson } from '../cluster-folder.js'
 
 /** The paths of the files that describe a cluster to its operators. */
 export interface ClusterFiles {
@@ -26,7 +24,7 @@ export interface ClusterFiles {
   machineFiles?: readonly string[] | undefined
   /** The tokens and peers that the signers admit from the start. */
   access?: string | undefined
-  /** The file with the public key from which operators derive their tokens. */
+  /** The file with the public key from which the founders derive the tokens in `access`. Only stored archives have one. */
   operators?: string | undefined
 }
 
@@ -40,11 +38,7 @@ const NAMES = {
 const MACHINE_FILE = /^machines\/[0-9a-f]{64}(\.mjs)?$/
 
 /** Writes or replaces an archive. Throws `BAD_INPUT`. */
-export async function writeClusterArchive(
-  archive: string,
-  files: ClusterFiles,
-  { access, exchangeKey }: { access: Access; exchangeKey: Uint8Array | undefined },
-): Promise<void> {
+export async function writeClusterArchive(archive: string, files: ClusterFiles, access: Access): Promise<void> {
   const folder = makeTemporaryFolder('musig-archive-')
   try {
     // A genesis state may be too large for the temporary folder.
@@ -52,7 +46,6 @@ export async function writeClusterArchive(
       if (files[kind] !== undefined) await symlink(resolve(files[kind]), join(folder, NAMES[kind]))
     for (const file of files.machineFiles ?? []) await installMachineFile(folder, file)
     await writeAccess(join(folder, NAMES.access), access)
-    if (exchangeKey) await writeJson(join(folder, NAMES.operators), { schema: 1, exchangeKey: toHex(exchangeKey) })
     const entries = [...Object.values(NAMES), 'machines'].filter((name) => existsSync(join(folder, name)))
     await writePrivateFile(archive, create({ cwd: folder, portable: true, follow: true }, entries), { replace: true })
   } finally {

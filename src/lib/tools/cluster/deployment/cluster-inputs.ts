@@ -1,7 +1,8 @@
 /** Reads and checks the files from which signers and peers are deployed, and describes them. */
+
 import { existsSync } from 'node:fs'
 import type { Bls } from '../../../base/bls/backend.js'
-import { fromHex, toHex, utf8 } from '../../../base/bytes.js'
+import { fromHex, type Id, toHex, utf8 } from '../../../base/bytes.js'
 import { bytes, fromJson, object, uint } from '../../../base/codec.js'
 import { getOrAdd } from '../../../base/collections.js'
 import { MusigError } from '../../../base/errors.js'
@@ -14,6 +15,7 @@ import { checkAddressFile, readAddressBook, readAddresses, readJsonFile } from '
 import { socketOf } from '../../../node/process/validate-advertised-addresses.js'
 import { requireGenesisManifest } from '../../../node/signer/signer-config.js'
 import { displayName, isMachineFile, parseMachineName } from '../../../protocol/machines/state-machine-versions.js'
+import type { MemberList } from '../../../protocol/members/member-list.js'
 import { loadManifest, type Manifest } from '../../../protocol/model/manifest.js'
 import { linkUrl } from '../../../system/address-validation.js'
 import type { ClusterFiles } from './cluster-archive.js'
@@ -35,6 +37,18 @@ export interface ClusterInputs {
   access: Access
   /** The public key from which the operators of genesis signers derive their tokens. */
   exchangeKey: Uint8Array | undefined
+}
+
+/** The one signer that is deployed into a running cluster. */
+export interface LateSigner {
+  publicKey: Uint8Array
+  /** The fingerprint of the archive, which the other operators know. */
+  fingerprint?: string | undefined
+  /** The rest is absent if the signers were not asked. */
+  manifest?: Manifest
+  list?: MemberList
+  /** The API addresses that the other members have signed, by their public keys. */
+  apis?: Map<Id, string>
 }
 
 /** A dishonest creator could make two archives with the same fingerprint in about 2^64 steps. */

@@ -3,11 +3,17 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { issuerKey } from '../../../app/machine/keys.js'
 import { MusigError } from '../../../base/errors.js'
-import type { KnownToken } from '../../../node/api/access/token-file.js'
+import { newToken } from '../../../node/api/access/token-digests.js'
+import { checkNewToken, DEFAULT_PER_SECOND, type KnownToken } from '../../../node/api/access/token-file.js'
 import { verifyExportFile } from '../state-export/verify-export.js'
-import { newPageToken, PAGE_TOKEN } from './first-access.js'
 
-/** The token that the creator of a cluster keeps in `file`. Each operator derives one with the same rights. */
+/** The name of the archive's token for web pages and issuers. */
+export const PAGE_TOKEN = 'customers'
+
+/**
+ * The token that the creator of a cluster keeps in `file`, for a deployment that runs all signers. Any
+ * other deployment drops its entry, and gives its operator a token of its own for the same origins.
+ */
 export interface CustomersToken {
   token: string
   entry: KnownToken
@@ -30,9 +36,18 @@ export async function newCustomersToken(
   if (!existsSync(file)) return { ...newPageToken(origins), file }
   if (origins) throw new MusigError('BAD_INPUT', `${file} already exists; remove it, or give another folder with --out`)
   warn(
-    `${file} already exists, so the archive has no tokens for the issuers’ servers; add that token to each signer’s access file, or create the cluster in another folder with --out`,
+    `${file} already exists, so the archive has no tokens for the issuers’ servers; add them later with musig access add --role user, or create the cluster in another folder with --out`,
   )
   return undefined
+}
+
+/** Throws `BAD_INPUT` or `BAD_ENCODING` for an invalid origin. */
+function newPageToken(origins: readonly string[] | undefined): Omit<CustomersToken, 'file'> {
+  const { token, sha256 } = newToken()
+  const rights = { role: 'user', perSecond: DEFAULT_PER_SECOND, ...(origins && { origins: [...origins] }) } as const
+  const entry: KnownToken = { name: PAGE_TOKEN, sha256, ...rights }
+  checkNewToken(entry)
+  return { token, entry }
 }
 
 async function listsIssuer(genesisFile: string): Promise<boolean> {

@@ -6,7 +6,7 @@ import { listMachineFiles } from '../../../node/execution/machine-files.js'
 import type { ClusterAccessFiles } from './register-remote-cluster.js'
 import type { Deployment, DeployOptions } from './write-deployment.js'
 import { PUBLIC_APIS } from './write-kubernetes.js'
-import { OPERATOR_TOKEN } from './write-manifest-and-secrets.js'
+import { OPERATOR_TOKEN } from './write-own-tokens.js'
 import type { PeerDeployment } from './write-peer.js'
 
 type Target = DeployOptions['engine']
@@ -20,8 +20,8 @@ function imageSteps(target: Target, image: string, root: string): string[] {
 
 /** The files with which the operator of a new deployment reaches the cluster, if there are any. */
 export function connectionFiles(target: Target, { folder, signers, n }: Deployment): ClusterAccessFiles | undefined {
-  // An added signer is not in the genesis manifest, so `cluster connect` would not find it.
-  const first = signers.find(({ index }) => index < n)?.name
+  // An added signer is not in the genesis manifest, so `cluster connect` would not find it with that signer's own token.
+  const first = signers.find(({ index }) => index < n || existsSync(join(folder, OPERATOR_TOKEN)))?.name
   if (first === undefined) return undefined
   const [config, secrets] = target === 'systemd' ? [first, first] : ['config', 'secrets']
   const preferred = (wanted: string, other: string) => join(folder, existsSync(join(folder, wanted)) ? wanted : other)
@@ -67,7 +67,7 @@ export function firstSteps(
         ...(isRegistered ? [status] : []),
       ]
     case 'systemd':
-      return [`sudo sh ${out}/install.sh`, ...connect, ...(founders.length > 0 ? [status] : [])]
+      return [`sudo sh ${out}/install.sh`, ...connect, ...(founders.length > 0 || isRegistered ? [status] : [])]
     default:
       return unreachable(target)
   }
@@ -88,10 +88,10 @@ export function peerSteps(target: Target, { folder, name }: PeerDeployment, isUp
   }
 }
 
-/** The one command with which an operator runs `musig access` for the signer `name` in `folder`. */
+/** The one command with which an operator runs `musig access` for the cluster `name`, whose signers are in `folder`. */
 export function accessCommand(target: Target, folder: string, name: string, words: string): string {
   return {
-    systemd: `sudo musig access ${words} --file /etc/musig/${name}/access.json`,
+    systemd: `musig access ${words} --cluster ${name}`,
     compose: `musig access ${words} --file ${shellWord(folder)}/config/access.json`,
     kubernetes: `sh ${shellWord(folder)}/pods.sh access ${words}`,
   }[target]

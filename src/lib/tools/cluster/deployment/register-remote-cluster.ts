@@ -4,7 +4,7 @@
  */
 
 import type { Bls } from '../../../base/bls/backend.js'
-import { equalBytes, toHex } from '../../../base/bytes.js'
+import { toHex } from '../../../base/bytes.js'
 import { MusigError } from '../../../base/errors.js'
 import { settingsOf } from '../../../base/settings.js'
 import { Client } from '../../../client/client.js'
@@ -13,17 +13,13 @@ import { checkAddressFile, readAddresses, readJsonFile } from '../../../node/pro
 import { SHARED_SETTINGS } from '../../../node/replica/signer-settings.js'
 import { loadManifest, type Manifest, manifestToJson } from '../../../protocol/model/manifest.js'
 import { apiUrl } from '../../../system/address-validation.js'
-import { withFileLock } from '../../../system/lock-file.js'
 import { writePrivateFile } from '../../../system/private-files.js'
 import { makeSecretFolder } from '../../../system/secret-folder.js'
 import { ClusterFolder, type ClusterRecord, clusterFlagSuffix, writeJson } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
-import { leavingKeysOf, type Proposal } from '../reconfiguration/proposal-file.js'
+import { recordAddresses, writeAddresses } from '../follow-remote-cluster.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { recordEpoch } from '../save-new-epoch.js'
-
-/** The placeholder for the path of a file that is on another machine. */
-const REMOTE_PATH = '-'
 
 /** The paths of the files that an operator gives to the users of a cluster. */
 export interface ClusterAccessFiles {
@@ -77,36 +73,6 @@ export async function registerNewCluster(
   return true
 }
 
-/**
- * Gives a signer that has replaced another one on the same host that signer's API address, so that
- * the operator need not connect again. Returns whether all signers of `manifest` have an address.
- */
-export async function recordSuccessors(
-  home: string,
-  name: string,
-  manifest: Manifest,
-  proposal: Proposal,
-): Promise<boolean> {
-  const folder = new ClusterFolder(home, name)
-  return withLock(home, folder, async () => {
-    const record = folder.read()
-    if (!isRemoteCluster(record)) return true
-    const known = new Map(record.signers.map(({ publicKey, url }) => [toHex(publicKey), new URL(url)]))
-    const vacant = leavingKeysOf(proposal.step).flatMap((key) => known.get(key) ?? [])
-    for (const { publicKey, url } of proposal.addresses) {
-      const api = vacant.find(({ hostname }) => hostname === new URL(url).hostname)
-      if (api && !known.has(toHex(publicKey))) known.set(toHex(publicKey), api)
-    }
-    // Only the manifest in the folder has been verified.
-    const saved = folder.manifest(record)
-    const urls = saved.signers.flatMap(({ publicKey }) => known.get(toHex(publicKey)) ?? [])
-    if (urls.length < saved.n) return false
-    await saveAddresses(folder, record, saved, urls)
-    await folder.write(record)
-    return manifest.signers.every(({ publicKey }) => record.signers.some((one) => equalBytes(one.publicKey, publicKey)))
-  })
-}
-
 interface ClusterAccess {
   manifest: Manifest
   urls: readonly URL[]
@@ -145,23 +111,16 @@ function saveRemoteCluster(
     const record = isKnown ? known : newRecord(name, manifest)
     if (!isKnown) await writeJson(folder.resolve(record.manifest), manifestToJson(manifest))
     else await recordEpoch(folder, record, manifest)
-    await saveAddresses(folder, record, manifest, urls)
+    recordAddresses(
+      record,
+      manifest,
+      new Map(manifest.signers.map(({ publicKey }, i) => [toHex(publicKey), urls[i]?.origin ?? ''])),
+    )
+    await writeAddresses(folder, record)
     await writePrivateFile(folder.resolve(record.tokenFile), `${token}\n`, { replace: true })
     await folder.write(record)
     return record
   })
-}
-
-async function saveAddresses(
-  folder: ClusterFolder,
-  record: ClusterRecord,
-  manifest: Manifest,
-  urls: readonly URL[],
-): Promise<void> {
-  recordAddresses(record, manifest, urls)
-  const path = folder.resolve(record.addresses)
-  const addresses = record.signers.map(({ index, url, publicKey }) => ({ index, url, publicKey: toHex(publicKey) }))
-  await withFileLock(path, () => writeJson(path, addresses))
 }
 
 /** Returns the record of a newly registered cluster, without any signers yet. */
@@ -182,20 +141,5 @@ function newRecord(name: string, { clusterId, n }: Manifest): ClusterRecord {
     peers: [],
     liars: [],
     createdAt: new Date().toISOString(),
-  }
-}
-
-/** Records the addresses of a manifest's signers. New signers get the next free numbers. */
-function recordAddresses(record: ClusterRecord, manifest: Manifest, urls: readonly URL[]): void {
-  for (const [i, { name, publicKey }] of manifest.signers.entries()) {
-    const url = urls[i]?.origin ?? ''
-    const known = record.signers.find((signer) => equalBytes(signer.publicKey, publicKey))
-    if (known) known.url = url
-    else
-      record.signers.push({
-        ...{ index: record.signers.length, name, publicKey, url },
-        ...{ key: REMOTE_PATH, store: REMOTE_PATH, log: REMOTE_PATH },
-        ...{ pid: null, joinedIn: null, evictedIn: null },
-      })
   }
 }

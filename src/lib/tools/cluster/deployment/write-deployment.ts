@@ -11,9 +11,11 @@ import { MusigError, present } from '../../../base/errors.js'
 import { excerpt, listOf } from '../../../base/normalize-user-input.js'
 import { retentionText } from '../../../base/retention-period.js'
 import { timeBoundText } from '../../../base/time.js'
+import { readAccess } from '../../../node/api/access/token-file.js'
 import { GENESIS_FILE } from '../../../node/execution/genesis-state.js'
 import { listMachineFiles } from '../../../node/execution/machine-files.js'
 import { checkGenesisApproved } from '../../../node/keys/manifest-approvals.js'
+import { ownTokenNames } from '../../../protocol/members/entries.js'
 import type { Manifest } from '../../../protocol/model/manifest.js'
 import { readPrivateBytes } from '../../../system/private-files.js'
 import { type OrderMode, orderModeOf } from '../order-mode.js'
@@ -26,8 +28,8 @@ import {
   summarize,
   toResourceName,
 } from './cluster-inputs.js'
+import { PAGE_TOKEN } from './customers-token.js'
 import { type ExistingDeployment, readExistingDeployment, writeThroughDraft } from './existing-deployment.js'
-import { operatorTokenNames } from './first-access.js'
 import { findGenesisState } from './genesis-review.js'
 import { chosenNumbers, numberInName, numberPods, numberServices } from './number-containers.js'
 import { readProposedCluster } from './proposed-signers.js'
@@ -35,11 +37,11 @@ import { writeCompose } from './write-compose.js'
 import { readNamespace, waitsForStore, writeKubernetes } from './write-kubernetes.js'
 import {
   CONTAINER_CERTIFICATE,
-  CUSTOMERS_TOKEN,
   type DeploymentContext,
   findLocalKeys,
   writeTemplate,
 } from './write-manifest-and-secrets.js'
+import { CUSTOMERS_TOKEN, type OwnTokenContext } from './write-own-tokens.js'
 import { writeSystemd } from './write-systemd.js'
 
 /** The supported deployment targets. */
@@ -59,8 +61,12 @@ export interface DeployOptions
       | 'keepsHistory'
       | 'templates'
       | 'webCertificate'
+      | 'late'
+      | 'api'
     > {
   engine: (typeof DEPLOYMENT_TARGETS)[number]
+  /** The archive's access file, even if `access` names another. */
+  archiveAccess?: string | undefined
   /** The path of a proposal, whose added signer joins the addresses. */
   proposal?: string | undefined
   /**
@@ -145,13 +151,16 @@ export async function deploy({ engine, out, update = false, ...options }: Deploy
   const genesis = await findGenesisState(manifest, inputs, onlyJoin)
   const genesisFile = genesis?.file
   const summary = await summarize(given, genesis)
+  summary.fingerprint = options.late?.fingerprint ?? summary.fingerprint
+  if (options.api !== undefined && (engine !== 'systemd' || deployed.length > 1))
+    throw new MusigError('BAD_INPUT', '--api is the address of one signer or peer under systemd; leave it out here')
   if (options.webCertificate !== undefined) {
     const urls = deployed.map(({ index }) => present(given.allSigners[index], 'a deployed signer').url)
     // Compose publishes each API on this machine.
     warnings.push(...(await checkWebCertificate(options.webCertificate, engine === 'compose' ? [] : urls)))
   }
-  const runsAll = engine !== 'systemd' && deployed.length >= manifest.n
-  const work = { ...cluster, ...(runsAll && withoutOperatorTokens(given)), genesisFile, deployed, numbers }
+  const tokens = chooseTokens({ ...options, engine, update }, given, deployed)
+  const work = { ...cluster, ...tokens, genesisFile, deployed, numbers }
   await writeThroughDraft(folder, existing && leavers, async (draft) => {
     await WRITERS[engine]({ ...work, draft })
     await writeTemplate({ ...work, draft }, ALERT_RULES)
@@ -202,16 +211,31 @@ export function checkTarget(
     throw new MusigError('BAD_INPUT', `--share-hosts applies only to kubernetes; leave it out for ${engine}`)
 }
 
-/** The only operator of a cluster has the deployment's token, and that for pages from `manifest create`. */
-function withoutOperatorTokens({
-  manifest,
-  access,
-  exchangeKey,
-}: ClusterInputs): Pick<ClusterInputs, 'access' | 'exchangeKey'> {
-  const names = exchangeKey ? manifest.signers.flatMap(operatorTokenNames) : []
+/**
+ * Decides which tokens the access file lists, and whether the operator gets tokens of its own. The only
+ * operator of a cluster has the deployment's token, and that for pages from `manifest create`.
+ */
+function chooseTokens(
+  { engine, update, late, usesSignerNames, access: file, archiveAccess }: Omit<DeployOptions, 'out'>,
+  { manifest, access, exchangeKey, allSigners }: ClusterInputs,
+  deployed: readonly { index: number }[],
+): Pick<OwnTokenContext, 'access' | 'exchangeKey' | 'ownTokens'> {
+  const without = (names: readonly string[]) => ({
+    ...access,
+    tokens: access.tokens.filter(({ name }) => !names.includes(name)),
+  })
+  const runsAll = !late && deployed.length >= manifest.n
+  if (runsAll && engine !== 'systemd')
+    return { access: without(exchangeKey ? manifest.signers.flatMap(ownTokenNames) : []), exchangeKey: undefined }
+  const pages =
+    archiveAccess === undefined ? undefined : readAccess(archiveAccess).tokens.find(({ name }) => name === PAGE_TOKEN)
+  // The creator's token would belong to no member, and so outlast the creator's eviction.
+  const dropsPageToken = !runsAll && !exchangeKey && file === archiveAccess
+  const hasLists = allSigners.some(({ url }) => url.protocol === 'wss:')
   return {
-    access: { ...access, tokens: access.tokens.filter(({ name }) => !names.includes(name)) },
-    exchangeKey: undefined,
+    access: without(dropsPageToken ? [PAGE_TOKEN] : []),
+    exchangeKey,
+    ownTokens: !update && hasLists && (usesSignerNames || late) ? { pages } : undefined,
   }
 }
 
@@ -245,11 +269,11 @@ async function withKeptInputs(given: Inputs, engine: DeployOptions['engine'], fo
 /** Names the signers whose keys are in the keyring, and finds those that an update takes out. */
 async function placeSigners(
   engine: DeployOptions['engine'],
-  cluster: Pick<DeploymentContext, 'manifest' | 'allSigners' | 'name' | 'ring' | 'archive' | 'existing'> &
+  cluster: Pick<DeploymentContext, 'manifest' | 'allSigners' | 'name' | 'ring' | 'archive' | 'existing' | 'late'> &
     Pick<DeployOptions, 'usesSignerNames'>,
 ) {
   const { manifest, allSigners, name, ring, archive = [], existing } = cluster
-  const keys = await findLocalKeys(manifest.name, allSigners, ring)
+  const keys = await findLocalKeys(manifest.name, allSigners, ring, cluster.late?.publicKey)
   checkArchiveSigners(
     archive,
     keys.map(({ key }) => key.name),

@@ -3,12 +3,14 @@
  * on the versions of the application. Kubernetes restarts every pod when the template changes, also
  * while one is down, which would take the quorum away.
  */
+
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Document, isMap, isSeq } from 'yaml'
 import { toHex } from '../../../base/bytes.js'
 import { MusigError, present } from '../../../base/errors.js'
 import { GENESIS_FILE } from '../../../node/execution/genesis-state.js'
+import { ANNOUNCEMENTS_FILE } from '../../../node/members/member-files.js'
 import { makePrivateFolder, writePrivateFile } from '../../../system/private-files.js'
 import { missingPart, readDocuments } from './existing-deployment.js'
 import {
@@ -91,9 +93,11 @@ export async function writeKubernetes(work: DeploymentContext): Promise<void> {
   const addresses = allSigners.map(({ url }, index) =>
     numbers[index] === undefined ? url : new URL(`wss://${name}-${numbers[index]}.${domain}:${LINKS_PORT}`),
   )
-  const secrets = await writeContainerFiles(work, addresses, apiUrls(addresses))
-  if (isExposed(work))
-    await writeAddressList(join(draft, PUBLIC_APIS), allSigners, apiUrls(allSigners.map(({ url }) => url)))
+  const announced = allSigners.map(({ url }) => url)
+  const publicApis = isExposed(work) ? apiUrls(announced) : undefined
+  const outside = publicApis && { links: numbers.includes(undefined) ? announced : addresses, apis: publicApis }
+  const secrets = await writeContainerFiles(work, addresses, apiUrls(addresses), outside)
+  if (publicApis) await writeAddressList(join(draft, PUBLIC_APIS), allSigners, publicApis)
   await markReplacedPods(work)
   await writeMachineFiles(join(draft, 'config'), work, '/etc/musig')
   await writePrivateFile(join(draft, 'config', 'start-mode'), waitsForStore(work) ? 'manual\n' : 'automatic\n')
@@ -104,7 +108,20 @@ export async function writeKubernetes(work: DeploymentContext): Promise<void> {
   if (work.webCertificate !== undefined && isSeq(args) && !args.toJSON().includes(CERTIFICATE_FLAG))
     args.add(CERTIFICATE_FLAG)
   await writePrivateFile(join(draft, OBJECTS), yamlText(objects))
-  await writePrivateFile(join(draft, KUSTOMIZATION), yamlText([await kustomizationOf(work, secrets)]))
+  await writePrivateFile(
+    join(draft, KUSTOMIZATION),
+    yamlText([withAnnouncements(await kustomizationOf(work, secrets), name)]),
+  )
+}
+
+/** Puts the signers' announcements into the ConfigMap that has their addresses. */
+function withAnnouncements(kustomization: Document, name: string): Document {
+  const generators = kustomization.get('configMapGenerator')
+  const generator = isSeq(generators) && generators.items.find((item) => isMap(item) && item.get('name') === name)
+  const files = isMap(generator) && generator.get('files')
+  if (!isSeq(files)) throw missingPart(KUSTOMIZATION, `configMapGenerator ${name} with files`)
+  if (!files.toJSON().includes(`config/${ANNOUNCEMENTS_FILE}`)) files.add(`config/${ANNOUNCEMENTS_FILE}`)
+  return kustomization
 }
 
 /** Fills a template of `templates/deploy`. */

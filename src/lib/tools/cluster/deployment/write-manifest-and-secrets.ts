@@ -9,23 +9,26 @@ import { basename, dirname, join } from 'node:path'
 import type { Crypto } from '../../../base/bls/backend.js'
 import { equalBytes, toHex } from '../../../base/bytes.js'
 import { invariant, MusigError } from '../../../base/errors.js'
-import { type LockedKey, readFilePassphrase } from '../../../base/passphrase.js'
+import { readFilePassphrase } from '../../../base/passphrase.js'
 import { readToken } from '../../../client/platform/cluster-file.js'
-import { digestOfNewToken, newToken } from '../../../node/api/access/token-digests.js'
+import { newToken } from '../../../node/api/access/token-digests.js'
 import { writeAccess } from '../../../node/api/access/token-file.js'
 import { GENESIS_FILE } from '../../../node/execution/genesis-state.js'
 import { installMachineFile, listMachineFiles } from '../../../node/execution/machine-files.js'
 import type { Keyring, StoredKey } from '../../../node/keys/keyring.js'
 import { keyFileText } from '../../../node/keys/keystore.js'
-import { deriveOperatorTokens } from '../../../node/keys/operator-tokens.js'
+import { type Announcements, readAnnouncements, writeAnnouncements } from '../../../node/members/member-files.js'
 import { isSameAddress, socketOf } from '../../../node/process/validate-advertised-addresses.js'
 import { credentialFor } from '../../../protocol/contract/credentials.js'
+import type { KnownToken } from '../../../protocol/members/entries.js'
 import { manifestToJson } from '../../../protocol/model/manifest.js'
 import { giveToOwnerOfFolder } from '../../../system/file-owner.js'
 import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../../system/private-files.js'
 import { writeJson } from '../cluster-folder.js'
+import { signerKeysIn, withoutPredecessors } from '../members/successor-key.js'
 import type { ClusterInputs, SignerAddress } from './cluster-inputs.js'
 import { ANNOUNCED_ADDRESSES, type ExistingDeployment } from './existing-deployment.js'
+import { type OwnTokenContext, writeOwnTokens } from './write-own-tokens.js'
 
 /** A signer that is part of this deployment. */
 export interface DeployedSigner {
@@ -39,6 +42,9 @@ export interface DeployedSigner {
   name: string
 }
 
+/** `tokens` are the operator's tokens that the signer must announce. */
+type OpenedSigner = DeployedSigner & { linkKey: Uint8Array; tokens: KnownToken[] }
+
 /** For each signer of the address list, the number of the container that runs it or ran it. */
 export type ContainerNumbers = readonly (number | undefined)[]
 
@@ -48,7 +54,9 @@ export interface PassphraseFile {
   bytes: Uint8Array
 }
 
-export interface DeploymentContext extends ClusterInputs {
+export interface DeploymentContext extends ClusterInputs, OwnTokenContext {
+  /** The address of the API of the only deployed signer, instead of the default. */
+  api?: string | undefined
   /** The path of the verified genesis state, if the deployment has one. */
   genesisFile: string | undefined
   /** The cluster's name on the deployment target. */
@@ -60,7 +68,7 @@ export interface DeploymentContext extends ClusterInputs {
   ring: Keyring
   crypto: Crypto
   /** Returns the passphrase of an encrypted key. */
-  passphrase: (key: LockedKey) => Promise<PassphraseFile>
+  passphrase: (key: StoredKey) => Promise<PassphraseFile>
   /** The container image. */
   image: string
   /** The Kubernetes namespace; undefined if it is chosen when the folder is applied. */
@@ -86,21 +94,23 @@ export const LINKS_PORT = 7000
 export const WEB_CERTIFICATE = 'web.pem'
 /** The certificate of containers has its own folder, so that they see a file that was replaced. */
 export const CONTAINER_CERTIFICATE = `certificate/${WEB_CERTIFICATE}`
-/** The operator's token that the signers of all operators accept. */
-export const OPERATOR_TOKEN = 'operator.token'
-/** The operator's own token for web pages, if the archive lists one. */
-export const CUSTOMERS_TOKEN = 'customers.token'
 
 /**
  * Returns the cluster's signer keys that are in the keyring, except for signers whose address a
- * later signer has taken over. Throws `NOT_FOUND` if there are none.
+ * later signer has taken over, or whose successor is among them. With `only`, it looks for that key. Throws `NOT_FOUND` if there are none.
  */
 export async function findLocalKeys(
   name: string,
   allSigners: readonly SignerAddress[],
   ring: Keyring,
+  only?: Uint8Array,
 ): Promise<Omit<DeployedSigner, 'name'>[]> {
-  const { keys } = await ring.list()
+  const known = (await signerKeysIn(ring)).filter(
+    (key) =>
+      equalBytes(key.publicKey, only ?? key.publicKey) &&
+      allSigners.some(({ publicKey }) => equalBytes(publicKey, key.publicKey)),
+  )
+  const keys = withoutPredecessors(known)
   const here = allSigners.flatMap(({ publicKey, url }, index) => {
     const key = keys.find((one) => equalBytes(one.publicKey, publicKey))
     const successor = allSigners.slice(index + 1).find((later) => isSameAddress(later.url, url))
@@ -116,7 +126,7 @@ export async function findLocalKeys(
     )
   throw new MusigError(
     'NOT_FOUND',
-    `${ring.folder} has no key of a signer of “${name}”; give the folder that has one with --keys`,
+    `${ring.folder} has no key of a signer of “${name}”; give the folder that has one with --keys, or for a signer that has joined since, its address with --address`,
   )
 }
 
@@ -185,9 +195,10 @@ export async function writeConfig(
  */
 export async function writeSecrets(
   folder: string,
-  { ring, crypto, passphrase, existing, manifest, exchangeKey, access, draft }: DeploymentContext,
+  work: DeploymentContext,
   deployed: readonly DeployedSigner[],
-): Promise<{ token: string; hasPassphrase: boolean; opened: (DeployedSigner & { linkKey: Uint8Array })[] }> {
+): Promise<{ token: string; hasPassphrase: boolean; opened: OpenedSigner[] }> {
+  const { ring, crypto, passphrase, existing } = work
   const kept = existing && join(existing.folder, 'secrets', 'token')
   const token = kept !== undefined && existsSync(kept) ? readToken(kept) : newToken().token
   await makePrivateFolder(folder)
@@ -200,14 +211,7 @@ export async function writeSecrets(
       return readFilePassphrase(given.bytes, given.file, request, () => undefined)
     })
     invariant(key.kind === 'signer', 'a deployed key is the key of a signer')
-    opened.push({ ...signer, linkKey: key.linkKey })
-    if (exchangeKey && signer.index < manifest.n && !existsSync(join(draft, OPERATOR_TOKEN))) {
-      const derived = deriveOperatorTokens(manifest.clusterId, exchangeKey, key.linkSecretKey)
-      await writePrivateFile(join(draft, OPERATOR_TOKEN), `${derived.operator}\n`)
-      const digest = digestOfNewToken(derived.pages)
-      if (access.tokens.some(({ sha256 }) => equalBytes(sha256, digest)))
-        await writePrivateFile(join(draft, CUSTOMERS_TOKEN), `${derived.pages}\n`)
-    }
+    opened.push({ ...signer, linkKey: key.linkKey, tokens: await writeOwnTokens(work, key, signer.key.name) })
   }
   if (given) {
     await writeFile(join(folder, 'passphrase'), given.bytes, { mode: 0o600, flag: 'wx' })
@@ -218,12 +222,13 @@ export async function writeSecrets(
 
 /**
  * Writes the files that are mounted into the containers. `addresses` has the signers' link
- * addresses as seen from a container. Returns the file names of the secrets that all may read.
+ * addresses as seen from a container, and `outside` those that its signer announces. Returns the file names of the secrets that all may read.
  */
 export async function writeContainerFiles(
   work: DeploymentContext,
   addresses: readonly URL[],
   apis: readonly string[],
+  outside: { links: readonly URL[]; apis: readonly string[] } = { links: addresses, apis },
 ): Promise<string[]> {
   const { allSigners, deployed, draft, crypto } = work
   await writeConfig(join(draft, 'config'), work, addresses)
@@ -240,6 +245,16 @@ export async function writeContainerFiles(
     const credential = credentialFor(token, linkKey, crypto.ed25519) ?? token
     await writePrivateFile(join(draft, 'keys', `${name}.credential`), `${credential}\n`)
   }
+  const earlier = work.existing ? await readAnnouncements(join(work.existing.folder, 'config', 'addresses.json')) : []
+  const announcements: Announcements = opened.map(({ key: { publicKey }, index, tokens }) => {
+    const [link, api = null] = [outside.links[index], outside.apis[index]]
+    return {
+      publicKey,
+      tokens: earlier.find((one) => equalBytes(one.publicKey, publicKey))?.tokens ?? tokens,
+      ...(link?.protocol === 'wss:' && { addresses: { link: link.origin, api: api && new URL(api).origin } }),
+    }
+  })
+  await writeAnnouncements(join(draft, 'config'), announcements)
   return hasPassphrase ? ['passphrase'] : []
 }
 

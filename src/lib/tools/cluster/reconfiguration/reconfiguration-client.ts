@@ -17,6 +17,7 @@ import { loopbackUrl } from '../../../system/address-validation.js'
 import { ClusterFolder } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
 import { type ManifestPoll, pollManifest } from '../find-current-manifest.js'
+import { followRemoteCluster } from '../follow-remote-cluster.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 import { refuseRunningCopy } from '../running-copy.js'
 import { recordEpoch } from '../save-new-epoch.js'
@@ -31,7 +32,7 @@ import {
   surveySigners,
 } from './probe-signers.js'
 import { leavingKeysOf, nextManifestOf, type Proposal } from './proposal-file.js'
-import { type AppliedStep, renewedTo } from './submit-and-await-one-step.js'
+import { type AppliedStep, rebaseStep, renewedTo } from './submit-and-await-one-step.js'
 import { type ReconfigurationOptions, submitReconfiguration } from './submit-reconfiguration.js'
 import { checkAgainstSigners } from './validate-address-of-new-signer.js'
 
@@ -49,6 +50,7 @@ export interface OperatorTarget extends ClusterLocation {
  * or `BAD_INPUT`.
  */
 export async function fetchCurrentManifest(target: OperatorTarget, { bls }: Crypto): Promise<Manifest> {
+  if (target.api === undefined) await followRemoteCluster(target)
   const access = clientOf(target)
   const { client, stored } = access
   try {
@@ -62,6 +64,31 @@ export async function fetchCurrentManifest(target: OperatorTarget, { bls }: Cryp
   } finally {
     client.close()
   }
+}
+
+/**
+ * Throws `BAD_INPUT` if the cluster has executed another step since a proposal was made, so that its
+ * approvals would count for nothing. Returns a warning if the signers cannot be asked.
+ */
+export async function refuseStaleProposal(
+  target: OperatorTarget,
+  proposal: Proposal,
+  crypto: Crypto,
+): Promise<string | undefined> {
+  const current = await fetchCurrentManifest(target, crypto).catch((error: unknown) => {
+    if (error instanceof MusigError) return error
+    throw error
+  })
+  if (current instanceof MusigError)
+    return `this proposal may be out of date; the signers could not be asked: ${current.message}`
+  const { clusterId, epoch } = proposal.manifest
+  if (current.clusterId !== clusterId || current.epoch <= epoch || rebaseStep(proposal, current)) return undefined
+  throw new MusigError(
+    'BAD_INPUT',
+    renewedTo(nextManifestOf(proposal), current)
+      ? `this proposal has already taken effect, and “${current.name}” is in epoch ${current.epoch}; it needs no more approvals`
+      : `this proposal is for epoch ${epoch}, but another reconfiguration has moved “${current.name}” to epoch ${current.epoch}, so it can no longer take effect; ask for a new one`,
+  )
 }
 
 /**

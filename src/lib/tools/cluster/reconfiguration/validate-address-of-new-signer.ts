@@ -12,15 +12,6 @@ import type { Endpoint, Report } from './probe-signers.js'
 import { nextManifestOf, type Proposal } from './proposal-file.js'
 
 /**
- * Checks a proposal against one list of link addresses. A signer may take over the address of the
- * signer that it replaces. Throws `BAD_INPUT` on a conflict.
- */
-export function checkJoinerAddresses(proposal: Proposal, book: AddressBook): void {
-  const error = conflictWith(proposal, book, true)
-  if (error) throw error
-}
-
-/**
  * Checks a proposal against the endpoints that the caller knows and the link addresses that signers
  * have reported. Fewer than half of the reports cannot block the proposal, because they may be
  * false. Returns a warning if no signer has reported addresses. Throws `BAD_INPUT` on a conflict.

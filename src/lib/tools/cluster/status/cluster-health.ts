@@ -4,6 +4,7 @@
  * of misbehaving.
  */
 
+import { listOf } from '../../../base/normalize-user-input.js'
 import { disputesIn, disputeText, suspicionsIn } from '../../../inspect/batch/verdict.js'
 import { signerRanges, signersArgument, signersText } from '../../../inspect/drawing/signer-numbers.js'
 import { disruptionLines } from '../../../inspect/faults/describe-disruption.js'
@@ -15,7 +16,6 @@ import { stateName } from '../../../inspect/faults/state-names.js'
 import type { Margin } from '../../../protocol/diagnostics/quorum-margin.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
-import { accessWarnings } from './access-differences.js'
 import { limitLines } from './capacity-limit-reports.js'
 import { clockWarnings } from './clock-skew.js'
 import type { ClusterStatus, SignerStatus } from './collect-status.js'
@@ -146,7 +146,6 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
       ...machineNotes(status),
       ...preparationWarnings(status),
       ...engineWarnings(status),
-      ...accessWarnings(status.signers),
       ...openReadWarnings(status.cluster, status.signers),
     ],
     signers,
@@ -203,7 +202,10 @@ function namesIfMisleading(nodes: readonly { index: number; name?: string }[]): 
 }
 
 function causesOf(signers: readonly SignerHealth[], status: ClusterStatus): string {
-  const { peers } = status
+  const { peers, unstartedNames = [] } = status
+  const unchecked = signers
+    .filter(({ knowsToken, tone }) => !knowsToken && tone === 'good')
+    .map((signer) => ({ ...signer, condition: 'refusing your token' }))
   const isRemote = isRemoteCluster(status)
   const sentences = (role: string, nodes: readonly { index: number; name?: string; condition: string }[]) =>
     [...new Set(nodes.map(({ condition }) => condition))].map((condition) => {
@@ -227,6 +229,9 @@ function causesOf(signers: readonly SignerHealth[], status: ClusterStatus): stri
       'signer',
       unwell.sort((a, b) => rankOf(a) - rankOf(b)),
     ),
+    // The verdict must not be Healthy while a signer has not been checked.
+    ...(unstartedNames.length > 0 ? [`no address is known for ${listOf(unstartedNames)}`] : []),
+    ...sentences('signer', unchecked),
     ...sentences('signer', writers(signers)),
     ...sentences('peer', [...stopped, ...writers(peers)]),
     ...haltedPeerCauses(status),

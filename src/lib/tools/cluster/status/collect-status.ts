@@ -41,7 +41,6 @@ import { isPaused, processesOf } from '../process-control.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { findUnseenNodes } from '../unseen-nodes.js'
 import { readHealth, readMachineHistory, readSignerStatus } from '../validate-status-responses.js'
-import { readAccessDigest } from './access-differences.js'
 import { findCancelCommands } from './cancel-upgrade.js'
 import { findLimitWarnings, type NodeLimitWarning, readLimits } from './capacity-limit-reports.js'
 import { medianSkewMs, type SignerClock } from './clock-skew.js'
@@ -100,8 +99,6 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
   /** The head of the signer's last closed epoch; null if it reports none. */
   head: string | null
   fullHead?: string | null
-  /** The digest of the signer's access file; null if it reports none. */
-  accessDigest?: string | null
   /** Whether every program on the signer's machine may read without a token. */
   hasOpenReads?: boolean
   /** The state of the signer's sinks; empty if it does not respond. */
@@ -172,8 +169,10 @@ export interface ClusterStatus {
   stalled: boolean
   overdue: Overdue | null
   signers: SignerStatus[]
-  /** The number of signers that an interrupted command admitted but did not start. */
+  /** The number of current signers without a known address, as when they were admitted but never started. */
   unstarted: number
+  /** Their names. */
+  unstartedNames?: string[]
   /** Signers whose processes exited without being stopped by a command. */
   ended: number[]
   peers: PeerStatus[]
@@ -289,7 +288,6 @@ async function collectStatus(
         executed: status?.executed ?? null,
         head: parseHead(status?.head) ? String(status?.head) : null,
         fullHead: parseHead(status?.fullHead)?.pastDigest ? String(status?.fullHead) : null,
-        accessDigest: readAccessDigest(status?.accessDigest),
         // The API of a remote signer always needs a token, whatever it claims.
         hasOpenReads: !isRemote && status?.hasOpenReads === true,
         sinks: status?.sinks ?? [],
@@ -372,6 +370,7 @@ async function collectStatus(
     ),
     signers,
     unstarted: n - signers.filter(({ seat: manifestIndex }) => manifestIndex !== null).length,
+    unstartedNames: manifest.signers.flatMap(({ name }, seat) => (indexes.has(seat) ? [] : name)),
     ended: record.signers.flatMap(({ index, pid }) =>
       pid !== null && signers[index]?.state === 'down' ? [index] : [],
     ),

@@ -1,5 +1,6 @@
 /** Polls a cluster once for everything that decides its health. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { toHex } from '../../../base/bytes.js'
 import { Client } from '../../../client/client.js'
 import { marginText } from '../../../inspect/faults/describe-margin.js'
@@ -8,16 +9,35 @@ import type { EvidenceContext } from '../../../inspect/faults/fault-sources.js'
 import { spareSigners } from '../../../protocol/diagnostics/quorum-margin.js'
 import { loadCrypto } from '../../../system/crypto/load-crypto.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
+import { followRemoteCluster } from '../follow-remote-cluster.js'
 import { verifiedEpochs } from '../load-and-verify-manifests.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
+import { isRemoteCluster } from '../remote-cluster.js'
 import type { Poll } from './cluster-health.js'
 import { type ClusterStatus, clusterStatus, type StatusOptions } from './collect-status.js'
 import { disruptionOf } from './disruption-of-cluster.js'
 import { FaultReportCollector, faultReportOf, type NodeFaultReport } from './fault-reports.js'
 
-/** Throws the errors of `clusterStatus`. */
+/** Follows a remote cluster whose signers may have joined, left or moved. Throws the errors of `clusterStatus`. */
 export async function pollCluster(location: ClusterLocation, options: Pick<StatusOptions, 'digests'>): Promise<Poll> {
   const folder = new ClusterFolder(location.home, location.cluster)
+  const poll = await pollOnce(location, folder, options)
+  const { signers, unstarted, epoch } = poll.status
+  const [record, current] = [folder.read(), signers.filter(({ evictedIn }) => evictedIn === null)]
+  const mayHaveChanged =
+    unstarted > 0 ||
+    folder.manifest(record, epoch).epoch !== epoch ||
+    current.some(({ state, seat }) => state === 'silent' || state === 'evicted' || seat === null)
+  if (!isRemoteCluster(record) || !mayHaveChanged) return poll
+  await followRemoteCluster(location)
+  return isDeepStrictEqual(folder.read(), record) ? poll : pollOnce(location, folder, options)
+}
+
+async function pollOnce(
+  location: ClusterLocation,
+  folder: ClusterFolder,
+  options: Pick<StatusOptions, 'digests'>,
+): Promise<Poll> {
   const { signers, peers } = folder.read()
   const client = new Client({ clusterFile: folder.file })
   try {

@@ -26,6 +26,11 @@ test('a company sends an invoice once, and only in its own name', async () => {
   assert.equal(codeOf(north.submit('send', invoice)), 'EXISTS')
 })
 
+test('no company admits or removes another on its own', async () => {
+  const { north } = await start()
+  assert.equal(codeOf(north.submit('enact', { name: 'south' })), 'UNDECIDED')
+})
+
 test('another company can open the lines only after it has received the invoice', async () => {
   const { north, south, invoice } = await start()
   await assert.rejects(south.open(invoice.lines, Lines.parse), /not shared/)
