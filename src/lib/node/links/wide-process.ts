@@ -8,7 +8,7 @@ const MAX_SIGNERS_WITH_SOCKETS = 64
 
 /**
  * Returns by what factor the signers of a process lengthen the pauses between their checks of stores and
- * limits. At the usual pauses, those of 1,000 idle signers would take a third of a core.
+ * limits. At the usual pauses, 1,000 idle signers would make 300 such checks a second.
  */
 export function backgroundSlowdown(signers: number): number {
   return Math.max(1, signers / MAX_SIGNERS_WITH_SOCKETS)
