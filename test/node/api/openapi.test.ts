@@ -14,6 +14,7 @@ import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { EvidenceStore } from '../../../src/lib/node/signer/evidence-store.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
 import { API_LIMITS } from '../../../src/lib/protocol/contract/api-constants.js'
+import type { MembersResponse } from '../../../src/lib/protocol/contract/members.js'
 import type { SignerStatusResponse } from '../../../src/lib/protocol/contract/status.js'
 import type { TransactionResult } from '../../../src/lib/protocol/contract/transactions.js'
 import { approve, makeReconfigurationTransaction } from '../../../src/lib/protocol/model/reconfiguration.js'
@@ -241,6 +242,10 @@ test('a signer over TLS that has evidence and no quorum', async () => {
     await check(`${url}/api/transactions?timeoutMs=1`, 503, { body: { transaction: asHex(1) } })
     await check(`${url}/api/query?path=a&fresh&timeoutMs=1`, 504)
     await check(`${url}/api/signer-set`, 200)
+    await check(`${url}/api/addresses`, 200)
+    const [{ digests }] = await check<MembersResponse>(`${url}/api/members`, 200)
+    const list = `${url}/api/members/${Object.keys(digests)[0]}`
+    await check(list, 200, { body: (await check(list, 200))[0] })
     await check(`${url}/api/values?key=a`, 501)
     await check(`${url}/api/entries`, 501)
     await check(`${url}/api/watch?key=a`, 503)

@@ -359,6 +359,16 @@ test('a new store does not wait for signers that keep no lists', async () => {
   assert.not.ok(first.keeper.isWaiting)
 })
 
+test('a new store does not count a signer that has another signer set', async () => {
+  const { first, signers } = fourSigners(3)
+  for (const other of signers.slice(1)) {
+    const reached = other.reachedBy(first.key)
+    const greet: OtherSigner['greet'] = async (own) => ({ ...Object(await reached.greet(own)), base: 'ab'.repeat(32) })
+    assert.ok(await first.visit(other.key, { ...reached, greet }))
+  }
+  assert.ok(first.keeper.isWaiting)
+})
+
 test('a signer that can dial nobody hears those that dial it', async () => {
   const { first, signers } = fourSigners(3)
   for (const other of signers.slice(1)) await other.visit(first.key, first.reachedBy(other.key))

@@ -7,6 +7,7 @@ import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { entryId } from '../../../src/lib/protocol/members/entries.js'
 import { MemberList } from '../../../src/lib/protocol/members/member-list.js'
 import { MemberLists } from '../../../src/lib/protocol/members/member-lists.js'
+import { entriesOfFile } from '../../../src/lib/protocol/members/owned-entries.js'
 import {
   additionOf,
   type Content,
@@ -69,6 +70,16 @@ test('malformed statements are refused without an error', async () => {
   for (const json of [null, {}, [null], [plain], Array(5000).fill(plain)])
     assert.is(await lists.merge(alice, json), false)
   assert.is(lists.version, 0)
+})
+
+test('a founder’s token in an access file ends with its key, even if a successor has its name', () => {
+  const tokens = [alice, bob].map(({ name }) => tokenNamed(`operator-${name}`))
+  const successor = { ...present(MEMBERS[2], 'a member'), name: bob.name }
+  const membership = { genesis: { signers: [alice, bob] }, manifest: { signers: [alice, successor] } }
+  assert.equal(
+    entriesOfFile([...tokens, tokenNamed('erp')], membership).map(({ hasEnded }) => hasEnded),
+    [false, true, false],
+  )
 })
 
 test.run()

@@ -80,6 +80,7 @@ export const WAYS: Readonly<Record<string, Readonly<Record<string, Way>>>> = {
   },
   'GET /api/manifest': { manifests: { target: '/api/manifest' } },
   'GET /api/reconfigurations': { reconfigurations: { target: '/api/reconfigurations' } },
+  'GET /api/addresses': { addresses: { target: '/api/addresses' } },
   'GET /healthz': { 'health-checks': { target: '/healthz' } },
   [NO_ROUTE]: { refusals: { target: '/api/status' }, silence: {} },
 }
