@@ -72,7 +72,11 @@ export function proveOrderInvalid(
 export function isInvalidInAnySignerSet(manifest: Manifest, batch: Batch, { ballot, proof, value }: Order): boolean {
   if ((ballot === 0) !== (proof.type === 'votes')) return true
   if (proof.type === 'promises' && proof.promises.certificate) return false
-  const m = countSigners(proof.type === 'votes' ? proof.votes.entries : proof.promises.statements)
+  const { entries } = proof.type === 'votes' ? proof.votes : proof.promises.votes
+  const statements = proof.type === 'votes' ? entries : proof.promises.statements
+  const m = countSigners(statements)
+  // Nothing has verified these lists. With thousands of invented signers, the loop would block the verifier.
+  if (Math.max(m, entries.length, statements.length) > manifest.n) return false
   for (let n = m; boundsOf(n, manifest.tolerance).quorum <= m; n++) {
     const resized = { ...manifest, ...boundsOf(n, manifest.tolerance) }
     const found =
