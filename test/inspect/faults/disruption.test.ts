@@ -100,6 +100,11 @@ test('one signer can say that it holds itself back, but not that another is held
   assert.is(describe({ rootUsage: [{ signer: 0, heldBackFor: 'constructor' }] }), '')
 })
 
+test('an honest report of load does not confirm a liar’s report of a full disk', () => {
+  const holding = (heldBackFor: string) => ({ rootUsage: [{ signer: 0, heldBackFor }] })
+  for (const reason of ['work', 'memory']) assert.is(describe({}, holding(reason), holding('disk')), '')
+})
+
 test('a turn of the rota names no cause', () => {
   const status = { backstop: { stall, ignored: [{ signer: 2, reason: 'rota' }] } }
   assert.match(describe(status, status), /cause unknown.*\n.*ignoring signer 2 .*nothing against it/)

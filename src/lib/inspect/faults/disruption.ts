@@ -198,10 +198,9 @@ function mergeHoldBack(root: number, entries: readonly Entry[], maxByzantine: nu
   const reasonOf = ({ fields }: Entry) => HOLD_BACK_REASONS.find((reason) => reason === fields['heldBackFor'])
   const isCredible = (some: readonly Entry[]) => some.length > maxByzantine || some.some(({ by }) => by === root)
   const holding = entries.filter(reasonOf)
-  if (!isCredible(holding)) return null
-  const given = HOLD_BACK_REASONS.map((reason) => ({ reason, entries: having(holding, 'heldBackFor', reason) }))
-  const named = given.find((one) => isCredible(one.entries)) ?? given.find((one) => one.entries.length > 0)
-  return named ? { reason: named.reason, by: reportersOf(holding) } : null
+  // Each reason is counted apart. An honest report of load would otherwise confirm the liars' report of a full disk.
+  const reason = HOLD_BACK_REASONS.find((one) => isCredible(having(holding, 'heldBackFor', one)))
+  return reason ? { reason, by: reportersOf(holding) } : null
 }
 
 function mergeOrders(signer: number, all: readonly Entry[]): Disruption['orders'] {
