@@ -1,6 +1,7 @@
 /** Evidence of later epochs verifies against the genesis manifest, and never frames a signer. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { toHex } from '../../../src/lib/base/bytes.js'
 import { toJson } from '../../../src/lib/base/codec.js'
 import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
@@ -10,7 +11,7 @@ import {
   judgeEvidence,
   judgeWithFolder,
 } from '../../../src/lib/inspect/verification/verify-evidence.js'
-import { type Evidence, evidenceCodec } from '../../../src/lib/protocol/model/evidence.js'
+import { areInCanonicalOrder, type Evidence, evidenceCodec } from '../../../src/lib/protocol/model/evidence.js'
 import type { Manifest } from '../../../src/lib/protocol/model/manifest.js'
 import { manifestAfter } from '../../../src/lib/protocol/model/reconfiguration.js'
 import { chainBetween } from '../../../src/lib/protocol/model/reconfiguration-chain.js'
@@ -210,6 +211,51 @@ for (const retentionSeconds of [0, 60])
       await textIf(chain, chain, ['another']),
       /^No evidence.*Unchecked: evidence that signers 0–4 listed.*blames nobody.*epoch 2.*Suspected: nobody/s,
     )
+  })
+
+test('an order with more votes than there are signers is not tried in every signer set', () => {
+  const { manifest, liars, fileOf, judge } = latestEpochOf(new EpochsFixture(FAKE, 5).renew(1))
+  const batch = liars.batch(0, ['k'])
+  const { signature } = liars.votes(batch.id, [[0, view()]])
+  const entryOf = (bits: number) => ({ view: view(), signers: new Uint8Array(512).fill(bits) })
+  for (const entries of [[entryOf(255)], Array.from({ length: 6 }, () => entryOf(0))]) {
+    const value = { base: new Map(), predecessors: [], tallies: { m: 1, inc: new Map() } }
+    const order = liars.order(batch, 0, value, { type: 'votes', votes: { entries, signature } })
+    const file = fileOf({ type: 'false-order', batch, order })
+    assert.ok(judge(file).verdict.isUnchecked)
+    assert.equal(judge(file, manifest).verdict.signers, [0])
+  }
+})
+
+for (const decoy of ['against an evicted signer', 'from an epoch that never began'])
+  test(`a proof ${decoy} does not take the place of the true one`, async () => {
+    const cluster = new EpochsFixture(FAKE, 7)
+    const { genesis } = cluster
+    const { manifest, chain, judge } = latestEpochOf(cluster.take(cluster.evict(0)))
+    const doubleVoteIn = (own: Manifest) => {
+      const liars = new Liars(FAKE, { manifest: own, keys: cluster.keysOf(own) })
+      const [one, other] = [liars.votes(ID, [[0, view()]]), liars.votes(ID, [[0, view([ID])]])]
+      const [first, second] = areInCanonicalOrder(one, other) ? [one, other] : [other, one]
+      const evidence = toJson(evidenceCodec(own.clusterId), { type: 'double-vote', batchId: ID, first, second })
+      return { epoch: own.epoch, evidence }
+    }
+    const other = decoy.startsWith('against') ? genesis : manifestAfter(manifest, { type: 'renew', time: 0 })
+    const proofs = [{ kind: 'double-vote', signers: [0], batchIds: [ID], file: 'proof.json', since: '' } as const]
+    const status = { suspicion: [], epoch: manifest.epoch }
+    const numbers = new Map(genesis.signers.map(({ publicKey }, number) => [toHex(publicKey), number]))
+    const collector = new FaultCollector(
+      FAKE,
+      { manifest, earlier: [genesis], numbers },
+      {
+        reports: async () => [1, 2, 3, 4, 5, 6].map((i) => ({ name: `signer ${i}`, status, conduct: null, proofs })),
+        // Signer 1, which has the index 0 now, is the culprit, and is asked first.
+        proof: async (name) => doubleVoteIn(name === 'signer 1' ? other : manifest),
+        chain: async () => chain,
+      },
+    )
+    const proof = (await collector.collect()).evidence.find(({ signers }) => signers.includes(1))
+    assert.ok(proof, 'the culprit is named')
+    assert.ok(judge(await collector.exportable(proof.file)).verdict.valid, 'the export verifies')
   })
 
 test.run()

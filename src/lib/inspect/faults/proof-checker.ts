@@ -58,6 +58,8 @@ export interface ValidProof extends Pick<JudgedEvidence, 'evidence' | 'manifest'
   readonly document: unknown
 }
 
+type KeptProof = Pick<CheckedEvidence, 'file' | 'verdict'>
+
 /** The state of one poll. */
 interface Poll {
   readonly endAt: number
@@ -71,8 +73,12 @@ interface Poll {
 }
 
 export class ProofChecker {
-  /** One valid proof of each fault, by claim, and the `accused` of all these claims. */
-  readonly #proofs = new Map<string, Pick<CheckedEvidence, 'file' | 'verdict'>>()
+  /** One valid proof of each fault, by epoch and claim. */
+  readonly #proofsOfEpochs = new Map<string, KeptProof>()
+  /** The proofs that stand for all copies of a claim, and those that stand for one listed copy, by `keyOf`. */
+  readonly #proofsOfClaims = new Map<string, KeptProof>()
+  readonly #proofsOfCopies = new Map<string, KeptProof>()
+  /** The `accused` of all claims that have a valid proof. */
   readonly #convicted = new Set<string>()
   readonly #proofsByFile = new Map<string, ValidProof>()
   /** The copies that have failed verification and are still listed, by `keyOf`. */
@@ -94,7 +100,8 @@ export class ProofChecker {
   async check(reports: readonly Report[], startedAt: number): Promise<CheckedProofs> {
     const lists = reports.map(({ name, proofs }) => proofs.map((claim) => copyOf(name, claim)))
     const listed = new Set(lists.flat().map(keyOf))
-    for (const key of this.#invalidCopies.keys()) if (!listed.has(key)) this.#invalidCopies.delete(key)
+    for (const results of [this.#invalidCopies, this.#proofsOfCopies])
+      for (const key of results.keys()) if (!listed.has(key)) results.delete(key)
     const endAt = Math.max(startedAt + TIMES.pollMs, this.now() + TIMES.leastMs)
     const poll: Poll = { endAt, progressAt: 0, requests: new Map(), failures: new Map(), missingEpochs: new Map() }
     // Each node delivers its own list, so a slow one delays no other. In the first pass, it can take a
@@ -120,8 +127,8 @@ export class ProofChecker {
       poll.requests.set(copy.claim, (poll.requests.get(copy.claim) ?? 0) + 1)
       const document = await this.nodes.proof(copy.by, copy.file, Math.ceil(timeoutMs))
       if (this.now() > passEndAt + TIMES.graceMs) return
-      if (document !== undefined && !this.#proofs.has(copy.claim)) await this.#verify(copy, document, poll)
-      if (!this.#proofs.has(copy.claim)) poll.failures.set(copy.by, (poll.failures.get(copy.by) ?? 0) + 1)
+      if (document !== undefined && !this.#proofFor(copy)) await this.#verify(copy, document, poll)
+      if (!this.#proofFor(copy)) poll.failures.set(copy.by, (poll.failures.get(copy.by) ?? 0) + 1)
     }
   }
 
@@ -130,7 +137,7 @@ export class ProofChecker {
     let best: { copy: Copy; rank: number } | undefined
     for (const copy of copies) {
       const requested = requests.get(copy.claim) ?? 0
-      if (this.#proofs.has(copy.claim) || (isFirstPass && requested > 0)) continue
+      if (this.#proofFor(copy) || (isFirstPass && requested > 0)) continue
       const rank = requested + (this.#convicted.has(copy.accused) ? 2 ** 32 : 0)
       if (!best || rank < best.rank) best = { copy, rank }
     }
@@ -155,7 +162,7 @@ export class ProofChecker {
     if (!verdict.valid) return reject(verdict.kind, verdict.reason)
     if (nameOf(verdict) !== copy.claim)
       return reject(verdict.kind, 'the evidence proves a different fault than the node that holds it claims')
-    if (!this.#proofs.has(copy.claim)) this.#keep(copy, document, judged)
+    if (!this.#proofFor(copy)) this.#accept(copy, document, judged)
     poll.progressAt = this.now()
   }
 
@@ -165,7 +172,26 @@ export class ProofChecker {
     return confirmed ? judgeEvidence(this.crypto, [confirmed], document, file) : judged
   }
 
-  #keep(copy: Copy, document: unknown, { verdict, evidence, manifest }: JudgedEvidence): void {
+  #proofFor(copy: Copy): KeptProof | undefined {
+    return this.#proofsOfClaims.get(copy.claim) ?? this.#proofsOfCopies.get(keyOf(copy))
+  }
+
+  /**
+   * A claim names no epoch, so a liar can deliver another proof that fits it: one against an evicted signer
+   * that had the same index, or one from an epoch that never began, which a third party cannot verify.
+   * Such a proof must not take the place of the copies that other nodes hold.
+   */
+  #accept(copy: Copy, document: unknown, judged: JudgedEvidence): void {
+    const { epoch } = judged.manifest
+    const proof = getOrAdd(this.#proofsOfEpochs, `${epoch} ${copy.claim}`, () => this.#keep(copy, document, judged))
+    const { currentEpoch, evicted } = this.epochs
+    const standsForAll = epoch <= currentEpoch && proof.verdict.signers.some((signer) => !evicted.includes(signer))
+    if (standsForAll) this.#proofsOfClaims.set(copy.claim, proof)
+    else this.#proofsOfCopies.set(keyOf(copy), proof)
+    this.#convicted.add(copy.accused)
+  }
+
+  #keep(copy: Copy, document: unknown, { verdict, evidence, manifest }: JudgedEvidence): KeptProof {
     // A node chooses the name. In an export, it could otherwise replace the proof against it or a
     // manifest, or make the export fail.
     const name = /^(?!manifest)\w[\w-]{0,99}\.json$/.test(copy.file) ? copy.file : `${verdict.kind}.json`
@@ -174,9 +200,8 @@ export class ProofChecker {
     const signers = verdict.signers.map((index) => this.epochs.numberOf(manifest, index))
     const statements = verdict.signers.map((index) => signedStatements(evidence, index))
     const disputedBatchId = disputedBatchOf(evidence, verdict.signers)
-    this.#proofs.set(copy.claim, { file, verdict: { ...verdict, signers, statements, disputedBatchId } })
-    this.#convicted.add(copy.accused)
     this.#proofsByFile.set(file, { document, evidence, manifest })
+    return { file, verdict: { ...verdict, signers, statements, disputedBatchId } }
   }
 
   #resultsFor(copies: readonly Copy[], { missingEpochs }: Poll): CheckedProofs {
@@ -185,7 +210,7 @@ export class ProofChecker {
     const open = new Map<string, Copy[]>()
     for (const copy of copies) {
       const { by, since } = copy
-      const proof = this.#proofs.get(copy.claim)
+      const proof = this.#proofFor(copy)
       const result = this.#invalidCopies.get(keyOf(copy)) ?? (proof && { by, since, ...proof })
       const epoch = missingEpochs.get(copy)
       if (result) checked.push(result)
