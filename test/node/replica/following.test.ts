@@ -9,7 +9,7 @@ test('a peer that was left behind installs no snapshot with fewer batches than i
   const { manifest } = new SmallCluster({ n: 5 })
   const installed: number[] = []
   const replica = {
-    options: { config: { manifest }, crypto: FAKE },
+    options: { config: { manifest, sinks: [] }, crypto: FAKE },
     hasState: true,
     pruningReports: { areCredible: true },
     executor: { executedBatches: 5 },
@@ -22,7 +22,7 @@ test('a peer that was left behind installs no snapshot with fewer batches than i
 
 test('a peer that follows the signers of a later epoch discards its log only if they exceed their own bound', () => {
   const replica = {
-    options: { config: { manifest: genesis }, crypto: FAKE, network: { ownLinks: () => {} } },
+    options: { config: { manifest: genesis, sinks: [] }, crypto: FAKE, network: { ownLinks: () => {} } },
     laterEpoch: { ...new SmallCluster({ n: 7, tolerance: '1/3' }).manifest, epoch: 3 },
   }
   const role = new Following(replica as never, { confirm: 3 } as never)

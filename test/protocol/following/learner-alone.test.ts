@@ -314,6 +314,19 @@ test('a learner repeatedly asks the signers that it trusts for reports about all
   assert.ok(asked.length > 9)
 })
 
+test('a learner that delivers in order asks about its oldest batch first', () => {
+  const names = (letter: string) => Array.from({ length: 1000 }, (_, i) => `${letter}${i}`)
+  const oldest = batchOn('z')
+  const later = [...'abcdefghi'].map((letter) => batchOn(...names(letter)))
+  const alone = new Alone({ confirm: 1, deliversInOrder: true })
+  alone.tell(0, ...[oldest, ...later, batchOn()].map((batch) => slow(batch, value([]))))
+  alone.pass(timing.catchUpWaitMs)
+  assert.ok(alone.sent('heads-request', 0)[0]?.message.heights.has('z'))
+  assert.equal(alone.executed, [])
+  alone.tell(0, headsOf({ z: [oldest] }))
+  assert.equal(alone.executed, [oldest.id])
+})
+
 for (const deltaMs of [0, 50])
   test(`a confirmation ${deltaMs > 0 ? 'ends with its connection under' : 'outlasts its connection without'} the guard`, () => {
     const alone = new Alone({ confirm: 2, deltaMs })

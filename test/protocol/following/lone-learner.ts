@@ -131,10 +131,17 @@ export class Alone {
 
   constructor({
     confirm = 0,
+    deliversInOrder = false,
     earlier = [],
     linked = EVERYONE,
     deltaMs = 0,
-  }: { confirm?: number; earlier?: DurableRecord[]; linked?: number[]; deltaMs?: number } = {}) {
+  }: {
+    confirm?: number
+    deliversInOrder?: boolean
+    earlier?: DurableRecord[]
+    linked?: number[]
+    deltaMs?: number
+  } = {}) {
     const [all, codec] = [() => [...earlier, ...this.records], recordCodec(clusterId)]
     const records: RecordReader = {
       first: 0,
@@ -148,7 +155,7 @@ export class Alone {
       room: { transactions: 0, bytes: 0 },
     }
     const memory = compactMemory({ records })
-    this.learner = new Learner({ manifest: { ...manifest, deltaMs }, crypto: FAKE, confirm, memory })
+    this.learner = new Learner({ manifest: { ...manifest, deltaMs }, crypto: FAKE, confirm, deliversInOrder, memory })
     for (const executed of this.learner.restore(earlier)) this.effects.push({ type: 'execute', executed })
     this.step({ type: 'start', now: this.now })
     for (const signer of linked) this.step({ type: 'connected', now: this.now, signer })

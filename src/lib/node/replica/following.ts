@@ -36,8 +36,11 @@ export class Following implements Role {
   ) {
     const { config, crypto } = replica.options
     const sources = () => this.#sources
-    this.#learner = new Learner({ manifest: config.manifest, crypto, confirm, sources, memory: replica.memory })
-    this.#sources = config.manifest
+    const { manifest, sinks } = config
+    // An audit executes a history in the order of the journal, and its list must equal this node's other sinks.
+    const deliversInOrder = sinks.some(({ type }) => type === 'history')
+    this.#learner = new Learner({ manifest, crypto, confirm, deliversInOrder, sources, memory: replica.memory })
+    this.#sources = manifest
   }
 
   get learner(): Learner {

@@ -30,7 +30,7 @@ import { LIMITS } from '../model/protocol-limits.js'
 import { type Batch, isSignedBatch } from '../model/transaction.js'
 import { byzantineBoundOf } from '../model/witnesses.js'
 import type { DurableRecord } from '../model/write-ahead-log-records.js'
-import { Confirmations } from './log-confirmation.js'
+import { type ConfirmationEvents, Confirmations } from './log-confirmation.js'
 
 export interface LearnerOptions extends NodeContextOptions {
   /**
@@ -40,6 +40,8 @@ export interface LearnerOptions extends NodeContextOptions {
    * guard.
    */
   confirm?: number
+  /** Whether a confirmed batch also waits for the earlier batches of the local log that share no key with it. */
+  deliversInOrder?: boolean
   /** Returns the manifest of the signers that the peer follows. It may be of a later epoch (EPOCH-36). */
   sources?: (() => Manifest) | undefined
 }
@@ -66,6 +68,7 @@ const TURN_MS_PER_BATCH = 10
 export class Learner implements Steppable {
   readonly #ctx: NodeContext
   readonly #confirm: number
+  readonly #deliversInOrder: boolean
   readonly #sources: LearnerOptions['sources']
   readonly #confirmations: Confirmations
   #logSync: LogSync
@@ -106,17 +109,19 @@ export class Learner implements Steppable {
    */
   #isFinished = false
 
-  constructor({ confirm = 0, sources, ...options }: LearnerOptions) {
+  constructor({ confirm = 0, deliversInOrder = false, sources, ...options }: LearnerOptions) {
     const ctx = new NodeContext(options)
     this.#ctx = ctx
     this.#confirm = confirm
+    this.#deliversInOrder = deliversInOrder
     this.#sources = sources
-    this.#confirmations = new Confirmations(ctx, confirm, {
+    const events: ConfirmationEvents = {
       signers: () => [...this.#linked].filter((signer) => !this.#distrusted.has(signer)),
       byzantineBound: () => (sources ? byzantineBoundOf(sources()) : ctx.byzantineBound),
       confirmed: (executed) => this.#deliver(executed),
       contradicted: (signers) => this.#resynchronize(signers),
-    })
+    }
+    this.#confirmations = new Confirmations(ctx, confirm, events, deliversInOrder)
     this.#logSync = this.#newLogSync()
     this.#missingBatches = this.#newMissingBatches()
     this.#awaited = new AwaitedBatches(ctx, (ids) => this.#missingBatches.requestNeeded(ids, []))
@@ -135,7 +140,8 @@ export class Learner implements Steppable {
   /** Returns the learner of the next epoch. Call this after the journal has entered that epoch. */
   successor(): Learner {
     const { manifest, crypto, journal, rules } = this.#ctx
-    const next = new Learner({ manifest, crypto, journal, rules, confirm: this.#confirm, sources: this.#sources })
+    const settings = { confirm: this.#confirm, deliversInOrder: this.#deliversInOrder, sources: this.#sources }
+    const next = new Learner({ manifest, crypto, journal, rules, ...settings })
     next.#confirmations.takeOver(this.#confirmations)
     next.#resyncAttempts = this.#resyncAttempts
     next.#hasDeliveredSinceResync = this.#hasDeliveredSinceResync

@@ -39,6 +39,7 @@ export class Confirmations {
   readonly #ctx: NodeContext
   readonly #needed: number
   readonly #events: ConfirmationEvents
+  readonly #deliversInOrder: boolean
   /** Batches that the peer has ordered but not yet delivered, in local log order. */
   #waiting: ExecutedBatch[] = []
   /** While the log is rebuilt, the delivered batches that it has not ordered again yet. */
@@ -59,10 +60,11 @@ export class Confirmations {
   /** The last key of the previous request for log heads. The next request starts after it. */
   #lastRequestedKey = ''
 
-  constructor(ctx: NodeContext, needed: number, events: ConfirmationEvents) {
+  constructor(ctx: NodeContext, needed: number, events: ConfirmationEvents, deliversInOrder = false) {
     this.#ctx = ctx
     this.#needed = needed
     this.#events = events
+    this.#deliversInOrder = deliversInOrder
   }
 
   /**
@@ -131,7 +133,8 @@ export class Confirmations {
   deliverConfirmed(): void {
     let oldestKept: ExecutedBatch | undefined
     this.#waiting = this.#waiting.filter((executed) => {
-      if ((oldestKept && mustWaitFor(executed, oldestKept)) || !this.#isConfirmed(executed)) {
+      const mustWait = oldestKept && (this.#deliversInOrder || mustWaitFor(executed, oldestKept))
+      if (mustWait || !this.#isConfirmed(executed)) {
         oldestKept ??= executed
         return true
       }
@@ -257,16 +260,19 @@ export class Confirmations {
     })
   }
 
-  /**
-   * Requests the log heads for the keys of waiting batches, as many as fit into a few messages. The
-   * next round continues with the following keys.
-   */
+  /** Returns the keys of the waiting batches, beginning with those that the next request should have. */
+  #keysByTurn(): string[] {
+    const keys = [...new Set(this.#waiting.flatMap(({ batch }) => batch.keys))]
+    // The oldest batch holds back all others, and new keys could keep its turn from coming.
+    if (this.#deliversInOrder) return keys
+    const start = keys.sort().findIndex((key) => key > this.#lastRequestedKey)
+    return start < 0 ? keys : [...keys.slice(start), ...keys.slice(0, start)]
+  }
+
+  /** Requests the log heads for the keys of waiting batches, as many as fit into a few messages. */
   #requestHeads(): void {
     const { logs } = this.#ctx.journal
-    const keys = [...new Set(this.#waiting.flatMap(({ batch }) => batch.keys))].sort()
-    const start = keys.findIndex((key) => key > this.#lastRequestedKey)
-    const rotated = start < 0 ? keys : [...keys.slice(start), ...keys.slice(0, start)]
-    const requested = rotated.slice(0, REQUESTS_PER_ROUND * LIMITS.keysPerBatch)
+    const requested = this.#keysByTurn().slice(0, REQUESTS_PER_ROUND * LIMITS.keysPerBatch)
     this.#lastRequestedKey = requested.at(-1) ?? ''
     do {
       const page = requested.splice(0, LIMITS.keysPerBatch)

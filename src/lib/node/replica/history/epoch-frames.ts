@@ -7,7 +7,11 @@ import { encodeMessage, messageCodec } from '../../../protocol/model/message.js'
 import { transactionCodec } from '../../../protocol/model/transaction.js'
 import { type HistorySource, isClosed, startOf } from './closed-epochs.js'
 
-/** Yields the frames after the header. Throws `BUSY` if the node rolls back in between. */
+/**
+ * Yields the frames after the header. Throws `BUSY` if the node rolls back in between. The batches
+ * have the order of the journal. The order of their confirmation can split a dependency cycle, and a
+ * verifier holds only a limited number of certificates while it waits for the rest of that cycle.
+ */
 export function* framesOfEpoch(source: HistorySource, epoch: number): Generator<Uint8Array> {
   const { journal } = source
   const codec = messageCodec(journal.manifest.clusterId)
