@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'uvu'
 import type { OrderedBatch } from '../../../src/lib/protocol/core/ordered-batch.js'
 import { FENCE_KEYS } from '../../../src/lib/protocol/model/dependency-keys.js'
-import { ListPeriod, listedTimeOf } from '../../../src/lib/tools/audit/list-period.js'
+import { ListPeriod } from '../../../src/lib/tools/audit/list-period.js'
 
 const UPGRADE = { type: 'upgrade', machine: 'ledger' } as const
 const FAR_AHEAD = 999_000
@@ -13,7 +13,8 @@ const batchOf = (keys: readonly string[], timestampMs: number, timeMs: number | 
 const stepAt = (timestampMs: number, timeMs: number): OrderedBatch => batchOf(FENCE_KEYS, timestampMs, timeMs)
 
 function fromGenesis(bounds: ListPeriod['bounds'], manifest: object = { timeBoundMs: 2000 }): ListPeriod {
-  return new ListPeriod(Object({ manifest, logs: { epochStartTimeMs: 0 }, epochs: { reconfigurations: [] } }), bounds)
+  const epochs = { reconfigurations: [], renewedAt: 0 }
+  return new ListPeriod(Object({ manifest, logs: { epochStartTimeMs: 0 }, epochs }), bounds)
 }
 
 test('a period includes its start, and excludes its end', () => {
@@ -25,11 +26,12 @@ test('a period includes its start, and excludes its end', () => {
 })
 
 test('a transaction cannot be dated before what it follows', () => {
-  assert.equal(listedTimeOf(batchOf(['a'], 9000, 10_000), 0), 10_000)
-  assert.equal(listedTimeOf(batchOf(['a'], 9000, 9000, { timesMs: [7000, 8000] }), 1), 8000)
-  assert.equal(listedTimeOf(batchOf([], 0, 10_000), 0), 10_000)
-  assert.equal(listedTimeOf(stepAt(0, 10_000), 0), 10_000)
-  assert.equal(listedTimeOf(stepAt(12_000, 10_000), 0), 12_000)
+  const period = fromGenesis({})
+  assert.equal(period.timeOf(batchOf(['a'], 9000, 10_000), 0), 10_000)
+  assert.equal(period.timeOf(batchOf(['a'], 9000, 9000, { timesMs: [7000, 8000] }), 1), 8000)
+  assert.equal(period.timeOf(batchOf([], 0, 10_000), 0), 10_000)
+  assert.equal(period.timeOf(stepAt(0, 10_000), 0), 10_000)
+  assert.equal(period.timeOf(stepAt(12_000, 10_000), 0), 12_000)
 })
 
 test('a reconfiguration cannot be dated after what follows it', () => {
@@ -56,6 +58,21 @@ test('a renewal shows that an idle cluster has had no transaction', () => {
   const period = fromGenesis({ untilMs: 48_000 })
   period.onStep(stepAt(FAR_AHEAD, 0), { type: 'renew', time: 50 })
   assert.deepEqual([period.describe().covered?.untilMs, period.describe().isCovered], [48_000, true])
+})
+
+test('nothing can be dated into the time that a renewal has covered', () => {
+  const period = fromGenesis({})
+  period.onStep(stepAt(50_000, 0), { type: 'renew', time: 50 })
+  assert.equal(period.describe().covered?.untilMs, 48_000)
+  assert.equal(period.timeOf(batchOf([], 0, 0), 0), 48_000)
+  assert.equal(period.onStep(stepAt(0, 0), UPGRADE).timeMs, 48_000)
+})
+
+test('with fair order, a renewal covers no time, because a transaction can wait through it', () => {
+  const period = fromGenesis({ untilMs: 48_000 }, { timeBoundMs: 2000, order: 'fair' })
+  period.onBatch(batchOf(['a'], 12_000, 12_000))
+  period.onStep(stepAt(50_000, 12_000), { type: 'renew', time: 50 })
+  assert.deepEqual([period.describe().covered?.untilMs, period.describe().isCovered], [12_000, false])
 })
 
 test('without a time bound, no period counts as covered', () => {

@@ -11,7 +11,7 @@ import { epochFileName } from '../../../src/lib/node/replica/history/epoch-file.
 import type { SinkRecord } from '../../../src/lib/node/replica/sinks/sink-interface.js'
 import { makeTemporaryFolder } from '../../../src/lib/system/temporary-folder.js'
 import type { HistoryOptions } from '../../../src/lib/tools/audit/history-verdict.js'
-import { ListFile } from '../../../src/lib/tools/audit/list-file.js'
+import { PendingFile } from '../../../src/lib/tools/audit/pending-file.js'
 import { scenario } from '../../simulation/replicas/scenario.js'
 import { verifyFiles, WrittenHistories } from '../../simulation/replicas/written-histories.js'
 
@@ -104,8 +104,18 @@ test('an audit that fails or is interrupted leaves no file, and has none while i
   assert.deepEqual(readdirSync(folder), [])
 })
 
+test('a kill cannot leave an export that claims the head, because it has no name before the end', async () => {
+  const seen = new Set<string>()
+  const onProgress = (): void => {
+    for (const name of readdirSync(folder)) seen.add(name)
+  }
+  const exportFile = join(folder, 'state.jsonl')
+  assert.ok((await audit({ listFile: undefined, exportFile, exportEpoch: 1, onProgress })).valid)
+  assert.deepEqual([[...seen], readdirSync(folder)], [[], ['state.jsonl']])
+})
+
 test('a draft has no header until it is complete, and an interruption removes it', async () => {
-  const file = new ListFile(listFile())
+  const file = new PendingFile(listFile())
   file.append('line\n')
   const drafts: string[] = []
   const signal = AbortSignal.abort()
@@ -130,7 +140,7 @@ test('a full disk ends the audit at once, and leaves no file', async () => {
     const onProgress: HistoryOptions['onProgress'] = ({ stage, epoch }) => {
       if (stage === 'execution') reached = epoch
     }
-    await assert.rejects(audit({ onProgress }), /cannot write .*list.jsonl: .*room for twice the list/)
+    await assert.rejects(audit({ onProgress }), /cannot write .*list.jsonl: .*room for twice the size/)
   } finally {
     fs.writeFileSync = write
     syncBuiltinESMExports()

@@ -81,7 +81,7 @@ export class AuditRun {
       const { epoch, file } = error.place
       return { valid: false, inconclusive: error instanceof Inconclusive, epoch, file, reason: error.message + advice }
     } finally {
-      await this.#export?.discard()
+      this.#export?.close()
       await this.#peer?.stop()
       await this.#questions?.close()
       await this.#peer?.close()
@@ -211,7 +211,7 @@ export class AuditRun {
       }),
       ...result,
     }
-    if (this.#export) verdict.export = await this.#export.publish()
+    if (this.#export) verdict.export = await this.#export.publish(this.options.signal)
     // The list comes last, so that no later failure leaves it behind.
     if (questions.list) verdict.list = await questions.list.publish(verdict)
     return verdict

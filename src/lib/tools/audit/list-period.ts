@@ -6,7 +6,7 @@ import { MusigError } from '../../base/errors.js'
 import { timeText } from '../../base/time.js'
 import type { Journal } from '../../protocol/core/journal/journal.js'
 import type { OrderedBatch } from '../../protocol/core/ordered-batch.js'
-import { canBeUntimely, timestampMsOf } from '../../protocol/model/batch-time.js'
+import { canBeUntimely, checksTimestamps, timestampMsOf } from '../../protocol/model/batch-time.js'
 import { decodeReconfiguration, type ReconfigurationStep } from '../../protocol/model/reconfiguration.js'
 import type { HistoryList, HistoryOptions } from './history-verdict.js'
 
@@ -32,17 +32,10 @@ export function checkPeriod({ sinceMs, untilMs, listFile }: Bounds & Pick<Histor
     )
 }
 
-/**
- * Returns the time at which a transaction counts. No other signer checks the timestamp of a
- * reconfiguration or of a batch without keys, so it cannot count as earlier than what it follows.
- */
-export function listedTimeOf({ batch, timeMs, timesMs }: OrderedBatch, index: number): number {
-  if (timeMs !== undefined && canBeUntimely(batch.keys)) return timesMs?.[index] ?? timeMs
-  return Math.max(timestampMsOf(batch), timeMs ?? 0)
-}
-
 export class ListPeriod {
-  readonly #timeBoundMs: number | undefined
+  readonly #manifest: Journal['manifest']
+  /** The latest renewal shows that every later transaction has at least this time. */
+  #earliestMs: number
   /** No transaction of an earlier epoch has this time or a later one. Undefined until that is known. */
   #coveredSinceMs: number | undefined
   /** No transaction of a later epoch has an earlier time. */
@@ -55,13 +48,32 @@ export class ListPeriod {
     { manifest, logs, epochs }: Pick<Journal, 'manifest' | 'logs' | 'epochs'>,
     readonly bounds: Bounds,
   ) {
-    this.#timeBoundMs = manifest.timeBoundMs
+    this.#manifest = manifest
+    this.#earliestMs = this.#earliestAfter(epochs.renewedAt)
     this.#coveredUntilMs = logs.epochStartTimeMs
     const steps = epochs.reconfigurations.slice(-2).map(({ transaction }) => decodeReconfiguration(transaction).step)
     if (steps.length === 0) this.#coveredSinceMs = 0
     // A base does not tell when a recent step such as an upgrade was made, so the list could lack it.
     else if (steps.every(({ type }) => type === 'renew'))
       this.#coveredSinceMs = Math.max(logs.epochStartTimeMs + 1, 1000 * epochs.renewedAt)
+  }
+
+  /**
+   * A quorum has approved that the cut-off time of a renewal has passed. With fair order that proves
+   * nothing, because a waiting transaction keeps its arrival time in the next epoch (REPORT-4).
+   */
+  #earliestAfter(cutOffSeconds: number): number {
+    return checksTimestamps(this.#manifest) ? 1000 * cutOffSeconds - (this.#manifest.timeBoundMs ?? 0) : 0
+  }
+
+  /**
+   * Returns the time at which a transaction of the next batch counts. No other signer checks the
+   * timestamp of a reconfiguration or of a batch without keys, so it cannot count as earlier than what
+   * it follows. Otherwise one signer could date it into a period that an earlier audit has covered.
+   */
+  timeOf({ batch, timeMs, timesMs }: OrderedBatch, index: number): number {
+    if (timeMs !== undefined && canBeUntimely(batch.keys)) return timesMs?.[index] ?? timeMs
+    return Math.max(timestampMsOf(batch), timeMs ?? 0, this.#earliestMs)
   }
 
   includes(timeMs: number): boolean {
@@ -81,11 +93,13 @@ export class ListPeriod {
 
   /** Takes note of a committed reconfiguration, and returns its time. */
   onStep(executed: OrderedBatch, step: ReconfigurationStep): StepTime {
-    // A quorum has approved that the cut-off time has passed, which shows how long a cluster was idle.
-    // An earlier step with a later date may be missing from that time, so the time does not count then.
-    if (step.type === 'renew' && this.#unboundedSteps.every(({ timeMs }) => timeMs <= 1000 * step.time))
-      this.#coveredUntilMs = Math.max(this.#coveredUntilMs, 1000 * step.time - (this.#timeBoundMs ?? 0))
-    const time = { timeMs: listedTimeOf(executed, 0) }
+    if (step.type === 'renew') {
+      this.#earliestMs = Math.max(this.#earliestMs, this.#earliestAfter(step.time))
+      // This shows how long a cluster was idle, unless an earlier step with a later date may be missing from that time.
+      if (this.#unboundedSteps.every(({ timeMs }) => timeMs <= 1000 * step.time))
+        this.#coveredUntilMs = Math.max(this.#coveredUntilMs, this.#earliestMs)
+    }
+    const time = { timeMs: this.timeOf(executed, 0) }
     this.#unboundedSteps.push(time)
     return time
   }
@@ -101,6 +115,7 @@ export class ListPeriod {
   /** Without a time bound, a transaction of any other epoch can have any time. */
   get #covered(): HistoryList['covered'] {
     const [sinceMs, untilMs] = [this.#coveredSinceMs, this.#coveredUntilMs]
-    return this.#timeBoundMs === undefined || sinceMs === undefined || sinceMs >= untilMs ? null : { sinceMs, untilMs }
+    const isBounded = this.#manifest.timeBoundMs !== undefined
+    return !isBounded || sinceMs === undefined || sinceMs >= untilMs ? null : { sinceMs, untilMs }
   }
 }

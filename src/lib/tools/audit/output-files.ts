@@ -1,7 +1,6 @@
-/** What the files that an audit writes have in common: they are new, and get their names last. */
-import { randomBytes } from 'node:crypto'
+/** Checks, before an audit begins, that the files which it is to write are new and can be created. */
 import { accessSync, constants, lstatSync } from 'node:fs'
-import { basename, dirname, join, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import type { HistoryOptions } from './history-verdict.js'
 
@@ -11,11 +10,6 @@ export function checkOutputFiles({ exportFile, listFile }: Pick<HistoryOptions, 
   if (listFile !== undefined) requireNewFile(listFile, 'a list needs a file name, such as transactions.jsonl')
   if (exportFile !== undefined && listFile !== undefined && resolve(exportFile) === resolve(listFile))
     throw new MusigError('BAD_INPUT', `${listFile} cannot hold both the export and the list; give two files`)
-}
-
-/** Returns a hidden name beside a file, under which that file is written. */
-export function newDraftPath(file: string): string {
-  return join(dirname(file), `.${basename(file)}.${randomBytes(6).toString('hex')}.unverified`)
 }
 
 function requireNewFile(file: string, withoutName: string): void {

@@ -1,26 +1,25 @@
 /** The export of an epoch's state. It gets its name only once the whole history is verified. */
-import { rename, rm } from 'node:fs/promises'
-import { dirname } from 'node:path'
 import type { Id } from '../../base/bytes.js'
 import { present } from '../../base/errors.js'
 import { findMachineFile } from '../../node/execution/machine-files.js'
 import { captureCommittedState } from '../../node/execution/state-capture.js'
-import { codeForExport, writeExportFile } from '../../node/execution/state-export-file.js'
+import { codeForExport } from '../../node/execution/state-export-file.js'
 import type { Replica } from '../../node/replica/replica.js'
-import { syncFolder } from '../../system/fsync-folder.js'
+import { encodeExport } from '../../protocol/contract/state-export.js'
 import { settingsOf } from '../cluster/state-export/cluster-settings.js'
 import type { ValidHistory } from './history-verdict.js'
-import { checkOutputFiles, newDraftPath } from './output-files.js'
+import { PendingFile } from './pending-file.js'
 
 export class PendingExport {
-  readonly #draft: string
-  #digest: Id | undefined
+  readonly #file: PendingFile
+  #captured: { headerLine: string; digest: Id } | undefined
 
+  /** Throws `BAD_INPUT`. */
   constructor(
-    private readonly file: string,
+    path: string,
     readonly epoch: number,
   ) {
-    this.#draft = newDraftPath(file)
+    this.#file = new PendingFile(path)
   }
 
   /** Writes the replica's state. `head` is the trusted head that the history has to reach. */
@@ -34,22 +33,22 @@ export class PendingExport {
     }
     try {
       const code = await codeForExport(header.machine, await findMachineFile(options.config.store, header.machine))
-      await writeExportFile(this.#draft, { ...state, header, code })
+      for await (const text of encodeExport({ ...state, header, code })) {
+        if (this.#captured) this.#file.append(text)
+        else this.#captured = { headerLine: text, digest: header.digest }
+      }
     } finally {
       await state.close()
     }
-    this.#digest = header.digest
   }
 
-  async publish(): Promise<NonNullable<ValidHistory['export']>> {
-    const { file, epoch } = this
-    checkOutputFiles({ exportFile: file })
-    await rename(this.#draft, file)
-    await syncFolder(dirname(file))
-    return { file, epoch, digest: present(this.#digest, 'the digest of the export') }
+  async publish(signal: AbortSignal | undefined): Promise<NonNullable<ValidHistory['export']>> {
+    const { headerLine, digest } = present(this.#captured, 'the state of the export')
+    await this.#file.publish(headerLine, [], signal)
+    return { file: this.#file.path, epoch: this.epoch, digest }
   }
 
-  async discard(): Promise<void> {
-    await rm(this.#draft, { force: true }).catch(() => {})
+  close(): void {
+    this.#file.close()
   }
 }

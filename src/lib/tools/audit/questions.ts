@@ -4,14 +4,14 @@ import type { Replica } from '../../node/replica/replica.js'
 import { Answers } from './answers.js'
 import type { HistoryOptions, KeyVersion, ValidHistory } from './history-verdict.js'
 import { KeyVersions, selectKeys } from './key-versions.js'
-import { ListFile } from './list-file.js'
+import { PendingFile } from './pending-file.js'
 import { TransactionList } from './transaction-list.js'
 
 export class Questions {
   list: TransactionList | undefined
   readonly #answers: Answers
   #versions: KeyVersions | undefined
-  #listFile: ListFile | undefined
+  #listFile: PendingFile | undefined
 
   constructor(
     private readonly replica: Replica,
@@ -29,7 +29,7 @@ export class Questions {
       this.#versions = new KeyVersions(replica.executor, selection, firstEpoch, onVersion, signal)
     }
     if (listFile !== undefined) {
-      this.#listFile = new ListFile(listFile)
+      this.#listFile = new PendingFile(listFile)
       this.list = await TransactionList.start(replica, this.#listFile, options)
     }
   }

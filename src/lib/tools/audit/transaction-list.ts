@@ -10,8 +10,8 @@ import { LogDigest } from '../../node/replica/sinks/prefix-digest.js'
 import { type DecisionPath, sinkRecord } from '../../node/replica/sinks/sink-interface.js'
 import { decodeReconfiguration } from '../../protocol/model/reconfiguration.js'
 import type { HistoryList, HistoryOptions, ValidHistory } from './history-verdict.js'
-import type { ByteRange, ListFile } from './list-file.js'
-import { ListPeriod, listedTimeOf, type StepTime } from './list-period.js'
+import { ListPeriod, type StepTime } from './list-period.js'
+import type { ByteRange, PendingFile } from './pending-file.js'
 
 /** The lines of a large batch are written in pieces of about this many characters. */
 const PIECE_CHARACTERS = 64 * 1024
@@ -30,7 +30,7 @@ export class TransactionList {
   #error: unknown
 
   /** Starts a list. The replica must be at the start of the first epoch of the audit. */
-  static async start(replica: Replica, file: ListFile, options: HistoryOptions): Promise<TransactionList> {
+  static async start(replica: Replica, file: PendingFile, options: HistoryOptions): Promise<TransactionList> {
     const log = new ExecutedLog(
       replica.executor,
       executedBatchesIn(() => replica.journal),
@@ -44,7 +44,7 @@ export class TransactionList {
 
   private constructor(
     private readonly replica: Replica,
-    private readonly file: ListFile,
+    private readonly file: PendingFile,
     private readonly digest: LogDigest | undefined,
     private readonly options: HistoryOptions,
   ) {
@@ -108,7 +108,7 @@ export class TransactionList {
       const txId = present(batch.txIds[index], 'the id of a transaction')
       const position = this.#position++
       this.digest?.add(txId, outcome)
-      if (!reconfiguration && !this.#period.includes(listedTimeOf(executed, index))) {
+      if (!reconfiguration && !this.#period.includes(this.#period.timeOf(executed, index))) {
         if (batch.keys.length === 0) this.omittedKeyless++
         continue
       }

@@ -1,15 +1,15 @@
 /**
- * The file of an audit's list. Until the history is verified, its lines are in a file without a name,
- * which the operating system removes even if the process is killed.
+ * The file of an audit's list or export. Until the history is verified, its lines are in a file without
+ * a name, which the operating system removes even if the process is killed.
  */
+import { randomBytes } from 'node:crypto'
 import { closeSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs'
 import { type FileHandle, open, rm } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { giveToOwnerOfFolder } from '../../system/file-owner.js'
 import { syncFolder } from '../../system/fsync-folder.js'
 import { linkWithoutOverwrite } from '../../system/private-files.js'
-import { newDraftPath } from './output-files.js'
 
 const COPY_BYTES = 1024 * 1024
 
@@ -19,7 +19,7 @@ export interface ByteRange {
   to: number
 }
 
-export class ListFile {
+export class PendingFile {
   /** The number of bytes that were appended. */
   length = 0
   readonly #draft: string
@@ -27,7 +27,7 @@ export class ListFile {
 
   /** Throws `BAD_INPUT`. */
   constructor(readonly path: string) {
-    this.#draft = newDraftPath(path)
+    this.#draft = join(dirname(path), `.${basename(path)}.${randomBytes(6).toString('hex')}.unverified`)
     try {
       this.#lines = openSync(this.#draft, 'wx+', 0o600)
       rmSync(this.#draft)
@@ -69,7 +69,7 @@ export class ListFile {
     closeSync(this.#lines)
   }
 
-  /** The header comes last, or a kill could leave a draft that looks like a complete, shorter list. */
+  /** The header comes last, or a kill could leave a draft that looks like a complete, shorter file. */
   async #fill(draft: FileHandle, header: Buffer, omitted: readonly ByteRange[], signal?: AbortSignal): Promise<void> {
     await draft.writeFile(Buffer.alloc(header.length))
     for (const piece of this.#piecesWithout(omitted)) {
@@ -99,7 +99,7 @@ export class ListFile {
   #cannotWrite(error: unknown): MusigError {
     return new MusigError(
       'BAD_INPUT',
-      `cannot write ${this.path}: ${reasonOf(error)}; give a folder in which you can write, and which has room for twice the list`,
+      `cannot write ${this.path}: ${reasonOf(error)}; give a folder in which you can write, and which has room for twice the size of the file`,
       { cause: error },
     )
   }
