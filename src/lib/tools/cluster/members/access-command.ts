@@ -61,7 +61,14 @@ export abstract class AccessCommand extends MusigCommand {
 
   protected withOwnList<T>(flags: TargetFlags & KeyFlags, work: (own: OwnList) => Promise<T>): Promise<T> {
     const location = this.requireRemoteCluster(flags)
-    return OwnList.with(location, ownKeysOf(location.home, flags), work)
+    return OwnList.with(location, ownKeysOf(location.home, flags), (own) => {
+      const { incomplete } = own.cluster
+      if (incomplete.length > 0)
+        this.warn(
+          `this command may miss entries of other members, because these signers have not sent all lists: ${describeLapses(incomplete)}`,
+        )
+      return work(own)
+    })
   }
 
   /** Says which signers have stored a change. Throws `NO_QUORUM` if they are too few. */

@@ -12,6 +12,7 @@ import { listQuorum, pullLists, readDigests, sendList } from '../../../protocol/
 import type { MemberList } from '../../../protocol/members/member-list.js'
 import { type ListDigests, MemberLists } from '../../../protocol/members/member-lists.js'
 import { entriesOfFile, type Membership, type OwnedEntry } from '../../../protocol/members/owned-entries.js'
+import { listIdOf } from '../../../protocol/members/statements.js'
 import type { Manifest, SignerEntry } from '../../../protocol/model/manifest.js'
 import { nodeEd25519 } from '../../../system/crypto/ed25519.js'
 import type { ClusterFolder } from '../cluster-folder.js'
@@ -54,21 +55,24 @@ export class ClusterLists implements Membership {
   readonly lists: MemberLists
   readonly reports: SignerReport[] = []
   readonly silent: Lapse[] = []
+  /** The signers that have sent the caller's own list, but not all others. */
+  readonly incomplete: Lapse[] = []
   readonly #nodes: NodeConnections
   readonly #numbers: readonly Uint8Array[]
 
   /**
    * Runs `work` with the lists of all signers that respond. `token` replaces the registered one.
-   * Throws `UNREACHABLE` if none does.
+   * With `ownKey`, a signer needs to send only the list of that member. Throws `UNREACHABLE` if none responds.
    */
   static async with<T>(
     folder: ClusterFolder,
     token: string | undefined,
     work: (cluster: ClusterLists) => Promise<T>,
+    ownKey?: Uint8Array,
   ): Promise<T> {
     const cluster = new ClusterLists(folder, token)
     try {
-      await cluster.#readAll()
+      await cluster.#readAll(ownKey)
       return await work(cluster)
     } finally {
       cluster.#nodes.close()
@@ -118,25 +122,40 @@ export class ClusterLists implements Membership {
     return delivery
   }
 
-  async #readAll(): Promise<void> {
-    const outcomes = await Promise.allSettled(this.manifest.signers.map((signer) => this.#read(signer)))
-    for (const [index, outcome] of outcomes.entries())
-      if (outcome.status === 'fulfilled') this.reports.push(outcome.value)
-      else this.silent.push({ name: this.manifest.signers[index]?.name ?? '', reason: explain(outcome.reason) })
+  /**
+   * Another member decides how large its list is, when its successor changes, and how much work its
+   * signer's responses cause. None of that may keep a revocation from an honest signer. Each round
+   * therefore ends before the next begins, and the successors of other members are never read.
+   */
+  async #readAll(ownKey: Uint8Array | undefined): Promise<void> {
+    const { signers } = this.manifest
+    const own = signers.filter(({ publicKey }) => ownKey && equalBytes(publicKey, ownKey))
+    const readOwn = (report: SignerReport) => this.#pull(report, own, report.digests)
+    const readMembers = (report: SignerReport) =>
+      this.#pull(report, signers, Object.fromEntries(signers.map(listIdOf).map((id) => [id, report.digests[id]])))
+    const asked = signers.map((signer) => ({ signer }))
+    const responding = await askEach(asked, this.silent, ({ signer }) => this.#summaryOf(signer))
+    const withOwnList = await askEach(responding, this.silent, readOwn)
+    const withAllLists = await askEach(withOwnList, ownKey ? this.incomplete : this.silent, readMembers)
+    this.reports.push(...(ownKey ? withOwnList : withAllLists))
     if (this.reports.length === 0)
       throw new MusigError('UNREACHABLE', `no signer has sent the members’ lists: ${describeLapses(this.silent)}`)
   }
 
-  async #read(signer: SignerEntry): Promise<SignerReport> {
+  async #summaryOf(signer: SignerEntry): Promise<SignerReport> {
     const summary = (await this.#request(signer, '/api/members', performance.now() + SUMMARY_MS)) as MembersResponse
     const digests = readDigests(summary.digests)
     const { tokens, peers } = accessFromJson(summary.file, 'its access file')
-    const deadline = performance.now() + TRANSFER_MS
-    const read = async (id: Id) =>
-      ((await this.#request(signer, `/api/members/${id}`, deadline)) as MemberListDocument).statements
-    await pullLists(this.lists, this.manifest, digests, read)
     const lastUseMs = (id: Id) => timeIn(summary.lastUseMs?.[id])
     return { signer, digests, file: [...tokens, ...peers], lastUseMs, recordedSinceMs: timeIn(summary.recordedSinceMs) }
+  }
+
+  async #pull(report: SignerReport, signers: Manifest['signers'], digests: unknown): Promise<SignerReport> {
+    const deadline = performance.now() + TRANSFER_MS
+    const read = async (id: Id) =>
+      ((await this.#request(report.signer, `/api/members/${id}`, deadline)) as MemberListDocument).statements
+    await pullLists(this.lists, { signers }, readDigests(digests), read)
+    return report
   }
 
   async #request({ publicKey }: SignerEntry, path: string, deadline: number, body?: object): Promise<unknown> {
@@ -147,6 +166,19 @@ export class ClusterLists implements Membership {
     const order = [this.#nodes.endpointOf(number)]
     return this.#nodes.request({ method: body ? 'POST' : 'GET', path, body, timeoutMs, order })
   }
+}
+
+/** Asks signers at once, and returns their reports. Those that fail are added to `lapses`. */
+async function askEach<Asked extends { signer: SignerEntry }>(
+  asked: readonly Asked[],
+  lapses: Lapse[],
+  ask: (one: Asked) => Promise<SignerReport>,
+): Promise<SignerReport[]> {
+  const reports: SignerReport[] = []
+  for (const [index, outcome] of (await Promise.allSettled(asked.map(ask))).entries())
+    if (outcome.status === 'fulfilled') reports.push(outcome.value)
+    else lapses.push({ name: asked[index]?.signer.name ?? '', reason: explain(outcome.reason) })
+  return reports
 }
 
 /** Returns a reported time if a date can hold it. */

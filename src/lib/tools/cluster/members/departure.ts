@@ -7,11 +7,12 @@ import { listedEntries } from '../../../protocol/members/owned-entries.js'
 import { additionOf, type Content, removalOf } from '../../../protocol/members/statements.js'
 import type { SignerEntry } from '../../../protocol/model/manifest.js'
 import { addedSignerOf, type ReconfigurationStep, removedKeyOf } from '../../../protocol/model/reconfiguration.js'
+import { resultThreshold } from '../../../protocol/results/proof.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { requireStored } from './change-own-list.js'
-import { ClusterLists } from './cluster-lists.js'
+import { ClusterLists, describeLapses } from './cluster-lists.js'
 import { type OwnKeys, OwnList, readSignedHere } from './own-list.js'
 import { signerKeysIn } from './successor-key.js'
 
@@ -49,6 +50,9 @@ export async function describeDeparture(
 }
 
 function departureIn(cluster: ClusterLists, step: ReconfigurationStep, carried: Set<Id>, name: string): Departure {
+  // A leaver could otherwise make the submitter's token look like its own, and so stop its eviction.
+  if (cluster.reports.length < resultThreshold(cluster.manifest))
+    throw new MusigError('UNREACHABLE', `too few signers have sent the lists: ${describeLapses(cluster.silent)}`)
   const [leavingKey, joiner] = [removedKeyOf(step), addedSignerOf(step)]
   const isLeaver = (signer: SignerEntry | undefined) => signer && leavingKey && equalBytes(signer.publicKey, leavingKey)
   const leaver = cluster.manifest.signers.find(isLeaver)
@@ -60,10 +64,14 @@ function departureIn(cluster: ClusterLists, step: ReconfigurationStep, carried: 
   const ofLeaver = unique([...listed, ...inFiles].filter(({ owner }) => isLeaver(owner)))
   const shared = ofLeaver.filter((entry) => ofOthers.has(entryId(entry)))
   const kept = ofLeaver.filter((entry) => carried.has(entryId(entry)) && !ofOthers.has(entryId(entry)))
-  const ending = ofLeaver.filter((entry) => !carried.has(entryId(entry)) && !ofOthers.has(entryId(entry)))
-  const onlyInFiles = inFiles.filter(({ entry }) => !ofOthers.has(entryId(entry)))
-  const unowned = unique(onlyInFiles.filter(({ owner }) => !owner))
+  const unlisted = ofLeaver.filter((entry) => !carried.has(entryId(entry)) && !ofOthers.has(entryId(entry)))
+  // The leaver's own file leaves with it. An entry of another file stays, even if the leaver lists it too.
+  const onlyInFiles = inFiles.filter(({ entry, at }) => !ofOthers.has(entryId(entry)) && !at.every(isLeaver))
   const unknownToJoiner = unique(onlyInFiles.filter(({ owner }) => !isLeaver(owner)))
+  const stayInFiles = new Set(unknownToJoiner.map(entryId))
+  const filed = unlisted.filter((entry) => stayInFiles.has(entryId(entry)))
+  const ending = unlisted.filter((entry) => !stayInFiles.has(entryId(entry)))
+  const unowned = unique(onlyInFiles.filter(({ owner }) => !owner))
   const at = clusterFlagSuffix(name)
   const sentence = (entries: readonly Entry[], text: (names: string) => string) =>
     entries.length > 0 ? [text(namesOf(entries))] : []
@@ -73,6 +81,7 @@ function departureIn(cluster: ClusterLists, step: ReconfigurationStep, carried: 
       : []),
     ...sentence(kept, (names) => `These pass to the new key, when this machine submits the change: ${names}`),
     ...sentence(shared, (names) => `These stay, because another member lists them too: ${names}`),
+    ...sentence(filed, (names) => `These stay, because signers say that their access files have them too: ${names}`),
   ]
   const warnings = [
     ...sentence(

@@ -54,14 +54,15 @@ export class OwnList {
     const key = await openSignerKey(keys, await findMemberKey(folder, keys))
     const token = formatToken(key.linkSecretKey)
     if (!isCurrent) await followRemoteCluster(location, token)
-    return ClusterLists.with(folder, token, async (cluster) => {
+    const workAsMember = async (cluster: ClusterLists): Promise<T> => {
       const member = cluster.manifest.signers.find(({ publicKey }) => equalBytes(publicKey, key.publicKey))
       if (!member) throw new MusigError('BAD_INPUT', `your key is no longer that of a signer of “${folder.name}”`)
       const own = new OwnList(folder, cluster, member, key, keys, await readSignedHere(folder))
       // An earlier command may have failed to deliver these.
       for (const { author, statements } of own.signedHere.lists.all) cluster.lists.add(author, statements)
       return work(own)
-    })
+    }
+    return ClusterLists.with(folder, token, workAsMember, key.publicKey)
   }
 
   private constructor(
