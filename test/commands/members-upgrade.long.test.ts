@@ -1,7 +1,9 @@
 // time limit: 600 s
 /** A deployment of the previous release upgrades one signer at a time with its files unchanged, and moves to lists. */
 import { execFile } from 'node:child_process'
-import { rmSync } from 'node:fs'
+import { once } from 'node:events'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { test } from 'uvu'
@@ -23,6 +25,23 @@ else if (hasRelease(3)) {
     return (await promisify(execFile)(process.execPath, [oldBin, ...command.split(' ')], { env })).stdout
   }
 
+  const keyOf = (name: string): string =>
+    JSON.parse(readFileSync(`${name}/home/keys/${name}.pub.json`, 'utf8')).publicKey
+
+  /** Lets the connections that a signer opens end at servers that close them, as behind a firewall. */
+  async function blockDialling(name: string): Promise<void> {
+    const file = `${name}/root/etc/musig/${name}/addresses.json`
+    for (const other of staying.filter((one) => one !== name)) {
+      const blocked = new URL(companies.addressOf(other))
+      blocked.port = '7001'
+      const server = createServer((socket) => socket.destroy())
+      await once(server.listen(Number(blocked.port), blocked.hostname).unref(), 'listening')
+      const addresses = readFileSync(file, 'utf8')
+      assert.match(addresses, companies.addressOf(other))
+      writeFileSync(file, addresses.replace(companies.addressOf(other), blocked.origin))
+    }
+  }
+
   test.after(() => companies.end())
 
   test('before the upgrade, a command names the tokens that will end', async () => {
@@ -42,17 +61,24 @@ else if (hasRelease(3)) {
   })
 
   test('each upgraded signer serves the tokens at once, except that of the evicted founder', async () => {
-    for (const name of staying) {
+    // The signer with the highest key opens no link itself, and signers of the previous release never greet it.
+    const [first, ...later] = staying.toSorted((a, b) => keyOf(b).localeCompare(keyOf(a)))
+    for (const name of [first ?? '', ...later]) {
       await companies.stop(name)
+      if (name === first) await blockDialling(name)
       companies.start(name)
       for (const file of ['erp.token', 'bob/bank/operator.token'])
         await companies.awaitStatus(staying, tokenIn(file), 200)
       assert.is(await companies.statusAt(name, tokenIn('dan/bank/operator.token')), 401)
       await companies.awaitHealthy('alice')
-      if (name !== 'alice') continue
-      const { code, stderr } = await companies.try('alice', 'access claim erp --cluster bank')
+      if (name !== first) continue
+      const { code, stderr } = await companies.try(name, 'access claim --cluster bank')
       assert.is(code, 3)
-      assert.match(stderr, /(bob, carol|carol, bob) \(.*has not been upgraded/, stderr)
+      assert.match(
+        stderr,
+        new RegExp(`(${later.join(', ')}|${later.toReversed().join(', ')}) \\(.*has not been upgraded`),
+        stderr,
+      )
     }
   })
 

@@ -1,7 +1,7 @@
 // runs in CI
 // time limit: 400 s
 /** Each company owns its tokens, peers and addresses, and loses them when it leaves. */
-import { existsSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, renameSync, rmSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { skipped } from '../skip.js'
@@ -9,10 +9,11 @@ import { until } from '../until.js'
 import { Companies, FOUNDERS, tokenIn } from './companies.js'
 import { jsonOf } from './musig.js'
 
-if (process.platform !== 'linux') skipped(4, 'only Linux has further loopback addresses by default')
+if (process.platform !== 'linux') skipped(5, 'only Linux has further loopback addresses by default')
 else {
   const companies = new Companies()
   const run = companies.run.bind(companies)
+  const [store, backup] = ['carol/root/var/lib/musig/carol/store', 'carol/backup']
 
   test.before(async () => {
     await companies.found('--machine documents --retention off')
@@ -36,6 +37,7 @@ else {
 
     // Bob's own folder still announces the token, and his signer has forgotten the revocation.
     for (const name of FOUNDERS) await companies.stop(name)
+    cpSync(store, backup, { recursive: true })
     for (const path of ['etc', 'var/lib/musig/bob/store/members.json']) rmSync(`bob/root/${path}`, { recursive: true })
     companies.install('bob')
     companies.start('bob')
@@ -87,6 +89,19 @@ else {
       (peers as { owner: string; name: string }[]).map(({ owner, name }) => [owner, name]),
       [['eve', 'regulator']],
     )
+  })
+
+  test('a signer whose store comes from a backup serves nothing until it has heard the others', async () => {
+    const [evicted, others] = [tokenIn('dan/bank/operator.token'), ['alice', 'bob', 'eve']]
+    await Promise.all([...others, 'carol', 'dan'].map((name) => companies.stop(name)))
+    rmSync(store, { recursive: true })
+    renameSync(backup, store)
+    companies.start('carol')
+    await companies.awaitStatus(['carol'], 'unknown', 401)
+    assert.is(await companies.statusAt('carol', evicted), 503)
+    for (const name of others) companies.start(name)
+    await companies.awaitStatus(['carol'], tokenIn('alice/bank/operator.token'), 200)
+    assert.is(await companies.statusAt('carol', evicted), 401)
   })
 }
 

@@ -135,6 +135,16 @@ export class ListKeeper {
     return greeting
   }
 
+  /** A signer of the previous release never greets, so one that cannot be dialled is heard through its link. */
+  onLinkWithoutLists(signer: SignerEntry): void {
+    this.#count(this.#heard, signer, operatorBaseOf(this.options.manifest()))
+  }
+
+  /** Call this at the start if the store has lost records. Its lists may then be those of a backup. */
+  onLostRecords(): void {
+    this.#completeIn = null
+  }
+
   onUnreachable(signer: SignerEntry): void {
     this.#count(this.#tried, signer, operatorBaseOf(this.options.manifest()))
   }

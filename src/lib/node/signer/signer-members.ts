@@ -36,6 +36,7 @@ export class SignerMembers {
   /** The owner sets these once the replica is open. */
   journal: (() => Journal) | undefined
   onAddress: (publicKey: Uint8Array, address: string) => void = () => {}
+  capabilitiesOf: (publicKey: Uint8Array) => readonly string[] | undefined = () => undefined
   #timers: CancelTimer[] = []
   #announcedAt = Number.NEGATIVE_INFINITY
   #warnedAt = performance.now()
@@ -135,6 +136,9 @@ export class SignerMembers {
   #tick(): void {
     const now = performance.now()
     if (now - this.#announcedAt >= REPEAT_MS || this.keeper.isWaiting) this.#announce(now)
+    for (const signer of this.keeper.isWaiting ? this.keeper.unheard : [])
+      if (this.capabilitiesOf(signer.publicKey)?.includes('member-lists') === false)
+        this.keeper.onLinkWithoutLists(signer)
     void this.#review()
     this.contacts.visitDue()
     this.#logChanges()
