@@ -45,6 +45,7 @@ async function deploy(i: number, isAdded = false): Promise<Service> {
     ...files,
     `--keys=${at(`keys-${i}`)}`,
     `--out=${out}`,
+    ...(isAdded ? [`--address=wss://127.0.0.1:${ports[i]}`] : []),
   )
   const environment = join(out, (written['signers'] as [Service])[0].name, 'environment')
   writeFileSync(environment, readFileSync(environment, 'utf8').replace(/:744\d/, `:${ports[3 + i]}`))
@@ -74,12 +75,9 @@ async function connect(current: string): Promise<void> {
 async function reconfigure(name: string, step: string): Promise<string> {
   const [change, next] = [at(`${name}.json`), at(`after-${name}.json`)]
   await run('manifest propose --cluster default', step, `--out=${change}`)
-  for (const [i, { args }] of signers.entries()) {
-    const own = [`--keys=${at(`keys-${i}`)}`, `--addresses=${args[args.indexOf('--addresses') + 1]}`]
-    await run('manifest approve', change, ...own, `--out=${change}.${i}`)
-  }
+  for (const i of signers.keys())
+    await run('manifest approve', change, `--keys=${at(`keys-${i}`)}`, `--out=${change}.${i}`)
   await run('manifest change --cluster default', change, ...signers.map((_, i) => `${change}.${i}`), `--out=${next}`)
-  writeFileSync(addresses, readFileSync(at('host-0', 'etc/musig', signers[0]?.name ?? '', 'addresses.json')))
   return next
 }
 
@@ -125,6 +123,7 @@ test('a joining signer fetches a snapshot without an entry, and an evicted one i
   for (let i = 0; i < 10; i++) await run(`tx open account${i}`)
   const grown = await reconfigure('admit', `--admit=${await newSigner(2)}`)
   const joiner = await deploy(2, true)
+  writeFileSync(addresses, readFileSync(at('host-2', 'etc/musig', joiner.name, 'addresses.json')))
   await eventually('the new signer is ready', joiner.isReady)
   assert.match(services.logOf(joiner), 'starting from a snapshot that enough signers have confirmed')
   await connect(grown)
