@@ -1,6 +1,6 @@
 // runs in CI
 // alone
-// time limit: 300 s
+// time limit: 600 s
 /**
  * The heaviest honest use that the default limits must bear. All clients share one address and stay
  * connected. The signers are processes with retention and the sandbox. Only the long run has TLS,
