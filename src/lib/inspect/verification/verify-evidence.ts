@@ -30,7 +30,7 @@ export interface EvidenceVerdict {
   valid: boolean
   /**
    * Present if the evidence cannot be judged without the manifest of its own epoch. `valid` is then
-   * false, but that says nothing against the accused, nor against whoever holds the evidence.
+   * false, but that says nothing against the accused, nor against the holder of the evidence.
    */
   isUnchecked?: true
   kind: EvidenceKind

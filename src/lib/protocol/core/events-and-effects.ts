@@ -90,7 +90,7 @@ export type GroupedEvent =
   | Extract<Input, { type: 'connected' | 'disconnected' }>
   | { type: 'message'; now: number; from: number; message: Extract<Message, { type: 'sync' }> }
 
-/** Returns the events of a group, or else the event itself. Whoever follows links or SYNC messages needs this. */
+/** Returns the events of a group, or else the event itself. An observer of links or SYNC messages needs this. */
 export function partsOf(event: Event): readonly Event[] {
   return event.type === 'group' ? event.events : [event]
 }
