@@ -1,6 +1,7 @@
 /** The real API of a simulated signer, on an HTTP server that listens on no port. */
 import { createServer } from 'node:http'
 import { present } from '../../../../src/lib/base/errors.js'
+import { TokenRegistry } from '../../../../src/lib/node/api/access/token-registry.js'
 import type { Api } from '../../../../src/lib/node/api/request-dispatcher.js'
 import { ownHealthOf, type SignerStatusSource, staleReason } from '../../../../src/lib/node/api/status/signer-status.js'
 import type { Replica } from '../../../../src/lib/node/replica/replica.js'
@@ -31,7 +32,13 @@ export class ApiServer implements Service {
     readonly replica: Replica<Voting>,
   ) {
     const { link } = present(cluster.keys[cluster.signers.indexOf(host)], 'the key')
-    const config = { url: addressOf(host), token: TOKEN, key: { ...host.identity, linkSecretKey: link } }
+    const config = {
+      url: addressOf(host),
+      token: TOKEN,
+      tokens: new TokenRegistry(undefined, () => {}),
+      manifest: cluster.genesis,
+      key: { ...host.identity, linkSecretKey: link },
+    }
     const error = ({ err, path }: { err: unknown; path: string }) => {
       if (this.isOpen && !host.identity.isByzantine)
         cluster.fail(new Error(`${host.name} has failed to serve ${path}: ${err}`, { cause: err }))
