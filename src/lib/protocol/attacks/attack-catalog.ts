@@ -1,7 +1,7 @@
 /**
  * Lists all attack strategies by name, and applies one to an honest signer. The simulator and real
- * processes share this file. `strategies.ts`, `twins-attack.ts` and `collusion.ts` implement the
- * attacks.
+ * processes share this file. `attack-strategies.ts`, `twins-attack.ts` and `collusion.ts` implement
+ * the attacks.
  */
 
 import { MusigError } from '../../base/errors.js'

@@ -1,6 +1,6 @@
 /**
  * Wraps an honest signer so that it behaves in a Byzantine way, by changing what it sends.
- * `strategies.ts` defines the attack strategies, and `collusion.ts` the attacks of several signers
+ * `attack-strategies.ts` defines the attack strategies, and `collusion.ts` the attacks of several signers
  * together. A Byzantine signer signs only with its own keys, because anything else would mean that
  * BLS is broken.
  */

@@ -3,7 +3,7 @@
  * every recorded vote and every accept and promise that is sent; in real processes, whatever one of
  * them receives. They combine honest signers' statements with their own into valid certificates,
  * and send these to some signers at harmful moments. Each member also follows its own attack
- * strategy from `strategies.ts`.
+ * strategy from `attack-strategies.ts`.
  */
 import { bitmapOf, countBits, setBitsOf } from '../../base/bitmap.js'
 import { jointSignature, mergeMultiSignatures, singleSignature } from '../../base/bls/multi-signature.js'

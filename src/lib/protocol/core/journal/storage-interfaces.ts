@@ -1,6 +1,6 @@
 /**
  * Selects the data structures in which a journal keeps its history. `PLAIN_MEMORY` uses ordinary
- * maps. Nodes use `storage/indexes/`, which behaves identically and keeps the history on disk.
+ * maps. Nodes use `protocol/indexes/`, which behaves identically and keeps the history on disk.
  */
 import { PLAIN_TABLES, type Tables } from '../ordering/tables.js'
 import { KnownBatches, type KnownBatchesOptions } from './batch-table.js'

@@ -1,6 +1,6 @@
 /**
  * The tables in which the core keeps whatever grows with the history. `PLAIN_TABLES` holds them in
- * memory. A node uses `storage/indexes/` instead, which keeps them on disk across restarts: an
+ * memory. A node uses `protocol/indexes/` instead, which keeps them on disk across restarts: an
  * object that is constructed on saved tables continues where its predecessor stopped.
  */
 import type { Id } from '../../../base/bytes.js'
