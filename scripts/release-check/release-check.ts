@@ -61,7 +61,9 @@ await main(async () => {
   writeFileSync(join(root, LOG), formatResultsPage(steps, results, version))
   console.log(`wrote ${LOG}; the steps have taken ${results.wallMinutes(steps)} minutes`)
   const failed = selected.filter((step) => results.stateOf(step) === 'failed')
-  const pending = selected.filter((step) => results.stateOf(step) === 'pending').length
+  const skipped = selected.filter((step) => results.stateOf(step) === 'skipped')
+  const pending = skipped.length + selected.filter((step) => results.stateOf(step) === 'pending').length
+  for (const step of skipped) console.log(`skipped: ${step.name}: ${results.latestOf(step)?.skipReasons.join('; ')}`)
   for (const { name } of failed) console.log(`failed: ${name}`)
   const rest = pending > 0 ? `, ${pending} remain; run the same command again to continue` : ''
   console.log(`${selected.length - failed.length - pending} steps passed, ${failed.length} failed${rest}`)

@@ -83,11 +83,13 @@ export function formatResultsPage(steps: readonly Step[], results: StepResults, 
   }
   const all = latestOf(steps)
   const failed = steps.filter((step) => results.stateOf(step) === 'failed')
+  const skipped = steps.filter((step) => results.stateOf(step) === 'skipped')
+  const passed = all.length - failed.length - skipped.length
   const retried = steps.filter(
     (step) => results.stateOf(step) === 'passed' && results.of(step).some((result) => result.failed > 0),
   )
   const names = (some: readonly Step[]): string[] => some.map(({ name }) => `\`${name}\``)
-  const verdict = failed.length > 0 ? 'failed' : all.length < steps.length ? 'is incomplete' : 'passed'
+  const verdict = failed.length > 0 ? 'failed' : passed < steps.length ? 'is incomplete' : 'passed'
   const gateMinutes = results.wallMinutes(steps.filter(({ part }) => part === 'gate'))
   const searchMinutes = results.wallMinutes(steps.filter(({ part }) => part === 'search'))
   const slowestFirst = steps
@@ -98,10 +100,10 @@ export function formatResultsPage(steps: readonly Step[], results: StepResults, 
   const totals = ['transactions', 'epochs', 'restarts', 'state syncs'].map((name) => `${figure(swept, name)} ${name}`)
   return `# Results of the release check
 
-\`npm run release-check\` wrote this log for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure. \`scripts/fault-tests/README.md\` in the archive describes the method, and how to read each section.
+\`npm run release-check\` wrote this log for version ${version}. **The check ${verdict}:** ${passed} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure. \`scripts/fault-tests/README.md\` in the archive describes the method, and how to read each section.
 
 The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. The gate took ${format(gateMinutes)} minutes${gateMinutes > GATE_MINUTES ? `, **more than the target of ${GATE_MINUTES}**` : ''}, and the search ${format(searchMinutes)}. The last section names the commit at which each step ran.
-${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}
+${list('These steps failed:', names(failed))}${list('These steps skipped all their tests:', names(skipped))}${list('These steps passed only after an earlier failure:', names(retried))}
 ## Continuous integration
 
 ${testTable('Command', rowsOf('ci'))}

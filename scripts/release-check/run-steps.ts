@@ -1,7 +1,7 @@
 /** Runs steps of the release check, and records their results. */
 import { runInLanes } from '../test-runner/lanes.mjs'
 import { prepare } from '../test-runner/test-process.mjs'
-import type { Step, StepResult } from './step.js'
+import { hasOnlySkipped, type Step, type StepResult } from './step.js'
 import type { StepResults } from './step-results.js'
 
 export interface RunOptions extends Pick<StepResult, 'commit' | 'machine'> {
@@ -24,13 +24,13 @@ function kindOf({ section, alone }: Step): Kind {
   return alone ? 'alone' : 'shared'
 }
 
-/** Returns the steps to run: the failed ones, the pending ones, and then those with the oldest pass. */
+/** Returns the steps to run: the failed, pending and skipped ones, and then those with the oldest pass. */
 function dueSteps(steps: readonly Step[], results: StepResults, repeatsPassed: boolean): Step[] {
   const inState = (state: string): Step[] =>
     KINDS.flatMap((kind) => steps.filter((step) => kindOf(step) === kind && results.stateOf(step) === state))
   const startOf = (step: Step): number => results.latestOf(step)?.startedMs ?? 0
   const passed = repeatsPassed ? inState('passed').sort((a, b) => startOf(a) - startOf(b)) : []
-  return [...inState('failed'), ...inState('pending'), ...passed]
+  return [...inState('failed'), ...inState('pending'), ...inState('skipped'), ...passed]
 }
 
 /** Splits the steps wherever their kind changes, so that they start in their order. */
@@ -59,9 +59,8 @@ export async function runSteps(steps: readonly Step[], results: StepResults, opt
     const counts = (['passed', 'failed', 'inconclusive', 'skipped'] as const)
       .filter((kind) => findings[kind] > 0)
       .map((kind) => `${findings[kind]} ${kind}`)
-    print(
-      `${findings.failed ? '✘' : '✔'} ${++finished}/${steps.length} ${step.name}  ${counts.join(', ')}  ${seconds} s`,
-    )
+    const mark = findings.failed ? '✘' : hasOnlySkipped(findings) ? '-' : '✔'
+    print(`${mark} ${++finished}/${steps.length} ${step.name}  ${counts.join(', ')}  ${seconds} s`)
     if (findings.failed) print(output)
   }
   for (const group of groupByKind(due)) await runInLanes(group, run)

@@ -2,7 +2,7 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync, truncateSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Changes } from './changes.js'
-import type { Step, StepResult } from './step.js'
+import { hasOnlySkipped, type Step, type StepResult } from './step.js'
 
 /** The results of all runs of steps, including failed ones and those that later changes have outdated. */
 export class StepResults {
@@ -54,11 +54,12 @@ export class StepResults {
     return Math.ceil(totalMs / 60_000)
   }
 
-  /** A failure stays open until the step passes, whatever has changed. */
-  stateOf(step: Step): 'pending' | 'passed' | 'failed' {
+  /** A failure stays open until the step passes, whatever has changed. A step that ran none of its tests is skipped. */
+  stateOf(step: Step): 'pending' | 'passed' | 'failed' | 'skipped' {
     const latest = this.latestOf(step)
     if (!latest) return 'pending'
     if (latest.failed > 0) return 'failed'
-    return this.changes.leaveValid(step, latest.commit) ? 'passed' : 'pending'
+    if (!this.changes.leaveValid(step, latest.commit)) return 'pending'
+    return hasOnlySkipped(latest) ? 'skipped' : 'passed'
   }
 }

@@ -57,5 +57,9 @@ export interface StepResult extends Findings {
   seconds: number
 }
 
+export function hasOnlySkipped({ passed, failed, inconclusive, skipped }: Findings): boolean {
+  return skipped > 0 && passed + failed + inconclusive === 0
+}
+
 /** Findings in which nothing was counted. */
 export const NO_FINDINGS: Findings = { passed: 0, failed: 0, inconclusive: 0, skipped: 0, figures: {}, skipReasons: [] }
