@@ -1,26 +1,15 @@
 /**
- * The bugs that `npm run sweep:bugs` plants. The bugs of one sweep were planted together, and none
- * that was found took more than 350 seeds. The table has the results from the time when each group
- * was added. The run of a seed changes with the code, so the number of seeds does too.
+ * The bugs that `npm run sweep:bugs` plants. A sweep that can find one usually does so within 350
+ * seeds, although the run of a seed changes with the code. These bugs are hard or impossible to find:
  *
- *   Bugs                                                   Sweep     Found
- *   the first seven: a quorum, a wait or a comparison      general   7
- *   six rules of the synchrony guard                       general   4
- *   an endless chain of predecessors                       general   1
- *   four deadlocks after crashes                           replicas  4
- *   14 whose names begin with `0.3.0`                      general   9
- *   six further ones                                       replicas  4
- *   the reordered snapshot, one of those six, later        replicas  1
- *   leaving a ballot that no quorum has requested          general   1
- *   two whose names begin with `0.5.0`                     prepared  2
- *   four whose names begin with `client:`, odd seeds only  replicas  4
- *   seven whose names begin with `list,`                   replicas  6
- *
- * The two missed rules of the guard each fail a scripted test. Of the bugs named `0.3.0`, four are
- * found by the check of a rule before they cause harm, and three need a lowered limit. Two are out
- * of reach: one needs ids with a chosen XOR, and one needs three Byzantine signers during a real
- * state sync. Leaving a ballot is found only with four signers and without early recovery. A list
- * that never leaves a silent signer was missed by 18 odd seeds, and fails a scripted test.
+ * - The sweeps miss two rules of the synchrony guard, and a list that never leaves a silent signer.
+ *   Each of them fails a scripted test.
+ * - Of the bugs named `0.3.0`, four are found by the check of a rule before they cause harm, and three
+ *   need a lowered limit. Two are out of reach: one needs ids with a chosen XOR, and one needs three
+ *   Byzantine signers during a real state sync.
+ * - The sweep `replicas` misses one bug that belongs to neither a client nor a list.
+ * - Leaving a ballot that no quorum has requested is found only with four signers and without early recovery.
+ * - The bugs named `client:` and `list,` are found only with odd seeds.
  */
 
 /**
