@@ -13,6 +13,8 @@ class TestPeer implements ScheduledPeer {
   queuedBytes = 0
   readonly done: string[] = []
 
+  constructor(readonly share?: string) {}
+
   pause(): void {
     this.isPaused = true
   }
@@ -89,6 +91,14 @@ test('requests are served one at a time, the peer with the least usage goes firs
   ask(greedy, ['g3'], told)
   await settle()
   assert.equal(told.slice(4), ['g3', 'm3'])
+})
+
+test('the many peers of one member get as many turns as the one peer of another', async () => {
+  const served: string[] = []
+  for (let i = 0; i < 10; i++) ask(new TestPeer('dan'), Array(5).fill('dan'), served, 0)
+  ask(new TestPeer('alice'), Array(10).fill('alice'), served, 0)
+  await until('twenty turns', () => served.length >= 20)
+  assert.is(served.slice(0, 20).filter((name) => name === 'alice').length, 10)
 })
 
 test('all peers share a budget of bytes per second, in which received bytes count many times', async () => {

@@ -3,9 +3,9 @@
  * peers together get a fixed share of this process.
  *
  * A peer's socket is read in chunks, and stays paused until the requests in the last chunk are
- * served. Requests and responses are charged, in bytes, to one token bucket. The peer with the
- * lowest recent usage is served next. A large response takes many turns, so that the limits apply
- * between its parts.
+ * served. Requests and responses are charged, in bytes, to one token bucket. The share with the
+ * lowest recent usage is served next, and within it the peer with the lowest. A large response takes
+ * many turns, so that the limits apply between its parts.
  */
 import { getOrAdd } from '../../base/collections.js'
 import { RecentUsage } from '../../system/recent-usage.js'
@@ -16,6 +16,8 @@ export interface ScheduledPeer {
   resume(): void
   /** The number of bytes in the send queue to this peer. */
   readonly queuedBytes: number
+  /** The peers of one member have one share together (MEMBER-8). Without it, a link is its own share. */
+  readonly share?: string | undefined
 }
 
 export interface PeerRateLimits {
@@ -175,14 +177,18 @@ export class PeerScheduler {
     this.#scheduleTurn()
   }
 
-  /** Returns the waiting peer with the lowest usage, skipping peers with too many unread bytes. */
+  /** Returns the waiting peer whose turn it is, skipping peers with too many unread bytes. */
   #next(): ScheduledPeer | undefined {
     if (this.#isBacklogged()) return undefined
-    let best: { peer: ScheduledPeer; used: number } | undefined
+    const shares = new Map<string, number>()
+    for (const peer of this.#usage.keys())
+      if (peer.share !== undefined) shares.set(peer.share, (shares.get(peer.share) ?? 0) + this.#usedBy(peer))
+    let best: { peer: ScheduledPeer; used: number; usedByShare: number } | undefined
     for (const peer of this.#waiting.keys()) {
       if (peer.queuedBytes > this.#rates.unreadBytes) continue
       const used = this.#usedBy(peer)
-      if (!best || used < best.used) best = { peer, used }
+      const usedByShare = peer.share === undefined ? used : (shares.get(peer.share) ?? 0)
+      if (!best || (usedByShare - best.usedByShare || used - best.used) < 0) best = { peer, used, usedByShare }
     }
     return best?.peer
   }

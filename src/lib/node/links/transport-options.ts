@@ -70,7 +70,7 @@ export interface TransportLog {
 export interface PeerList {
   has(key: Id): boolean
   nameOf?(key: Id): string | undefined
-  /** Names the member that lists a peer, whose peers together get one share of the places. */
+  /** Names the member that lists a peer, whose peers together get one share of the places and of the turns. */
   shareOf?(key: Id): string | undefined
   /** A peer that proves this token needs no entry. */
   token?: string | undefined
