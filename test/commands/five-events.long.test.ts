@@ -61,8 +61,9 @@ else {
   async function startPeer(owner: string): Promise<void> {
     const name = `peer-of-${owner}`
     peerApis.set(owner, `http://127.0.0.1:${(await freePorts(1))[0]}`)
-    const flags = `--peer ${name} --api ${peerApis.get(owner)} --machine-file v2.mjs --out ${name}/bank --json`
+    const flags = `--peer ${name} --api ${peerApis.get(owner)} --out ${name}/bank --json`
     const { key } = JSON.parse((await companies.try(owner, `deploy systemd bank.cluster.tar ${flags}`)).stdout)
+    assert.is(readFileSync(`${name}/bank/${name}/environment`, 'utf8').match(/--machine-file/g)?.length, 2)
     await run(owner, `access add reports --peer ${key} --cluster bank`)
     companies.install(name)
     companies.start(name)
@@ -96,6 +97,8 @@ else {
       clients.push(client)
       loads.push(load(`of-${name}`, client))
     }
+    const keyless = await companies.try('alice', 'deploy systemd bank.cluster.tar --peer lost --keys none --out lost')
+    assert.match(keyless.stderr, 'would halt without the version')
     for (const owner of ['alice', 'dan']) await startPeer(owner)
     for (const owner of ['alice', 'dan']) await awaitPeerLinks(owner, 4)
     await checkLoad()

@@ -155,7 +155,7 @@ test('the review shows the initial values, and says where to read those that it 
   const commands = [
     ['manifest', 'show', file],
     ['deploy', 'systemd', file, `--out=${at('valued-signers')}`],
-    ['deploy', 'systemd', file, '--peer=reports', `--out=${at('valued-peer')}`],
+    ['deploy', 'systemd', file, '--peer=reports', '--offline', `--out=${at('valued-peer')}`],
   ]
   for (const command of commands) {
     const { stdout } = await bench.here(command)

@@ -167,6 +167,6 @@ async function fetchMachine(
   }
   throw new MusigError(
     'NOT_FOUND',
-    `no signer has sent the version ${displayName(name)} of the application, without which your signer would halt; give its file with --machine-file`,
+    `no signer has sent the version ${displayName(name)} of the application, without which your node would halt; give its file with --machine-file`,
   )
 }

@@ -19,6 +19,9 @@ import { fingerprintOf, type LateSigner, readClusterInputs, readGenesisManifest 
 import { fetchRunningCluster, type RunningCluster } from './fetch-running-cluster.js'
 import type { DeployOptions } from './write-deployment.js'
 
+export const NOT_ASKED =
+  'the signers were not asked, so give every later version of the application with --machine-file'
+
 export interface LateOptions {
   /** The signer's link address. */
   address: string | undefined
@@ -54,7 +57,7 @@ export async function withRunningCluster<T>(
     const { key, cluster } = asksSigners
       ? await fetchWithAny(candidates, options, { genesis, addresses: [...book.values()], folder })
       : { key: present(candidates[0], 'a key of the keyring'), cluster: undefined }
-    if (!cluster) warn('the signers were not asked, so give every later version of the application with --machine-file')
+    if (!cluster) warn(NOT_ASKED)
     if (cluster) await adoptSuccessors(options.ring, cluster.manifest)
     const addresses = join(folder, 'addresses.json')
     const entries = [...presentAddresses(book, cluster, key, url)]
@@ -83,7 +86,7 @@ function ownKeysAmong(keys: readonly StoredKey[], folder: string): readonly Stor
 }
 
 /** While a replacement is pending, the signers know only the old key. */
-async function fetchWithAny(
+export async function fetchWithAny(
   [key, ...others]: readonly StoredKey[],
   options: DeployOptions,
   request: { genesis: Manifest; addresses: string[]; folder: string },
