@@ -83,14 +83,13 @@ else if (hasRelease(3)) {
   })
 
   test('a claimed token stays revoked although a restored file has it', async () => {
-    assert.match(
-      (await companies.try('bob', 'access ignore-file --cluster bank')).stderr,
-      'which no member has claimed',
-    )
+    assert.match((await companies.try('bob', 'access ignore-file --cluster bank')).stderr, 'which no member lists')
     for (const name of staying) await run(name, `access claim ${name === 'alice' ? 'erp ' : ''}--cluster bank`)
     const { code, stdout } = await companies.try('alice', 'access remove erp --cluster bank')
     assert.equal([code, /still works at the signers of/.test(stdout)], [1, true])
-    for (const name of staying) await run(name, 'access ignore-file --cluster bank')
+    assert.match((await companies.try('bob', 'access ignore-file --cluster bank')).stderr, '(revoked by alice)')
+    for (const name of staying)
+      await run(name, `access ignore-file ${name === 'alice' ? '' : '--force '}--cluster bank`)
     await run('alice', 'access remove erp --cluster bank')
     await companies.stop('carol')
     rmSync('carol/root/var/lib/musig/carol/store/members.json')

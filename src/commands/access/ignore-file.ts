@@ -7,10 +7,10 @@ import { ignoreOwnFile } from '../../lib/tools/cluster/members/change-own-list.j
 export default class AccessIgnoreFile extends AccessCommand {
   static override summary = 'Make your signer ignore its access file for ever, also after you restore a backup of it.'
   static override description =
-    'The signer then accepts only its own token and the members’ lists. The command refuses while the file has entries that no member has claimed. See docs/operating/upgrades.md.'
+    'The signer then accepts only its own token and the members’ lists. The command refuses while the file has entries that no member lists, unless you have revoked them. See docs/operating/upgrades.md.'
   static override examples = ['<%= config.bin %> access ignore-file --cluster bank']
   static override flags = {
-    force: Flags.boolean({ description: 'Also end the entries that no member has claimed.' }),
+    force: Flags.boolean({ description: 'Also end the entries that no member lists.' }),
     ...ownListFlags,
   }
 

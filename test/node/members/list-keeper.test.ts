@@ -369,6 +369,28 @@ test('a new store does not count a signer that has another signer set', async ()
   assert.ok(first.keeper.isWaiting)
 })
 
+test('an added signer does not count founders that claim the signer set from before its admission', async () => {
+  const added = new Signer(member(4), genesisOf(4), () => 0)
+  const departed: OtherSigner = { greet: async (own) => own, read: async () => [], write: async () => {} }
+  for (const i of [0, 1, 2, 3]) await added.visit(member(i), i < 2 ? undefined : departed)
+  assert.ok(added.keeper.isWaiting)
+})
+
+test('a member cannot sign the address of another by naming a successor with that public key', async () => {
+  const { first } = fourSigners(3)
+  const [liar, victim] = [member(1), member(2)]
+  const impostor = { ...liar, publicKey: victim.publicKey }
+  const send = (author: Member, content: Content) =>
+    first.keeper.receive(liar.name, listIdOf(author), [
+      toJson(statementCodec, signed(first.manifest.clusterId, author, content)),
+    ])
+  await send(liar, { type: 'successor', counter: 0, publicKey: victim.publicKey, linkKey: liar.linkKey })
+  const outcome = await send(impostor, { type: 'addresses', counter: 0, link: 'wss://liar.example', api: null }).catch(
+    String,
+  )
+  assert.match(String(outcome), 'keeps no such list')
+})
+
 test('a signer that can dial nobody hears those that dial it', async () => {
   const { first, signers } = fourSigners(3)
   for (const other of signers.slice(1)) await other.visit(first.key, first.reachedBy(other.key))

@@ -12,7 +12,7 @@ import type { MemberList } from '../../protocol/members/member-list.js'
 import type { ListDigests, MemberLists } from '../../protocol/members/member-lists.js'
 import { type Author, additionOf, type Content, listIdOf, signStatement } from '../../protocol/members/statements.js'
 import type { Manifest, SignerEntry } from '../../protocol/model/manifest.js'
-import { operatorBaseOf } from '../../protocol/model/reconfiguration.js'
+import { operatorBaseOf, signerIndexOf } from '../../protocol/model/reconfiguration.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 
 /** How long a new store that has heard enough signers still waits for those that have not answered yet. */
@@ -171,10 +171,12 @@ export class ListKeeper {
 
   /** Follows the signer set, ends the wait once enough signers were heard (MEMBER-5), and saves what has changed. */
   async review(): Promise<void> {
-    const { lists, now } = this.options
+    const { lists, now, self } = this.options
     const manifest = this.options.manifest()
     this.#followSignerSet()
-    if (this.isWaiting && this.#heard.size + 1 >= listQuorum(manifest)) {
+    // An added signer that is not in its own manifest yet knows that these signers may have left.
+    const isMember = signerIndexOf(manifest, self.publicKey) >= 0
+    if (this.isWaiting && isMember && this.#heard.size + 1 >= listQuorum(manifest)) {
       this.#heardEnoughAt ??= now()
       const hasStragglers = this.unheard.some((signer) => !this.#tried.has(listIdOf(signer)))
       if (!hasStragglers || now() - this.#heardEnoughAt >= STRAGGLER_MS) this.#completeIn = manifest.epoch

@@ -1,6 +1,6 @@
 /** The lists of all members of a cluster, as one node or command knows them (protocol/members.md). */
 import type { Ed25519 } from '../../base/bls/backend.js'
-import type { Id } from '../../base/bytes.js'
+import { equalBytes, type Id } from '../../base/bytes.js'
 import { bytes, fromJson, list, object, rejectValue, toJson } from '../../base/codec.js'
 import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
@@ -44,7 +44,10 @@ export class MemberLists {
 
   /** The lists of the successors that the signers of a manifest have announced. Their entries do not count yet. */
   successorsIn({ signers }: Pick<Manifest, 'signers'>): MemberList[] {
-    return signers.flatMap((signer) => this.of(signer).get('successor') ?? []).map((successor) => this.of(successor))
+    const successors = signers.flatMap((signer) => this.of(signer).get('successor') ?? [])
+    // Nodes keep addresses by public key, so a list with a member's public key could override that member's.
+    const isNew = (successor: Author) => !signers.some(({ publicKey }) => equalBytes(publicKey, successor.publicKey))
+    return successors.filter(isNew).map((successor) => this.of(successor))
   }
 
   /** The lists that a signer keeps under a manifest. */

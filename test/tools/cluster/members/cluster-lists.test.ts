@@ -1,4 +1,5 @@
-/** One member can stop neither another's revocation nor its own eviction by what it puts into its list. */
+// runs in CI
+/** What one member puts into its list neither stops nor misleads the commands of another. */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'
@@ -12,16 +13,20 @@ import { MusigError, present } from '../../../../src/lib/base/errors.js'
 import { newToken } from '../../../../src/lib/node/api/access/token-digests.js'
 import { accessToJson } from '../../../../src/lib/node/api/access/token-file.js'
 import { errorResponse } from '../../../../src/lib/node/api/error-response.js'
+import { Keyring, publicKeyFile } from '../../../../src/lib/node/keys/keyring.js'
+import { insecureKey, openSecret } from '../../../../src/lib/node/keys/keystore.js'
 import { LINK_HEADERS } from '../../../../src/lib/protocol/contract/capabilities.js'
 import type { KnownToken } from '../../../../src/lib/protocol/members/entries.js'
 import { MemberLists } from '../../../../src/lib/protocol/members/member-lists.js'
-import { additionOf, type Content, listIdOf } from '../../../../src/lib/protocol/members/statements.js'
+import { additionOf, type Content, listIdOf, removalOf } from '../../../../src/lib/protocol/members/statements.js'
 import { manifestToJson } from '../../../../src/lib/protocol/model/manifest.js'
 import { tlsOptionsFor } from '../../../../src/lib/system/tls/link-agent.js'
 import { ClusterFolder } from '../../../../src/lib/tools/cluster/cluster-folder.js'
 import { registerNewCluster } from '../../../../src/lib/tools/cluster/deployment/register-remote-cluster.js'
+import { ignoreOwnFile } from '../../../../src/lib/tools/cluster/members/change-own-list.js'
 import { ClusterLists } from '../../../../src/lib/tools/cluster/members/cluster-lists.js'
-import { describeDeparture } from '../../../../src/lib/tools/cluster/members/departure.js'
+import { carryEntries, describeDeparture } from '../../../../src/lib/tools/cluster/members/departure.js'
+import { OwnList, readSignedHere } from '../../../../src/lib/tools/cluster/members/own-list.js'
 import { testManifest } from '../../../manifest.js'
 import { crypto, entryOf, MEMBERS, type Member, signed, tokenNamed } from '../../../protocol/members/keys.js'
 
@@ -31,6 +36,12 @@ const founders = MEMBERS.slice(0, 4)
 const manifest = testManifest(founders.map(entryOf), { tolerance: { a: 1, b: 3 } })
 const home = mkdtempSync(join(tmpdir(), 'musig-lists-'))
 const folder = new ClusterFolder(home, 'bank')
+const location = { home, cluster: 'bank' }
+const keys = {
+  ring: new Keyring(join(home, 'keys')),
+  crypto,
+  passphrase: () => Promise.reject(new Error('no key is encrypted')),
+}
 
 /** What the stand-ins for the signers hold. */
 let lists: MemberLists
@@ -39,7 +50,7 @@ let fileOf: (signer: Member) => KnownToken[]
 let fails: (signer: Member, id: string) => boolean
 
 const sign = (author: Member, content: Content) => lists.add(author, [signed(manifest.clusterId, author, content)])
-const evictDan = () => describeDeparture({ home, cluster: 'bank' }, { type: 'evict', publicKey: dan.publicKey })
+const evictDan = () => describeDeparture(location, { type: 'evict', publicKey: dan.publicKey })
 
 function answer(signer: Member, path: string): { status: number; document: unknown } {
   const file = accessToJson({ tokens: fileOf(signer), peers: [] })
@@ -73,6 +84,10 @@ test.before(async () => {
     tokenFile: write('token', newToken().token),
   }
   await registerNewCluster(home, 'bank', files, crypto.bls)
+  for (const { name, secretKey } of [alice, successor]) {
+    const key = openSecret('signer', secretKey, crypto)
+    await keys.ring.add([{ file: insecureKey(key), half: publicKeyFile(crypto, key, name, '') }])
+  }
 })
 
 test.before.each(() => {
@@ -123,6 +138,22 @@ test('the word of the leaver alone does not say which tokens end', async () => {
   const { ending, warnings } = await evictDan()
   assert.equal(ending, [])
   assert.match(warnings.join('\n'), 'were not checked')
+})
+
+test('another member’s removal does not hide an entry that would end with the access file', async () => {
+  const [shared, leaked] = [tokenNamed('shared'), tokenNamed('leaked')]
+  fileOf = () => [tokenNamed('reports'), shared, leaked]
+  sign(dan, removalOf(shared))
+  sign(alice, removalOf(leaked))
+  const outcome = await OwnList.with(location, keys, (own) => ignoreOwnFile(own, false)).catch(String)
+  assert.match(String(outcome), `stop accepting “shared” (revoked by ${dan.name}), which`)
+})
+
+test('a successor ignores its access file if the key before it did', async () => {
+  await OwnList.with(location, keys, (own) => ignoreOwnFile(own, false))
+  lists.of(successor)
+  await carryEntries(location, { type: 'replace', publicKey: alice.publicKey, signer: entryOf(successor) }, keys)
+  assert.ok((await readSignedHere(folder)).lists.of(successor).get('no-file'))
 })
 
 test.run()

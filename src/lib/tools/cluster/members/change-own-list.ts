@@ -170,14 +170,18 @@ export async function ignoreOwnFile(own: OwnList, force: boolean): Promise<Deliv
   const { cluster, member } = own
   if (!force && !cluster.reports.some(({ signer }) => signer === member))
     throw new MusigError('UNREACHABLE', 'your signer has not said what its file holds; start it, or give --force')
-  const lists = cluster.manifest.signers.map((signer) => cluster.lists.of(signer))
-  const unclaimed = cluster.fileEntries.filter(
-    ({ entry, at }) => at.includes(member) && !lists.some((list) => list.statementOn(entryId(entry))),
-  )
-  if (!force && unclaimed.length > 0)
+  const listed = new Set(listedEntries(cluster).map(({ entry }) => entryId(entry)))
+  // Any member can remove any id, so another's removal does not show that nobody needs the entry.
+  const ending = cluster.fileEntries.flatMap(({ entry, at }) => {
+    const id = entryId(entry)
+    if (!at.includes(member) || listed.has(id) || own.list.hasRemoved(id)) return []
+    const revokers = cluster.manifest.signers.filter((signer) => cluster.lists.of(signer).hasRemoved(id))
+    return `“${entry.name}”${revokers.length > 0 ? ` (revoked by ${listOf(revokers.map(({ name }) => name))})` : ''}`
+  })
+  if (!force && ending.length > 0)
     throw new MusigError(
       'BAD_INPUT',
-      `your signer would stop accepting ${listOf(unclaimed.map(({ entry }) => `“${entry.name}”`))}, which no member has claimed; have their owners run musig access claim, or give --force`,
+      `your signer would stop accepting ${listOf(ending)}, which no member lists; have their owners run musig access claim, or give --force if they are meant to end`,
     )
   await own.sign([{ type: 'no-file' }])
   return own.send()

@@ -3,6 +3,7 @@ import { equalBytes, type Id } from '../../../base/bytes.js'
 import { MusigError } from '../../../base/errors.js'
 import { listOf } from '../../../base/normalize-user-input.js'
 import { type Entry, entryId, isToken } from '../../../protocol/members/entries.js'
+import type { MemberList } from '../../../protocol/members/member-list.js'
 import { listedEntries } from '../../../protocol/members/owned-entries.js'
 import { additionOf, type Content, removalOf } from '../../../protocol/members/statements.js'
 import type { SignerEntry } from '../../../protocol/model/manifest.js'
@@ -38,7 +39,7 @@ export async function describeDeparture(
   const folder = new ClusterFolder(location.home, location.cluster)
   const changesSigners = removedKeyOf(step) !== undefined || addedSignerOf(step) !== undefined
   if (!changesSigners || !isRemoteCluster(folder.read())) return { ending: [], lines: [], warnings: [] }
-  const carried = new Set(keys ? (await findCarried(folder, step, keys)).map(entryId) : [])
+  const carried = new Set(keys && (await findCarried(folder, step, keys))?.entries.map(entryId))
   try {
     return await ClusterLists.with(folder, undefined, async (cluster) =>
       departureIn(cluster, step, carried, folder.name),
@@ -106,20 +107,20 @@ function namesOf(entries: readonly Entry[]): string {
 }
 
 /**
- * Returns the entries that this machine has signed with the key that a step replaces, if the keyring
- * has both keys. Whatever a thief has added is not among them, nor the tokens that the old key yields.
+ * Returns what this machine has signed with the key that a step replaces, if the keyring
+ * has both keys. Whatever a thief has added is not in it, nor are the tokens that the old key yields.
  */
 async function findCarried(
   folder: ClusterFolder,
   step: ReconfigurationStep,
   { ring }: Pick<OwnKeys, 'ring'>,
-): Promise<Entry[]> {
-  if (step.type !== 'replace') return []
+): Promise<MemberList | undefined> {
+  if (step.type !== 'replace') return undefined
   const keys = await signerKeysIn(ring)
   const isHere = (publicKey: Uint8Array) => keys.some((key) => equalBytes(key.publicKey, publicKey))
-  if (!isHere(step.publicKey) || !isHere(step.signer.publicKey)) return []
+  if (!isHere(step.publicKey) || !isHere(step.signer.publicKey)) return undefined
   const { lists } = await readSignedHere(folder)
-  return lists.all.find(({ author }) => equalBytes(author.publicKey, step.publicKey))?.entries ?? []
+  return lists.all.find(({ author }) => equalBytes(author.publicKey, step.publicKey))
 }
 
 /**
@@ -130,10 +131,11 @@ export async function carryEntries(location: ClusterLocation, step: Reconfigurat
   const folder = new ClusterFolder(location.home, location.cluster)
   const record = folder.read()
   if (step.type !== 'replace' || !isRemoteCluster(record)) return
-  const candidates = await findCarried(folder, step, keys)
+  const carried = await findCarried(folder, step, keys)
+  const [candidates, noFile] = [carried?.entries ?? [], carried?.get('no-file')]
   const old = (await signerKeysIn(keys.ring)).find(({ publicKey }) => equalBytes(publicKey, step.publicKey))
   const hasLeft = !folder.manifest(record).signers.some(({ publicKey }) => equalBytes(publicKey, step.publicKey))
-  if (candidates.length === 0 || hasLeft) return
+  if ((candidates.length === 0 && !noFile) || hasLeft) return
   await OwnList.with(location, { ...keys, name: old?.name }, async (own) => {
     const key = await own.openSuccessorKey(step.signer)
     if (!key) return
@@ -149,6 +151,8 @@ export async function carryEntries(location: ClusterLocation, step: Reconfigurat
     const contents: Content[] = [
       ...candidates.filter((entry) => !isRemoved(entry)).map(additionOf),
       ...earlier.filter(isRemoved).map(removalOf),
+      // The access file may still hold tokens that were revoked.
+      ...(noFile ? [noFile] : []),
     ]
     await own.sign(contents, key)
     requireStored(await own.send())
