@@ -1,15 +1,16 @@
 /** `musig machine new`: writes a project for a new state machine. */
 import { lstatSync } from 'node:fs'
-import { join, sep } from 'node:path'
-import { Args, Flags } from '@oclif/core'
+import { basename, dirname, join, sep } from 'node:path'
+import { Flags } from '@oclif/core'
+import { shellWord } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/tools/cli/base-command.js'
-import { fileFlag } from '../../lib/tools/cli/path-flags.js'
+import { fileArg, fileFlag } from '../../lib/tools/cli/path-flags.js'
 import { MACHINE_LANGUAGES, PROJECT_TEMPLATES, writeMachineProject } from '../../lib/tools/cluster/starter-project.js'
 
 export default class MachineNew extends MusigCommand {
   static override summary = 'Create a project for a keyed state machine, with example code, tests and instructions.'
   static override description =
-    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project’s README explains how to test and run it. The full guides are docs/building/tables.md for the templates “app” and “service”, and docs/building/without-the-library.md for “plain”.'
+    'Creates the folder NAME and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project’s README explains how to test and run it. The full guides are docs/building/tables.md for the templates “app” and “service”, and docs/building/without-the-library.md for “plain”.'
   static override examples = [
     '<%= config.bin %> machine new bookings --template app',
     '<%= config.bin %> machine new invoices --template service',
@@ -17,7 +18,7 @@ export default class MachineNew extends MusigCommand {
     '<%= config.bin %> machine new counters --language python',
   ]
   static override args = {
-    name: Args.string({ description: 'The name of the project and of its folder.', required: true }),
+    name: fileArg({ description: 'The project’s folder, whose last part names the project.', required: true }),
   }
   static override flags = {
     language: Flags.option({
@@ -42,20 +43,21 @@ export default class MachineNew extends MusigCommand {
     const { args, flags } = await this.parse(MachineNew)
     const { root } = this.config
     const { language, template } = flags
+    const name = basename(args.name)
     const templates = join(root, 'templates', 'machine')
     const musig = flags.package ?? root
     const packsMusig = flags.package === undefined && isInstalled(root)
     const { folder, files } = await writeMachineProject({
-      name: args.name,
+      name,
       language,
       template,
-      parent: process.cwd(),
+      parent: dirname(args.name),
       templates,
       musig,
       packsMusig,
       onPacking: () => this.note('Packing musig into the project, which takes some seconds'),
     })
-    const up = `npx musig cluster up --cluster ${args.name} --machine`
+    const up = `npx musig cluster up --cluster ${name} --machine`
     const steps = {
       ts: [
         'npx musig keys gen --kind client --name admin --insecure',
@@ -64,10 +66,14 @@ export default class MachineNew extends MusigCommand {
       ],
       python: ['npm test', `${up} machine.py`],
     }
-    const next = [`cd ${args.name}`, 'npm install', ...(template === 'plain' ? steps[language] : ['npm run dev'])]
+    const next = [
+      `cd ${shellWord(args.name)}`,
+      'npm install',
+      ...(template === 'plain' ? steps[language] : ['npm run dev']),
+    ]
     this.log(`Wrote ${folder}: ${files.join(', ')}.`)
     this.log(`Next: ${next.join(' && ')}`)
-    return { name: args.name, language, template, folder, files, next }
+    return { name, language, template, folder, files, next }
   }
 }
 

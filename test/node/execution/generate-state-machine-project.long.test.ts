@@ -66,6 +66,13 @@ function npmTest() {
   })
 }
 
+test('the command takes a path, whose last part names the project', async () => {
+  const { code, stdout } = await musig('machine', 'new', 'my work/new/shop/', '--package', '1.0.0')
+  assert.is(code, 0)
+  assert.match(stdout, /cd 'my work\/new\/shop\/' && .*--cluster shop /)
+  assert.is(JSON.parse(readFileSync(join(project.folder, 'my work/new/shop/package.json'), 'utf8')).name, 'shop')
+})
+
 async function refused(work: Promise<unknown>, code: string, message: RegExp): Promise<void> {
   const error = await work.then(
     () => undefined,
@@ -241,7 +248,7 @@ test('the package source must be a version, a file or a folder', async () => {
   assert.is(specIn('packed'), 'file:../musig.tgz')
   for (const musig of ['', './nowhere.tgz', '/nowhere', 'a b', '1", "x": "', '\n'])
     await refused(write('bad', { musig }), 'BAD_INPUT', /neither an existing file or folder/)
-  await refused(write('bad', { parent: join(parent, 'nowhere') }), 'BAD_INPUT', /cannot write/)
+  await refused(write('bad', { parent: join(templates, 'ts/README.md/below') }), 'BAD_INPUT', /cannot write/)
   assert.not.ok(existsSync(join(parent, 'bad')))
 })
 

@@ -11,7 +11,7 @@ import { dirname, join, relative, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
-import { giveAllToOwnerOfFolder } from '../../system/file-owner.js'
+import { giveAllToOwnerOfFolder, makeFolders } from '../../system/file-owner.js'
 import { systemCode } from '../../system/private-files.js'
 
 /** Languages that have a template. */
@@ -26,7 +26,7 @@ export interface ProjectOptions {
   language: (typeof MACHINE_LANGUAGES)[number]
   /** `plain` by default. */
   template?: (typeof PROJECT_TEMPLATES)[number]
-  /** The folder in which the project folder is created. */
+  /** The folder in which the project folder is created. It may be missing. */
   parent: string
   /** The folder with a template for each language. */
   templates: string
@@ -101,6 +101,7 @@ export async function writeMachineProject({
     throw new MusigError('ALREADY_EXISTS', `${folder} exists already; choose another name, or remove it first`)
   const draft = join(dirname(folder), `.${name}.${randomBytes(6).toString('hex')}.new`)
   try {
+    makeFolders(dirname(folder))
     await mkdir(draft)
     if (packsMusig) onPacking?.()
     const archive = packsMusig ? await packInto(draft, musig) : undefined
