@@ -157,7 +157,9 @@ else {
     assert.ok(
       (await new AppClient(service.client(), { dataVersion: 1 }).submit('deleteMember', { member }, asStaff)).ok,
     )
-    assert.equal([await names(), [...browser.cookies]], [{ shop: 'north', isDeleted: true }, []])
+    // Each tab asks by itself.
+    for (let tab = 0; tab < 2; tab++) assert.equal(await names(), { shop: 'north', isDeleted: true })
+    assert.equal([...browser.cookies.keys()], [`deleted${new URL(service.north.origin).port}`])
   })
 
   test('accounts stay as earlier projects derived them, also after the provider has moved', async () => {

@@ -118,7 +118,7 @@ async function addOperations(reader: Reader, port: number): Promise<void> {
   await reader.devPrints('Since epoch')
   assert.match(reader.run(), 'in:public:review:drill:')
   reader.edit(1)
-  assert.match(reader.run(), /^. pass 9\n. fail 0/m)
+  assert.match(reader.run(), /^. pass 10\n. fail 0/m)
 }
 
 async function extendPage(reader: Reader, browser: Browser, port: number): Promise<void> {
@@ -157,7 +157,7 @@ async function migrate(reader: Reader): Promise<void> {
   assert.not.match(unanswered, 'Does the job')
   const afterReply = reader.run()
   assert.not.match(afterReply, 'The battery was empty')
-  assert.match(afterReply, /^. pass 9\n. fail 0/m)
+  assert.match(afterReply, /^. pass 10\n. fail 0/m)
 }
 
 const noDatabase = noServer()

@@ -123,6 +123,17 @@ export async function connectPage<A extends App>(
   return Object.assign(client, rememberingSealer(sealerOf(account, transport)), { account, publicKey })
 }
 
+/**
+ * Signs out all tabs of this browser, and deletes the user's key and pending calls, without any server.
+ * End the session at your login server too, or the next `connectPage` signs the user in again.
+ *
+ * @example
+ * await signOutPage()
+ */
+export function signOutPage({ path = DEFAULT_LOGIN_PATH }: Pick<ConnectPageOptions, 'path'> = {}): Promise<void> {
+  return announceSession(path, { account: null, askedAtMs: Date.now() })
+}
+
 /** Asks the login server who is signed in, and tells the other tabs. */
 async function readSession(path: string): Promise<{ session: SessionReport; settings: LoginSettings | undefined }> {
   const askedAtMs = Date.now()

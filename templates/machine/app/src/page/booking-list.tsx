@@ -22,7 +22,7 @@ export function BookingList({ app }: { app: Client }) {
               </p>
             </div>
             <div className="actions">
-              {status === 'booked' && (
+              {status === 'booked' && Date.now() < fromMs && (
                 <Button disabled={cancel.status === 'sending'} onClick={() => cancel.submit({ ref })}>
                   Cancel
                 </Button>

@@ -3,14 +3,13 @@ import { useRef, useState } from 'react'
 import { MAX_TIME_MS } from '../machine/tables.js'
 import { usesOfBook } from '../machine/uses.js'
 import { type Client, type LiveMember, newId } from './client.js'
-import { DAY_MS, formatShop } from './format.js'
+import { dayOf, formatShop, startOf } from './format.js'
 import { PagingButtons } from './paging.js'
 import { SearchField } from './search-field.js'
 import { Button, Card, Feedback } from './ui.js'
 import { useItems } from './use-items.js'
 
-const dayOf = (timeMs: number) => new Date(timeMs).toISOString().slice(0, 10)
-const tomorrow = () => dayOf(Date.now() + DAY_MS)
+const tomorrow = () => dayOf(startOf(dayOf(Date.now()), 1))
 
 export function Catalogue({ app, member }: { app: Client; member: LiveMember }) {
   const [search, setSearch] = useState('')
@@ -20,8 +19,8 @@ export function Catalogue({ app, member }: { app: Client; member: LiveMember }) 
   const book = useSubmit(app, 'book')
   const openBooking = useRef<{ item: string; ref: string }>(undefined)
   const today = dayOf(Date.now())
-  const period = { fromMs: Date.parse(from), toMs: Date.parse(until) + DAY_MS }
-  const isValid = period.fromMs >= Date.parse(today) && period.fromMs < period.toMs && period.toMs <= MAX_TIME_MS
+  const period = { fromMs: startOf(from), toMs: startOf(until, 1) }
+  const isValid = period.fromMs >= startOf(today) && period.fromMs < period.toMs && period.toMs <= MAX_TIME_MS
 
   async function bookItem(item: string) {
     // With a new id, a second click on the same item would be another input, and so another booking.
@@ -39,7 +38,8 @@ export function Catalogue({ app, member }: { app: Client; member: LiveMember }) 
         <DayField label="Until" day={until} min={from} onChange={setUntil} />
       </div>
       {!isValid && <p className="notice">Choose the first and the last day of your booking, from today on.</p>}
-      <ul className="items">
+      {/* With another key, another page or search opens at its first row. */}
+      <ul className="items" key={`${search} ${paging.range.after}`}>
         {items.map(({ id, title, shop }) => (
           <li key={id}>
             <div>

@@ -13,12 +13,16 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
   const setContact = useSubmit(app, 'setContact')
   const [success, setSuccess] = useState('')
   const [changes, setChanges] = useState<Partial<Contact>>({})
+  const [savedChanges, setSavedChanges] = useState<Contact>()
   const isBusy = setContact.status === 'sending'
   const contact = { name: '', address: '', ...saved.value, ...changes }
   const error = saved.error ?? photo.error
   // Changes that are saved must go, or this form would later undo a change from another device.
   const isSaved = contact.name === saved.value?.name && contact.address === saved.value.address
   if (isSaved && Object.keys(changes).length > 0) setChanges({})
+  // The notice of a failure goes away, and the card would then call an unsaved text verified.
+  const hasFailed = setContact.status === 'error' || setContact.outcome?.ok === false
+  const isUnsaved = isBusy || hasFailed || (Object.keys(changes).length > 0 && changes !== savedChanges)
 
   /** The values go to the shop's server. Only their references go into the operation, which is permanent. */
   async function save(form: HTMLFormElement) {
@@ -31,7 +35,9 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
     }
     setChanges(trimmed)
     setSuccess('Your contact is saved.')
-    if ((await setContact.submit(sealInput))?.ok) picker.value = ''
+    if (!(await setContact.submit(sealInput))?.ok) return
+    setSavedChanges(trimmed)
+    picker.value = ''
   }
 
   function removePhoto() {
@@ -49,7 +55,7 @@ export function ContactForm({ app, member }: { app: Client; member: LiveMember }
   })
 
   return (
-    <Card title="Your contact" data={error ? { ...member, status: 'stale' } : member}>
+    <Card title="Your contact" data={error ? { ...member, status: 'stale' } : member} isUnsaved={isUnsaved}>
       <div className="contact">
         {photo.url && <img src={photo.url} alt="Portrait" />}
         <p className="detail">

@@ -8,7 +8,7 @@ export function useNames(status: string): Names {
   const [names, setNames] = useState<Names>({})
   useEffect(() => {
     if (status === 'loading') return
-    // Only one answer reports a deletion, because it also ends the session.
+    // The server reports a deletion only for a short time.
     fetch('/names')
       .then((response) => response.json())
       .then((latest: Names) => setNames((earlier) => ({ ...earlier, ...latest })), console.warn)
@@ -16,18 +16,20 @@ export function useNames(status: string): Names {
   return names
 }
 
-export function Header({ names, isSignedIn }: { names: Names; isSignedIn: boolean }) {
+export function Header({ names, onSignOut }: { names: Names; onSignOut: (() => void) | undefined }) {
   return (
     <header className="masthead">
       <div className="brand">
         <h1>Library of things</h1>
         <p className="detail">{names.shop && formatShop(names.shop)}</p>
       </div>
-      {isSignedIn && (
-        <form method="post" action="/logout" className="actions">
+      {onSignOut && (
+        <div className="actions">
           <strong>{names.customer}</strong>
-          <button type="submit">Sign out</button>
-        </form>
+          <button type="button" onClick={onSignOut}>
+            Sign out
+          </button>
+        </div>
       )}
     </header>
   )

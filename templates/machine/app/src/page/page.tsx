@@ -10,19 +10,22 @@ import { ContactForm } from './contact-form.js'
 import { Header, useNames } from './header.js'
 import { useBanner, WithBanner } from './problems.js'
 import { ResumedRequests } from './resumed-requests.js'
+import { useSession } from './session.js'
 import { Welcome } from './welcome.js'
 
 export function Page() {
   // After an upgrade, this page gets no rows in a form that is newer than this version.
   const { status, app, error } = useConnection<Bookings>({ dataVersion: 1 })
+  const { hasSession, signOut } = useSession()
+  const isSignedOut = status === 'signed-out' || (status === 'loading' && !hasSession)
   const names = useNames(status)
   return (
     <>
-      <Header names={names} isSignedIn={status === 'signed-in'} />
+      <Header names={names} onSignOut={isSignedOut ? undefined : signOut} />
       <WithBanner>
         <main>
-          {status === 'loading' && <Connecting error={error} />}
-          {status === 'signed-out' && <Welcome isDeleted={names.isDeleted === true} />}
+          {status === 'loading' && hasSession && <Connecting error={error} />}
+          {isSignedOut && <Welcome isDeleted={names.isDeleted === true} />}
           {status === 'signed-in' && <Sections app={app} />}
         </main>
       </WithBanner>

@@ -9,34 +9,56 @@ export const MAX_LIMIT = 200
 
 type Range = { limit: number; after: string | null }
 /** `isFirst` says that the customer has not turned the page. */
-type Position = { range: Range; isFirst: boolean }
-type Paging = Position & { moveTo: (position: Position) => void }
+type Paging = { range: Range; isFirst: boolean; moveTo: (range: Range) => void }
 
-const START: Position = { range: { limit: STEP, after: null }, isFirst: true }
+const START: Range = { limit: STEP, after: null }
 
 /** Give `range` to `useList`, which keeps its rows while the limit grows. Another `subject` starts again. */
 export function usePaging(subject = ''): Paging {
-  const [state, setState] = useState({ subject, position: START })
+  const [state, setState] = useState({ subject, range: START })
   // The position in one list means nothing in another.
-  if (state.subject !== subject) setState({ subject, position: START })
-  const position = state.subject === subject ? state.position : START
-  return { ...position, moveTo: (position) => setState({ subject, position }) }
+  if (state.subject !== subject) setState({ subject, range: START })
+  const range = state.subject === subject ? state.range : START
+  return { range, isFirst: range.after === null, moveTo: (range) => setState({ subject, range }) }
 }
 
 export function PagingButtons({ list, paging }: { list: LiveStatus & { next: string | null }; paging: Paging }) {
   const { range, isFirst, moveTo } = paging
-  const canGrow = range.limit < MAX_LIMIT
-  const following = canGrow
-    ? { range: { ...range, limit: range.limit + STEP }, isFirst }
-    : { range: { limit: STEP, after: list.next }, isFirst: false }
+  const isLoading = list.status === 'loading'
+
+  function turnTo(page: Range, button: HTMLElement): void {
+    // The buttons are below the list, so the new page would otherwise open at its end.
+    const card = button.closest('section')
+    card?.focus({ preventScroll: true })
+    card?.scrollIntoView()
+    moveTo(page)
+  }
+
+  function goOn(button: HTMLElement): void {
+    if (isLoading) return
+    if (range.limit < MAX_LIMIT) moveTo({ ...range, limit: range.limit + STEP })
+    else turnTo({ limit: STEP, after: list.next }, button)
+  }
+
   return (
     <>
-      {!isFirst && <Button onClick={() => moveTo(START)}>First page</Button>}
+      {!isFirst && <Button onClick={({ currentTarget }) => turnTo(START, currentTarget)}>First page</Button>}
+      {/* A button with the attribute `disabled` would lose the keyboard's focus. */}
       {list.next !== null && (
-        <Button disabled={list.status === 'loading'} onClick={() => moveTo(following)}>
-          {canGrow ? 'Load more' : 'Next page'}
+        <Button ref={passFocusOn} aria-disabled={isLoading} onClick={({ currentTarget }) => goOn(currentTarget)}>
+          {range.limit < MAX_LIMIT ? 'Load more' : 'Next page'}
         </Button>
       )}
     </>
   )
+}
+
+/** When the button goes, the keyboard continues at the row before the new ones. */
+function passFocusOn(button: HTMLElement | null): () => void {
+  return () => {
+    const row = button?.closest('section')?.querySelector<HTMLElement>('li:last-child')
+    if (!row || document.activeElement !== button) return
+    row.tabIndex = -1
+    row.focus({ preventScroll: true })
+  }
 }
