@@ -45,7 +45,6 @@ async function examine({
   await examineSigners({
     signers: SIGNERS,
     shortfall,
-    maxByzantine: 15,
     hasLockRound,
     signal: new AbortController().signal,
     onProgress() {},

@@ -49,7 +49,6 @@ export interface Examination {
   shortfall: Shortfall
   load: Pick<ConflictingLoad, 'takeTurns' | 'conflict' | 'forceRecovery' | 'outcomesOf'>
   signers: readonly number[]
-  maxByzantine: number
   hasLockRound: boolean
   /** Waits until the messages that are missing now are overdue. */
   settle(): Promise<void>
@@ -83,16 +82,14 @@ export async function examineSigners(examination: Examination): Promise<void> {
 
 /** Forces recoveries until every signer has had to report an accept in a promise. */
 async function forceRecoveries(examination: Examination): Promise<void> {
-  const { load, signers, shortfall, maxByzantine, hasLockRound, onProgress, signal } = examination
+  const { load, signers, shortfall, hasLockRound, onProgress, signal } = examination
   const maxAttempts = hasLockRound ? MAX_RECOVERY_ATTEMPTS_WITH_LOCK_ROUND : MAX_RECOVERY_ATTEMPTS
-  // A rival of 0.10.0 reports the interrupted signer as late, which must not be enough to get it suspected.
-  const rivals = Math.max(2, Math.min(RIVALS.recovery, maxByzantine))
   let spared = signers
   for (let attempt = 1; attempt <= maxAttempts && signers.length > 1 && !signal.aborted; attempt++) {
     onProgress(`forced recovery ${attempt}`)
     const isUseful = (root: number, coordinator: number) => spared.some((one) => one !== root && one !== coordinator)
     const recovery = await load.forceRecovery(
-      shuffled(signers).slice(0, rivals),
+      shuffled(signers).slice(0, RIVALS.recovery),
       ({ root, coordinator }) => signers.length === 2 || isUseful(root, coordinator),
     )
     if (!recovery) continue

@@ -120,7 +120,6 @@ export function provoke({ home, cluster, ...options }: ProvokeOptions): Promise<
     const load = new ConflictingLoad(connection, newTransaction, signal)
     const settle = () => sleep(PATIENCE_HOPS * manifest.timing.hopTimeoutMs, undefined, { signal }).catch(() => {})
     const findFaults = async () => (signal.aborted ? undefined : collect())
-    const maxByzantine = manifest.syncByzantineBound
     const shortfall = new Shortfall(signers)
     let isComplete = false
     const examine = async (): Promise<void> => {
@@ -129,7 +128,6 @@ export function provoke({ home, cluster, ...options }: ProvokeOptions): Promise<
           load,
           signers,
           shortfall,
-          maxByzantine,
           hasLockRound: manifest.hasLockRound,
           settle,
           findFaults,
