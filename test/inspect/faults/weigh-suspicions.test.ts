@@ -8,6 +8,7 @@ import {
   type FaultsData,
   mergeFaultReports,
 } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
+import type { SuspectedFault } from '../../../src/lib/inspect/faults/weigh-suspicions.js'
 import type { SuspicionKind } from '../../../src/lib/protocol/model/suspicion.js'
 
 const ALL = Array.from({ length: 31 }, (_, i) => i)
@@ -98,6 +99,16 @@ test('invalid data that too few signers report is a dispute, which takes neither
   )
   assert.equal(findingsOf(faultsOf(share.slice(0, 15)), BATCH), [])
   assert.match(faultsText(faultsOf(share.slice(0, 16)), SCREEN), /^\? Signer 6 is suspected/)
+})
+
+test('omissions that too few signers report come with the advice to write through other signers', () => {
+  const faults = faultsOf([[0, 6]])
+  const textWith = (changes: Partial<SuspectedFault>) =>
+    faultsText({ ...faults, suspicion: faults.suspicion.map((one) => ({ ...one, ...changes })) }, SCREEN)
+  for (const weight of [{ isDismissed: true }, { isDismissed: false, isDisputed: true }] as const)
+    assert.match(textWith({ kind: 'omits', ...weight }), /more witnesses.*--to/s)
+  for (const other of [{}, { kind: 'omits', isDismissed: false }, { kind: 'omits', isExpired: true }] as const)
+    assert.not.match(textWith(other), 'more witnesses')
 })
 
 test('an expired report is only counted in the summary, is listed in the details, and counts again with --since', () => {
