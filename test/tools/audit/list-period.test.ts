@@ -1,8 +1,10 @@
 /** No single signer moves a transaction out of a list's period unnoticed, or makes a period look covered. */
 import assert from 'node:assert/strict'
 import { test } from 'uvu'
+import { toCbor } from '../../../src/lib/base/codec.js'
 import type { OrderedBatch } from '../../../src/lib/protocol/core/ordered-batch.js'
 import { FENCE_KEYS } from '../../../src/lib/protocol/model/dependency-keys.js'
+import { reconfigurationCodec } from '../../../src/lib/protocol/model/reconfiguration.js'
 import { ListPeriod } from '../../../src/lib/tools/audit/list-period.js'
 
 const UPGRADE = { type: 'upgrade', machine: 'ledger' } as const
@@ -14,7 +16,18 @@ const stepAt = (timestampMs: number, timeMs: number): OrderedBatch => batchOf(FE
 
 function fromGenesis(bounds: ListPeriod['bounds'], manifest: object = { timeBoundMs: 2000 }): ListPeriod {
   const epochs = { reconfigurations: [], renewedAt: 0 }
-  return new ListPeriod(Object({ manifest, logs: { epochStartTimeMs: 0 }, epochs }), bounds)
+  return new ListPeriod(Object({ manifest, logs: { epochStartTimeMs: 0 }, epochs }), bounds, false)
+}
+
+/** The base follows a renewal with the cut-off 50 s, and the audit has batches at 55 s and at 90 s. */
+function coveredAfterRenewal(mayFollowKeyless: boolean, manifest: object = { timeBoundMs: 2000 }) {
+  const approvals = { signers: Uint8Array.of(1), signature: new Uint8Array(96) }
+  const step = { type: 'renew', time: 50 } as const
+  const payload = toCbor(reconfigurationCodec, { epoch: 1, manifest: '00'.repeat(32), step, approvals })
+  const epochs = { reconfigurations: [{ transaction: { payload } }], renewedAt: 50 }
+  const period = new ListPeriod(Object({ manifest, logs: { epochStartTimeMs: 12_000 }, epochs }), {}, mayFollowKeyless)
+  for (const timeMs of [55_000, 90_000]) period.onBatch(batchOf(['a'], timeMs, timeMs))
+  return period.describe().covered
 }
 
 test('a period includes its start, and excludes its end', () => {
@@ -66,6 +79,12 @@ test('nothing can be dated into the time that a renewal has covered', () => {
   assert.equal(period.describe().covered?.untilMs, 48_000)
   assert.equal(period.timeOf(batchOf([], 0, 0), 0), 48_000)
   assert.equal(period.onStep(stepAt(0, 0), UPGRADE).timeMs, 48_000)
+})
+
+test('a cut-off covers nothing after a base with transactions without keys, which may be later than it', () => {
+  assert.deepEqual(coveredAfterRenewal(false), { sinceMs: 50_000, untilMs: 90_000 })
+  assert.deepEqual(coveredAfterRenewal(true), { sinceMs: 57_001, untilMs: 90_000 })
+  assert.equal(coveredAfterRenewal(true, { timeBoundMs: 2000, order: 'fair' }), null)
 })
 
 test('with fair order, a renewal covers no time, because a transaction can wait through it', () => {

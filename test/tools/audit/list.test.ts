@@ -27,7 +27,7 @@ test.before(async () => {
   await scenario({ n: 4, tolerance: '1/3', writesHistory: true }, async (s) => {
     written = new WrittenHistories(s.cluster)
     for (let epoch = 1; epoch <= LAST; epoch++) {
-      await s.advance(6000)
+      await s.advance(12_000)
       pausesMs[epoch] = 1000 * Math.round(s.cluster.time.newClock().wallMs() / 1000)
       await s.advance(6000)
       await s.commit(0, ['cert:a', 'other'])
@@ -85,6 +85,8 @@ test('a list from a base has the same lines, and does not cover the time before 
   const derived = await listed({ from }, baseFileName(1))
   assert.deepEqual([derived.records, derived.header.audit.from], [all.slice(-10), from])
   assert.ok((await listed({ from, sinceMs: Number(pausesMs[3]) })).isCovered)
+  // The base has transactions without keys, and no timestamp shows that they were made before this time.
+  assert.ok(!(await listed({ from, sinceMs: Number(pausesMs[2]) + 9000 })).isCovered)
   assert.ok(!(await listed({ from, untilMs: Number(pausesMs[1]) })).isCovered)
 })
 

@@ -55,6 +55,8 @@ export class AuditRun {
   #questions: Questions | undefined
   /** Whether the store has batches from an earlier run. */
   #isResumed = false
+  /** A base that an earlier run has installed is not read again, so it may have such transactions. */
+  #mayFollowKeyless = true
 
   constructor(
     private readonly period: Period,
@@ -132,7 +134,7 @@ export class AuditRun {
   }
 
   async #installBase(base: EpochFile, config: ReplicaConfig): Promise<void> {
-    await new BaseLoader(base, {
+    const loader = new BaseLoader(base, {
       config,
       crypto: this.options.crypto,
       head: this.period.from,
@@ -141,7 +143,9 @@ export class AuditRun {
         this.options.signal?.throwIfAborted()
         this.#report('chain', base.epoch)
       },
-    }).install()
+    })
+    await loader.install()
+    this.#mayFollowKeyless = loader.hasKeyless
   }
 
   async #requireCode(version: string, epoch: number): Promise<void> {
@@ -175,7 +179,7 @@ export class AuditRun {
     const plan = await this.#makePlan(journal.manifest)
     const questions = new Questions(peer.replica, this.options)
     this.#questions = questions
-    await questions.start(this.#firstEpoch, (version) => versions.add(version, store))
+    await questions.start(this.#firstEpoch, this.#mayFollowKeyless, (version) => versions.add(version, store))
     await this.#execute(peer, plan)
     const head = await this.#compareHead(peer)
     await this.#writeFinalBase(peer)

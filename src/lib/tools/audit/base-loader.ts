@@ -39,6 +39,9 @@ export interface BaseLoaderOptions {
 }
 
 export class BaseLoader {
+  /** Whether the base lists a transaction without keys. It is known after `install`, and only with a head. */
+  hasKeyless = false
+
   constructor(
     private readonly place: EpochFile,
     private readonly options: BaseLoaderOptions,
@@ -106,7 +109,11 @@ export class BaseLoader {
     if (!head) return
     const digest = new PastDigest(config.manifest.clusterId, config.store)
     try {
-      for (const entry of history) digest.append(entry, endsEpoch(decodeEntry(entry)))
+      for (const bytes of history) {
+        const entry = decodeEntry(bytes)
+        this.hasKeyless ||= entry.type === 'keyless'
+        digest.append(bytes, endsEpoch(entry))
+      }
       if (finishSteps(digest.finish(changes)) !== head.pastDigest)
         this.#refuse('its record of earlier transactions, times and reconfigurations differs from the starting head')
     } finally {

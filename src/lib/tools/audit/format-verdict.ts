@@ -54,7 +54,7 @@ function listLines({ file, transactions, sinceMs, untilMs, covered, isCovered }:
   if (!covered)
     return [
       written,
-      'The list MAY BE INCOMPLETE: the verified history does not show that it covers this period. That needs a cluster with a time bound, and transactions with keys in these epochs.',
+      'The list MAY BE INCOMPLETE: the verified history does not show that it covers this period. That needs a cluster with a time bound, and transactions with keys in these epochs. With --from, an earlier head may help.',
     ]
   const coveredStart = covered.sinceMs === 0 ? 'genesis' : dateOf(covered.sinceMs)
   const bounds = [sinceMs, untilMs].filter((timeMs) => timeMs !== null)

@@ -38,21 +38,31 @@ export class ListPeriod {
   #earliestMs: number
   /** No transaction of an earlier epoch has this time or a later one. Undefined until that is known. */
   #coveredSinceMs: number | undefined
+  /** How far the covered time begins after the first checked batch, if the base does not tell its start. */
+  #startMarginMs = 0
   /** No transaction of a later epoch has an earlier time. */
   #coveredUntilMs: number
   /** The reconfigurations that no batch with a checked time has followed yet. */
   #unboundedSteps: StepTime[] = []
 
-  /** The journal must be at the start of the first epoch of the audit. */
+  /**
+   * The journal must be at the start of the first epoch of the audit. `mayFollowKeyless` says whether a
+   * base may list transactions without keys.
+   */
   constructor(
     { manifest, logs, epochs }: Pick<Journal, 'manifest' | 'logs' | 'epochs'>,
     readonly bounds: Bounds,
+    mayFollowKeyless: boolean,
   ) {
     this.#manifest = manifest
     this.#earliestMs = this.#earliestAfter(epochs.renewedAt)
     this.#coveredUntilMs = logs.epochStartTimeMs
     const steps = epochs.reconfigurations.slice(-2).map(({ transaction }) => decodeReconfiguration(transaction).step)
     if (steps.length === 0) this.#coveredSinceMs = 0
+    // A base lacks the times of such transactions, and they can follow the cut-off. Only a checked
+    // timestamp shows when their epoch had ended, and it may be early by the time bound.
+    else if (mayFollowKeyless)
+      this.#startMarginMs = checksTimestamps(manifest) ? (manifest.timeBoundMs ?? 0) : Number.POSITIVE_INFINITY
     // A base does not tell when a recent step such as an upgrade was made, so the list could lack it.
     else if (steps.every(({ type }) => type === 'renew'))
       this.#coveredSinceMs = Math.max(logs.epochStartTimeMs + 1, 1000 * epochs.renewedAt)
@@ -84,7 +94,7 @@ export class ListPeriod {
   /** Takes note of a committed batch that is no reconfiguration. */
   onBatch({ batch, timeMs, value }: OrderedBatch): void {
     if (timeMs === undefined || !canBeUntimely(batch.keys) || value.untimely) return
-    this.#coveredSinceMs ??= timeMs + 1
+    this.#coveredSinceMs ??= timeMs + this.#startMarginMs + 1
     this.#coveredUntilMs = Math.max(this.#coveredUntilMs, timeMs)
     // Otherwise one signer could keep an upgrade out of every list, by dating it far ahead.
     for (const step of this.#unboundedSteps) step.timeMs = Math.min(step.timeMs, timeMs)

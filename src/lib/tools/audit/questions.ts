@@ -4,6 +4,7 @@ import type { Replica } from '../../node/replica/replica.js'
 import { Answers } from './answers.js'
 import type { HistoryOptions, KeyVersion, ValidHistory } from './history-verdict.js'
 import { KeyVersions, selectKeys } from './key-versions.js'
+import { ListPeriod } from './list-period.js'
 import { PendingFile } from './pending-file.js'
 import { TransactionList } from './transaction-list.js'
 
@@ -21,7 +22,7 @@ export class Questions {
   }
 
   /** The replica must be at the start of `firstEpoch`. Call `close` in any case. */
-  async start(firstEpoch: number, onVersion: (version: KeyVersion) => void): Promise<void> {
+  async start(firstEpoch: number, mayFollowKeyless: boolean, onVersion: (version: KeyVersion) => void): Promise<void> {
     const { replica, options } = this
     const { key, listFile, signal } = options
     if (key !== undefined) {
@@ -30,7 +31,8 @@ export class Questions {
     }
     if (listFile !== undefined) {
       this.#listFile = new PendingFile(listFile)
-      this.list = await TransactionList.start(replica, this.#listFile, options)
+      const period = new ListPeriod(replica.journal, options, mayFollowKeyless)
+      this.list = await TransactionList.start(replica, this.#listFile, period, options)
     }
   }
 

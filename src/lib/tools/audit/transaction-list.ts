@@ -10,7 +10,7 @@ import { LogDigest } from '../../node/replica/sinks/prefix-digest.js'
 import { type DecisionPath, sinkRecord } from '../../node/replica/sinks/sink-interface.js'
 import { decodeReconfiguration } from '../../protocol/model/reconfiguration.js'
 import type { HistoryList, HistoryOptions, ValidHistory } from './history-verdict.js'
-import { ListPeriod, type StepTime } from './list-period.js'
+import type { ListPeriod, StepTime } from './list-period.js'
 import type { ByteRange, PendingFile } from './pending-file.js'
 
 /** The lines of a large batch are written in pieces of about this many characters. */
@@ -19,7 +19,6 @@ const PIECE_CHARACTERS = 64 * 1024
 export class TransactionList {
   /** The number of transactions that are left out only because of a timestamp that nobody has checked. */
   omittedKeyless = 0
-  readonly #period: ListPeriod
   /** The paths of the batches that are ordered and not yet committed. */
   readonly #paths = new Map<Id, DecisionPath>()
   /** The lines of all reconfigurations. Only the end shows which of them belong to the period. */
@@ -30,7 +29,12 @@ export class TransactionList {
   #error: unknown
 
   /** Starts a list. The replica must be at the start of the first epoch of the audit. */
-  static async start(replica: Replica, file: PendingFile, options: HistoryOptions): Promise<TransactionList> {
+  static async start(
+    replica: Replica,
+    file: PendingFile,
+    period: ListPeriod,
+    options: HistoryOptions,
+  ): Promise<TransactionList> {
     const log = new ExecutedLog(
       replica.executor,
       executedBatchesIn(() => replica.journal),
@@ -39,16 +43,16 @@ export class TransactionList {
     const hasDigest = log.size === 0 || log.digestStarts.includes(log.size - 1)
     const digest = hasDigest ? LogDigest.empty(log, replica.journal.manifest.clusterId) : undefined
     await digest?.upTo(log.size)
-    return new TransactionList(replica, file, digest, options)
+    return new TransactionList(replica, file, period, digest, options)
   }
 
   private constructor(
     private readonly replica: Replica,
     private readonly file: PendingFile,
+    private readonly period: ListPeriod,
     private readonly digest: LogDigest | undefined,
     private readonly options: HistoryOptions,
   ) {
-    this.#period = new ListPeriod(replica.journal, options)
     this.#position = replica.executor.executedTransactions
     replica.observe({
       recordStep: (_, effects) => {
@@ -78,8 +82,8 @@ export class TransactionList {
   /** Creates the file. Call this only once the whole history is verified. */
   async publish(verified: Pick<ValidHistory, 'anchored' | 'head' | 'from'>): Promise<HistoryList> {
     this.throwIfFailed()
-    const period = this.#period.describe()
-    const omitted = this.#steps.filter(({ time, from, to }) => to > from && !this.#period.includes(time.timeMs))
+    const period = this.period.describe()
+    const omitted = this.#steps.filter(({ time, from, to }) => to > from && !this.period.includes(time.timeMs))
     const { clusterId, name: cluster } = this.replica.options.config.manifest
     const header = headerLine({ clusterId, cluster, ...describeLimits(verified, period) })
     await this.file.publish(header, omitted, this.options.signal)
@@ -91,10 +95,10 @@ export class TransactionList {
     const from = this.file.length
     this.#writeLines(batch)
     if (!reconfiguration) {
-      this.#period.onBatch(executed)
+      this.period.onBatch(executed)
       return
     }
-    const time = this.#period.onStep(executed, decodeReconfiguration(reconfiguration.transaction).step)
+    const time = this.period.onStep(executed, decodeReconfiguration(reconfiguration.transaction).step)
     this.#steps.push({ from, to: this.file.length, time })
   }
 
@@ -108,7 +112,7 @@ export class TransactionList {
       const txId = present(batch.txIds[index], 'the id of a transaction')
       const position = this.#position++
       this.digest?.add(txId, outcome)
-      if (!reconfiguration && !this.#period.includes(this.#period.timeOf(executed, index))) {
+      if (!reconfiguration && !this.period.includes(this.period.timeOf(executed, index))) {
         if (batch.keys.length === 0) this.omittedKeyless++
         continue
       }
