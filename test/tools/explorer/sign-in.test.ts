@@ -22,4 +22,14 @@ test('the cookie is sent and accepted only below a path that each start chooses 
   )
 })
 
+test('what a browser has kept from an explorer opens no later one', () => {
+  const [ended, later] = [new Visitors(), new Visitors()]
+  const authorization = `Bearer ${ended.secret}`
+  const { body: base, headers } = ended.signIn(requestWith({ authorization }))
+  const kept = requestWith({ authorization, cookie: String(headers['set-cookie']).split('; ')[0] })
+  const laterBase = later.signIn(requestWith({ authorization: `Bearer ${later.secret}` })).body
+  assert.not.ok([base, laterBase].some((given) => later.mayRead(kept, given)))
+  assert.throws(() => later.checkSecret(kept), /changes at each start/)
+})
+
 test.run()
