@@ -52,7 +52,7 @@ test('a debt that has not lasted causes no warning', () => {
   assert.is(describe(status, status), '')
 })
 
-/** Describes seven signers that all report these costs of the root signers, and suspect these `late` ones. */
+/** Describes seven signers that all report these costs of the root signers. Signer 0 reports the `late` ones. */
 function describeCosts(rootUsage: object[], { late = [] as number[], down = [] as number[] } = {}): string {
   const numbers = [0, 1, 2, 3, 4, 5, 6]
   const suspicion = late.map((signer) => {
@@ -91,6 +91,11 @@ test('no signer is named for a wait that load, another signer or one accident ma
     assert.match(text, /^Some batches are held back/, cause)
     assert.not.match(text, /signer \d|, held back|Shutting/, cause)
   }
+})
+
+test('a signer that alone sees another late is not named, because it may be the victim, but its cost is shown', () => {
+  const text = describeCosts([{ ...SLOW_ROOT, signer: 0 }], { late: [5] })
+  assert.match(text, /^Some batches are held back.*\n.*20 s of waiting by others$/)
 })
 
 test('one signer can say that it holds itself back, but not that another is held back', () => {
