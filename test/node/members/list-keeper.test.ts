@@ -359,6 +359,13 @@ test('a new store does not wait for signers that keep no lists', async () => {
   assert.not.ok(first.keeper.isWaiting)
 })
 
+test('a new store that can dial no signer of the previous release counts their links', async () => {
+  const { first } = fourSigners(3)
+  for (const i of [1, 2, 3]) first.keeper.onLinkWithoutLists(member(i))
+  await first.keeper.review()
+  assert.not.ok(first.keeper.isWaiting)
+})
+
 test('a new store does not count a signer that has another signer set', async () => {
   const { first, signers } = fourSigners(3)
   for (const other of signers.slice(1)) {

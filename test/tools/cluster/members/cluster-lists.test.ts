@@ -23,7 +23,7 @@ import { manifestToJson } from '../../../../src/lib/protocol/model/manifest.js'
 import { tlsOptionsFor } from '../../../../src/lib/system/tls/link-agent.js'
 import { ClusterFolder } from '../../../../src/lib/tools/cluster/cluster-folder.js'
 import { registerNewCluster } from '../../../../src/lib/tools/cluster/deployment/register-remote-cluster.js'
-import { ignoreOwnFile } from '../../../../src/lib/tools/cluster/members/change-own-list.js'
+import { claimEntries, ignoreOwnFile } from '../../../../src/lib/tools/cluster/members/change-own-list.js'
 import { ClusterLists } from '../../../../src/lib/tools/cluster/members/cluster-lists.js'
 import { carryEntries, describeDeparture } from '../../../../src/lib/tools/cluster/members/departure.js'
 import { OwnList, readSignedHere } from '../../../../src/lib/tools/cluster/members/own-list.js'
@@ -94,6 +94,7 @@ test.before.each(() => {
   lists = new MemberLists(manifest.clusterId, crypto.ed25519)
   fileOf = () => []
   fails = () => false
+  rmSync(folder.resolve('members.json'), { force: true })
   sign(alice, additionOf(tokenNamed('erp')))
   sign(dan, additionOf(tokenNamed('reports')))
 })
@@ -151,9 +152,17 @@ test('another member’s removal does not hide an entry that would end with the 
 
 test('a successor ignores its access file if the key before it did', async () => {
   await OwnList.with(location, keys, (own) => ignoreOwnFile(own, false))
+  // The stand-ins accept statements only for lists that exist.
   lists.of(successor)
   await carryEntries(location, { type: 'replace', publicKey: alice.publicKey, signer: entryOf(successor) }, keys)
   assert.ok((await readSignedHere(folder)).lists.of(successor).get('no-file'))
+})
+
+test('a claim takes the named entries of the access files, and the founder’s own tokens', async () => {
+  const names = [`operator-${alice.name}`, 'wanted', `operator-${dan.name}`, 'unwanted']
+  fileOf = () => names.map((name) => tokenNamed(name))
+  const { claimed, delivery } = await OwnList.with(location, keys, (own) => claimEntries(own, ['wanted']))
+  assert.equal([claimed.map(({ name }) => name), delivery.stored.length], [names.slice(0, 2), 4])
 })
 
 test.run()
