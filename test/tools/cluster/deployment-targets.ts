@@ -76,6 +76,9 @@ export function composeServices(folder: string, root: string, ports: readonly nu
       mkdirSync(dirname(join(own, target)), { recursive: true })
       rmSync(join(own, target), { force: true })
       symlinkSync(resolve(folder, source), join(own, target))
+      // A signer would continue as the owner of its store, who cannot follow these links into root's folder.
+      if (process.getuid?.() === 0 && target.startsWith('/var/'))
+        spawnSync('chown', ['-R', '0:0', resolve(folder, source)])
     }
     const [kind, program, ...words] = healthcheck.test
     if (kind !== 'CMD' || program !== 'node') throw new Error(`the check runs ${program}`)

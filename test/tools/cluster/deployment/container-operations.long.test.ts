@@ -100,15 +100,7 @@ async function approve(app: DeployedApplication, name: string, ...step: string[]
   await app.musig('manifest', 'propose', ...step, '--cluster=bank', `--out=${file}`)
   const keys = [0, 2, 3].map((container) => app.signerIn(container).name)
   for (const key of keys)
-    await app.musig(
-      'manifest',
-      'approve',
-      file,
-      `--key=${key}`,
-      '--cluster=bank',
-      `--addresses=${app.addresses}`,
-      `--out=${file}.${key}`,
-    )
+    await app.musig('manifest', 'approve', file, `--key=${key}`, '--cluster=bank', `--out=${file}.${key}`)
   const approvals = keys.map((key) => `${file}.${key}`)
   return () =>
     app.musig('manifest', 'change', file, ...approvals, '--cluster=bank', `--out=${app.at(`after-${name}.json`)}`)
@@ -175,7 +167,7 @@ async function replaceInPod(app: DeployedApplication, containers: Containers): P
 async function replaceService(app: DeployedApplication, containers: Containers): Promise<void> {
   const { name, address } = app.signerIn(1)
   const replace = await approve(app, 'replace', `--evict=${name}`, `--admit=${await app.newKey('new', address)}`)
-  const steps = await app.deploy('--update')
+  const steps = await app.deploy('--update', `--proposal=${app.at('replace.json')}`)
   await containers.run(...steps.slice(0, 2))
   await replace()
   await containers.run(...steps.slice(2))

@@ -125,7 +125,7 @@ export class DeployedApplication {
     return { name, address: Number(name.slice('key-'.length)) }
   }
 
-  /** Adds a new key to the address file, as the approval of its admission does. */
+  /** Adds a new key to the address file. */
   async listKey(name: string, address: number): Promise<void> {
     const [file = '', url] = (await this.newKey(name, address)).split('=')
     const [list, { publicKey }] = [this.addresses, file].map((path) => JSON.parse(readFileSync(path, 'utf8')))
