@@ -13,7 +13,7 @@ import { Driver } from '../../../src/lib/node/replica/driver.js'
 import { LinkTurns } from '../../../src/lib/node/replica/link-turns.js'
 import { ClockExchange } from '../../../src/lib/node/replica/voting/clock-exchange.js'
 import { Lag } from '../../../src/lib/node/replica/voting/lag.js'
-import type { Event } from '../../../src/lib/protocol/core/events-and-effects.js'
+import type { Effect, Event } from '../../../src/lib/protocol/core/events-and-effects.js'
 import { Signer } from '../../../src/lib/protocol/core/signer.js'
 import { LOCAL_TIMING, type Manifest } from '../../../src/lib/protocol/model/manifest.js'
 import { encodeMessage, type Message, messageCodec } from '../../../src/lib/protocol/model/message.js'
@@ -85,6 +85,56 @@ test('starting and stopping take a few steps for each signer, and every signer k
   }
 })
 
+test('a signer of a wide process probes the others more rarely', () => {
+  const { manifest, linkSecretKeys } = testCluster(4)
+  const keys = { linkSecretKey: present(linkSecretKeys[0], 'a link key'), blsSecretKey: new Uint8Array(32) }
+  const firstProbeAt = (signersInProcess: number) => {
+    const signer = new Signer({ self: 0, manifest, crypto, ...keys, check: () => undefined })
+    signer.step({ type: 'start', now: 0, signersInProcess })
+    signer.step({ type: 'connected', now: 0, signer: 1 })
+    signer.components.adaptiveTimeouts.startProbing()
+    const isProbe = (effect: Effect) => effect.type === 'send' && effect.message.type === 'heads-request'
+    return [250, 500, 1000].find((now) => signer.step({ type: 'tick', now }).some(isProbe))
+  }
+  assert.equal([firstProbeAt(64), firstProbeAt(256)], [250, 1000])
+})
+
+test('frames that share a copy keep their content, and a muted signer gets no votes', async () => {
+  const { manifest, linkSecretKeys } = testCluster(N)
+  const local = new LocalLinks(manifest.signers.map(({ publicKey }) => toHex(publicKey)))
+  const addresses = manifest.signers.map(() => undefined)
+  const all = linkSecretKeys.map((linkSecretKey, self) =>
+    createTransport({ self, manifest, crypto, linkSecretKey, addresses, local }),
+  )
+  const received: string[] = []
+  for (const [self, transport] of all.entries())
+    await transport.start({
+      message: (_, bytes) => received.push(`${self}: ${bytes}`),
+      connected() {},
+      disconnected() {},
+    })
+  try {
+    const sender = present(all[0], 'the first signer')
+    await until('the links', () => sender.connected().length === N - 1)
+    const buffer = Uint8Array.of(7)
+    for (const to of [1, 2]) sender.send(to, buffer)
+    sender.send(3, buffer.fill(8))
+    buffer.fill(9)
+    await until('the frames', () => received.length === 3)
+    assert.equal(received, ['1: 7', '2: 7', '3: 8'])
+    const votes = () => [1, 2].map((signer) => all[signer]?.isVoting(0))
+    sender.setVoting(true)
+    assert.equal(votes(), [true, true])
+    sender.setMuted([2])
+    assert.equal(votes(), [true, false])
+    sender.setMuted([])
+    sender.setVoting(false)
+    assert.equal(votes(), [false, false])
+  } finally {
+    await Promise.all(all.map((transport) => transport.stop()))
+  }
+})
+
 test('equal frames form a group, but none overtakes an earlier frame or change', async () => {
   const local = new LocalLinks(Array.from({ length: N }, (_, i) => String(i)))
   const reports = new LinkReports(local)
@@ -131,7 +181,7 @@ test('a driver takes one step only for SYNC messages, and only for senders whose
   turns.charge(3, 1_000_000)
   transport.handlers?.message(3, rest)
   transport.handlers?.group?.([1, 2, 3], sync)
-  await until('the turn of signer 3', () => steps.length === 6)
+  await until('the turn of signer 3', () => ['rest of 3', 'sync of 3'].every((one) => steps.join().includes(one)))
   await driver.stop()
   assert.equal(steps, ['start', 'rest of 1', 'rest of 2', 'sync of 1 and sync of 2', 'rest of 3', 'sync of 3'])
 })

@@ -8,8 +8,8 @@ import type { LinkChange, TransportHandlers } from '../storage/interfaces.js'
 import type { LocalLinks } from './in-process-links.js'
 import type { Backlog } from './shared-inbox.js'
 
-/** Longer frames are not compared. A SYNC has less than half of this. */
-const MAX_GROUPED_BYTES = 256
+/** Longer frames are not compared. A LOGS-REQUEST, which all signers send after a restart, has about 2n bytes. */
+const MAX_GROUPED_BYTES = 4096
 
 /** The backlog of the entries that belong to no single link. */
 const NO_LINK = -1

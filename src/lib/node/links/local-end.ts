@@ -6,7 +6,7 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Id } from '../../base/bytes.js'
+import { equalBytes, type Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { invariant, present } from '../../base/errors.js'
 import { LIMITS } from '../../protocol/model/protocol-limits.js'
@@ -20,6 +20,8 @@ export interface LocalEndOptions extends Pick<LinkOptions, 'queueBytes' | 'total
   indexes: ReadonlyMap<Id, number>
   /** The signers whose frames this signer does not read at present. */
   paused: ReadonlySet<number>
+  /** Whether the receivers of equal frames get the same copy. Default: false. */
+  sharesCopies?: boolean
   /** Whether this signer tells another one that it votes. */
   votesFor(signer: number): boolean
   frame(signer: number, frame: Uint8Array): void
@@ -37,12 +39,16 @@ interface SendQueue {
 }
 
 export class LocalEnd {
+  /** Spares the others the call of `votesFor`, which each status of 1,000 signers would make 2,000 times. */
+  votesForAll = false
   /** The other end of each open link, by index. */
   readonly #others: (LocalEnd | undefined)[]
   /** The signers whose links have closed before. */
   readonly #previouslyLinked = new Set<number>()
   readonly #queues = new Map<number, SendQueue>()
   #isFlushDue = false
+  /** The copy of the frame that was queued last, until the next flush. */
+  #latestCopy: Uint8Array | undefined
 
   constructor(private readonly options: LocalEndOptions) {
     this.#others = new Array(options.indexes.size).fill(undefined)
@@ -113,7 +119,7 @@ export class LocalEnd {
   /** Whether there is a link to a signer, and that signer votes. */
   isVoting(signer: number): boolean {
     const other = this.#others[signer]
-    return other?.options.votesFor(other.#indexOf(this)) === true
+    return other !== undefined && (other.votesForAll || other.options.votesFor(other.#indexOf(this)))
   }
 
   queuedBytes(signer: number): number {
@@ -135,10 +141,19 @@ export class LocalEnd {
     const queue = getOrAdd(this.#queues, signer, (): SendQueue => ({ to, frames: [], bytes: 0 }))
     queue.bytes += length
     this.options.total.bytes += length
-    // Copy the frame, as a socket would, because the sender may reuse its buffer.
-    queue.frames.push(new Uint8Array(frame))
+    queue.frames.push(this.#copyOf(frame))
     if (!this.#isFlushDue) setImmediate(() => this.flush())
     this.#isFlushDue = true
+  }
+
+  /**
+   * Copies a frame, as a socket would, because the sender may reuse its buffer. In a wide process, the
+   * receivers of a message to many signers share one copy, which none of them modifies.
+   */
+  #copyOf(frame: Uint8Array): Uint8Array {
+    if (!this.options.sharesCopies) return new Uint8Array(frame)
+    if (!this.#latestCopy || !equalBytes(this.#latestCopy, frame)) this.#latestCopy = new Uint8Array(frame)
+    return this.#latestCopy
   }
 
   /** Receives what a pause has held back. Resolves with whether all of it has arrived. */
@@ -152,6 +167,7 @@ export class LocalEnd {
   /** Passes on the queued frames of all links. */
   flush(): void {
     this.#isFlushDue = false
+    this.#latestCopy = undefined
     for (const signer of [...this.#queues.keys()]) this.#flushTo(signer)
   }
 

@@ -55,6 +55,8 @@ export interface SignerDiscoveryOptions {
   isNeeded: (hasUnknownSigners: boolean) => boolean
   /** Restarts the node, which then follows the signers of `discovered.laterEpoch`. */
   restart: () => void
+  /** The factor by which the pauses between two checks are lengthened. Default: 1. */
+  slowdown?: number
 }
 
 /** An epoch that has begun: its manifest, or only its number if it has evicted this node. */
@@ -99,9 +101,9 @@ export class SignerDiscovery {
   /** Checks periodically whether the node is stuck, until `stop` is called. */
   start(): void {
     if (this.#isStopped) return
-    const { journal, log } = this.#options
+    const { journal, log, slowdown = 1 } = this.#options
     const executed = journal().logs.count
-    const pauseMs = backoffMs(PAUSE_MS, this.#searches)
+    const pauseMs = slowdown * backoffMs(PAUSE_MS, this.#searches)
     this.#timer = setTimeout(async () => {
       const hasProgressed = journal().logs.count !== executed
       if (hasProgressed) this.#searches = 0

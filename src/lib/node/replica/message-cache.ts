@@ -15,6 +15,8 @@ const CACHED_TYPES: ReadonlySet<Message['type']> = new Set([
   'finals',
   'inquire',
   'heard',
+  'logs-request',
+  'logs',
 ])
 const MAX_FRAME_BYTES = 8192
 const MAX_MESSAGES = 128

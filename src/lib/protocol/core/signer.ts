@@ -9,6 +9,7 @@ import type { Id } from '../../base/bytes.js'
 import { unreachable } from '../../base/errors.js'
 import type { Certificate } from '../model/certificate.js'
 import { batchIdOf, type Message } from '../model/message.js'
+import { backgroundSlowdown } from '../model/wide-process.js'
 import type { DurableRecord } from '../model/write-ahead-log-records.js'
 import { type Components, createComponents } from './assemble-signer.js'
 import type { Effect, Event, ExecutedBatch, Steppable } from './events-and-effects.js'
@@ -270,6 +271,7 @@ export class Signer implements Steppable {
       case 'start':
         this.#ctx.setClock(event.time ?? 0)
         this.#ctx.heldMemory.signersInProcess = event.signersInProcess ?? 1
+        this.#ctx.slowdown = backgroundSlowdown(event.signersInProcess ?? 1)
         return this.#start()
       case 'submit':
         this.#ctx.setClock(event.time)

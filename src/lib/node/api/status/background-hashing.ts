@@ -8,6 +8,7 @@
 import { performance } from 'node:perf_hooks'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { DeferredHashing } from '../../../base/interruptible-computation.js'
+import { backgroundSlowdown } from '../../../protocol/model/wide-process.js'
 import type { CancelTimer } from '../../../system/clock.js'
 import { checkEvery } from '../../../system/periodic-check.js'
 
@@ -39,6 +40,9 @@ export interface HashingTask {
 }
 
 const tasks = new Set<HashingTask>()
+/** The tasks of each node. */
+const nodes = new Set<readonly HashingTask[]>()
+let intervalsSincePoll = 0
 let stopPolling: CancelTimer | undefined
 let lastUtilization = performance.eventLoopUtilization()
 /** The time spent on hashing since `lastUtilization`. */
@@ -50,13 +54,22 @@ let isWorking = false
 /** Works on the given tasks in the background. Returns a function that stops it. */
 export function hashInBackground(own: readonly HashingTask[]): () => void {
   for (const task of own) tasks.add(task)
-  stopPolling ??= checkEvery(POLL_INTERVAL_MS, poll)
+  nodes.add(own)
+  stopPolling ??= checkEvery(POLL_INTERVAL_MS, pollIfDue)
   return () => {
+    nodes.delete(own)
     for (const task of own) tasks.delete(task)
     if (tasks.size > 0) return
     stopPolling?.()
     stopPolling = undefined
   }
+}
+
+/** A wide process polls more rarely, because each poll looks at all its signers. */
+function pollIfDue(): void {
+  if (++intervalsSincePoll < backgroundSlowdown(nodes.size)) return
+  intervalsSincePoll = 0
+  void poll()
 }
 
 /** Hashes until no task lacks too many hashes, yielding to other work in between. */

@@ -22,13 +22,13 @@ import { THRESHOLDS } from '../../model/thresholds.js'
 import { ConnectionMap, ConnectionSet } from '../connections.js'
 import { evictedSigner, otherSignerCount, requiredConfirmations } from '../finality/other-signers.js'
 import type { Rollback } from '../finality-interface.js'
-import { computeWatermark } from '../journal/compute-executed-watermark.js'
 import { canVouchForHandover } from '../journal/handover.js'
 import type { PagedHeights } from '../ordering/read-key-logs-across-epochs.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { CertificateComparison } from './certificate-comparison.js'
 import type { GuardParts } from './guard-parts.js'
 import { inquireAboutCommitted } from './inquiries.js'
+import { LogSummaries } from './log-summaries.js'
 import { LogVerdict } from './log-verdict.js'
 import { ResponseWait } from './response-wait.js'
 import { countValidBatches } from './rollback-point.js'
@@ -94,10 +94,13 @@ export class LogVerification {
    * the number of batches that this signer had executed when it sent the request.
    */
   readonly #pendingDigestRequests: ConnectionMap<number>
+  readonly #summaries: LogSummaries
   readonly #verdict: LogVerdict
   readonly #digests: ComputationQueue
   #beganAt = 0
   #executedAtStart = 0
+  /** How many results have arrived, including those that were replaced or have lapsed since. */
+  #resultsSoFar = 0
   /** When each signer was last sent a digest of the local logs, which is expensive to compute. */
   readonly #digestSentAt = new Map<number, number>()
 
@@ -112,6 +115,7 @@ export class LogVerification {
     this.#divergentSigners = new ConnectionMap(ctx.connections, 'open')
     this.#signersWithLostState = new ConnectionSet(ctx.connections, 'open')
     this.#pendingDigestRequests = new ConnectionMap(ctx.connections, 'open')
+    this.#summaries = new LogSummaries(ctx)
     this.#verdict = new LogVerdict(ctx, parts)
     this.#digests = new ComputationQueue(ctx)
   }
@@ -188,13 +192,13 @@ export class LogVerification {
   onLogsRequest(from: number, { reached }: MessageOf<'logs-request'>): void {
     const { journal, now, hasLostRecords, manifest } = this.ctx
     if (hasLostRecords) return
-    const own = computeWatermark(journal)
+    const own = this.#summaries.request()?.reached
     const isDue = now >= (this.#digestSentAt.get(from) ?? Number.NEGATIVE_INFINITY) + manifest.timing.recoveryTimeoutMs
-    const later = own && isDue ? this.#executedOutside(reached, journal.logs.count) : undefined
+    const later = own && isDue ? this.#summaries.executedOutside(reached, journal.logs.count) : undefined
     if (!own || !later) return this.ctx.send(from, { type: 'logs', whole: null })
     this.#digestSentAt.set(from, now)
     const steps = andThen(journal.logs.without(later), (both) =>
-      this.ctx.send(from, { type: 'logs', whole: both ? { reached: own, digest: both.digest } : null }),
+      this.ctx.send(from, both ? this.#summaries.response(own, both.digest) : { type: 'logs', whole: null }),
     )
     this.#digests.start(`respond ${from}`, steps)
   }
@@ -213,7 +217,7 @@ export class LogVerification {
     this.#pendingDigestRequests.delete(from)
     this.#requestTimes.delete(from)
     // The other signer's digest leaves out the batches that were executed here after the request.
-    const later = whole && this.#executedOutside(whole.reached, count)
+    const later = whole && this.#summaries.executedOutside(whole.reached, count)
     if (!later) return this.#compareKeys(from, this.#heights)
     const { logs } = this.ctx.journal
     const steps = andThen(logs.without(later, count), (both) => {
@@ -230,19 +234,6 @@ export class LogVerification {
     const comparison: ComparisonState = { keys, next: 0, ignoredResponses: 0, missing: new Set() }
     this.#comparisons.set(signer, comparison)
     this.#continueComparison(signer, comparison)
-  }
-
-  /**
-   * Returns those of the first `count` local batches that `reached` (another signer's executed
-   * watermark) does not cover. Returns undefined if there are more than `THRESHOLDS.logDifference`.
-   */
-  #executedOutside(reached: ExecutedWatermark, count: number): Id[] | undefined {
-    const { journal } = this.ctx
-    const later: Id[] = []
-    for (const batchId of journal.executedOutside(reached))
-      if ((journal.logs.positionOf(batchId) ?? 0) < count && later.push(batchId) > THRESHOLDS.logDifference)
-        return undefined
-    return later
   }
 
   /**
@@ -290,6 +281,8 @@ export class LogVerification {
     const { missing, certificates, result, inquiry } = comparison
     if (!certificates.isDone) return this.#sendRequest(signer)
     comparison.result = { missing, inquiry, isPartial: certificates.isPartial || result?.isPartial === true }
+    // Counting the confirmations takes n steps, and n signers would do that for each of n results.
+    if (++this.#resultsSoFar < this.#requiredConfirmations) return
     const confirming = this.#results.filter((one) => one.missing.size === 0)
     // A NOTICE may still be on its way over a new link, unless that signer has responded too.
     const hasHeardAll =
@@ -391,11 +384,11 @@ export class LogVerification {
     if (comparison.certificates?.isDone || isBusy || this.#isExcluded(signer)) return
     this.#requestTimes.set(signer, this.ctx.now)
     if (comparison.certificates) return comparison.certificates.request(signer)
-    const reached = comparison.keys ? undefined : computeWatermark(this.ctx.journal)
-    if (reached) {
+    const request = comparison.keys ? undefined : this.#summaries.request()
+    if (request) {
       const { logs } = this.ctx.journal
       this.#pendingDigestRequests.set(signer, logs.count)
-      this.ctx.send(signer, { type: 'logs-request', reached })
+      this.ctx.send(signer, request)
       // The other signer usually has all local batches, so prepare that digest while it works.
       if (!this.#digests.has('prepare'))
         this.#digests.start(
@@ -422,8 +415,8 @@ export class LogVerification {
       for (const comparison of this.#comparisons.values())
         if (comparison.certificates?.isDone && comparison.missing.size > 0) this.#restartComparison(comparison)
       // Do not retry before a response could have arrived, because that only adds load to a slow
-      // signer.
-      const timeoutMs = Math.max(4 * manifest.deltaMs, manifest.timing.hopTimeoutMs)
+      // signer. In a wide process, each response waits behind up to n² others.
+      const timeoutMs = this.ctx.slowdown * Math.max(4 * manifest.deltaMs, manifest.timing.hopTimeoutMs)
       for (const [signer, at] of this.#requestTimes) {
         const digestMs = this.#pendingDigestRequests.has(signer)
           ? Math.floor(DIGEST_MS_PER_KEY * Math.max(0, this.#heights.size - KEYS_WITHOUT_EXTRA_TIME))

@@ -7,8 +7,9 @@
 const MAX_SIGNERS_WITH_SOCKETS = 64
 
 /**
- * Returns by what factor the signers of a process lengthen the pauses between their checks of stores and
- * limits. At the usual pauses, 1,000 idle signers would make 300 such checks a second.
+ * Returns by what factor the signers of a process lengthen the pauses between their latency probes, and
+ * between their periodic checks. At the usual pauses, 1,000 signers would send 4,000 probes a
+ * second while a batch is undecided, and leave their process no time to decide it.
  */
 export function backgroundSlowdown(signers: number): number {
   return Math.max(1, signers / MAX_SIGNERS_WITH_SOCKETS)
