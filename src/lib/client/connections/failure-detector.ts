@@ -5,6 +5,7 @@
  * cluster that is slow as a whole would receive every request again.
  */
 import { isLargeCluster } from '../../protocol/model/large-cluster.js'
+import { isWide } from '../../protocol/model/wide-process.js'
 
 /** The most alternatives that one check probes, so that it adds little to an overload. */
 const MAX_ALTERNATIVES = 3
@@ -114,9 +115,12 @@ export class FailureDetector<Endpoint> {
     const others = all.filter((_, i) => (i + turn) % stride === 0)
     const isAnotherResponsive = await isAnyTrue(others.map((other) => this.#responds(other, everyMs)))
     waits.isAllUnresponsive = !isResponsive && !isAnotherResponsive
+    // The signers of a wide process stand still together, and all respond again afterwards. A failover would
+    // then give them two conflicting batches, which cost n² messages.
+    const isBack = isAnotherResponsive && isWide(all.length + 1) && (await this.#responds(endpoint, everyMs))
     // The probe may have had the interval of a more urgent request, or the answers to other probes
     // may just have shown that all endpoints need more time.
-    if (isAnotherResponsive)
+    if (isAnotherResponsive && !isBack)
       for (const [controller, { neededMs }] of waiting) if (neededMs() <= TOLERANCE * everyMs) controller.abort()
     const isOverloaded = waits.isAllUnresponsive && isLargeCluster({ n: all.length + 1 })
     const backoffMs = isOverloaded ? Math.min(BACKOFF_INTERVALS * everyMs, MAX_BACKOFF_MS) : 0

@@ -5,6 +5,7 @@
 import { MusigError } from '../../base/errors.js'
 import { idPrefix } from '../../base/normalize-user-input.js'
 import type { Endpoint, NodeRef } from '../connections/endpoints.js'
+import { patienceAmong } from '../connections/wide-patience.js'
 import { hasCode, isExecuted, isRejection, type Reply, SignerPoll } from '../verifying/signer-poll.js'
 import { type ClientResult, readResult, type Verification, verifyResults } from '../verifying/verify-results.js'
 
@@ -52,7 +53,7 @@ export async function lookUpVerified(verification: Verification, asked: Lookup):
       ...(from === undefined ? order.slice(0, 1) : []),
     ],
     deadline,
-    patienceMs: PATIENCE_MS,
+    patienceMs: patienceAmong(verifier.manifest.n, PATIENCE_MS, timeoutMs),
     shouldRetry: (reply) =>
       poll.claimants.length > 0 &&
       !isExecuted(reply) &&

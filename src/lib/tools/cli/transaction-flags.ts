@@ -52,8 +52,8 @@ export const sendFlags = {
     default: 'executed',
   })(),
   timeout: Flags.integer({
-    description: 'How long to wait, in milliseconds.',
-    default: 10_000,
+    description:
+      'How long to wait, in milliseconds. Default: 10000, and with more than 64 signers at least twice the manifest’s hopTimeoutMs.',
     min: 1,
     max: 300_000,
     helpValue: 'MS',
@@ -97,7 +97,7 @@ interface SendFlags {
   to?: number | 'any' | undefined
   as?: string | undefined
   wait: 'executed' | 'none'
-  timeout: number
+  timeout?: number | undefined
   cluster: string
   verify: boolean
   'passphrase-file'?: string | undefined

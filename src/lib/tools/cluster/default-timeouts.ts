@@ -1,9 +1,12 @@
 /**
- * Derives the timeouts of a new manifest from the number of signers and the latency between them.
+ * Derives the timeouts of a new manifest from the number of signers and the latency between them, and
+ * the default timeout of a command's write from the manifest.
  */
 import { MusigError } from '../../base/errors.js'
+import { DEFAULT_TIMEOUT_MS } from '../../client/client-options.js'
 import { PER_LATENCY_MS } from '../../protocol/model/configured-distance.js'
-import { isOneThird, LOCAL_TIMING, parseTolerance, type Timing } from '../../protocol/model/manifest.js'
+import { isOneThird, LOCAL_TIMING, type Manifest, parseTolerance, type Timing } from '../../protocol/model/manifest.js'
+import { isWide } from '../../protocol/model/wide-process.js'
 import { hostOf, isThisMachine } from '../../system/address-validation.js'
 
 /** The maximum number of undecided batches per root signer. */
@@ -48,6 +51,14 @@ export function defaultDistanceMs(addresses: readonly string[]): number {
     'BAD_INPUT',
     `the signers are on ${hosts.size} hosts, and the cluster’s permanent timeouts depend on the delay between them; add --distance MS with half of the longest ping time between two signers, or --distance 0 if all are in one data centre`,
   )
+}
+
+/**
+ * Returns how long a command waits for a write by default. The signers of a wide cluster allow each other
+ * up to 16 s for one hop, so the usual ten seconds would give up on a write that they still find timely.
+ */
+export function writeTimeoutMs({ n, timing }: Pick<Manifest, 'n' | 'timing'>): number {
+  return isWide(n) ? Math.max(DEFAULT_TIMEOUT_MS, 2 * timing.hopTimeoutMs) : DEFAULT_TIMEOUT_MS
 }
 
 /** Returns the timeouts for any number of signers that each have their own machine. */

@@ -13,6 +13,7 @@ import { explainUnknownOutcome } from '../../../client/submitting/unknown-outcom
 import { rejectionReason } from '../../../protocol/contract/rejection.js'
 import type { Manifest } from '../../../protocol/model/manifest.js'
 import { type Transaction, transactionId } from '../../../protocol/model/transaction.js'
+import { writeTimeoutMs } from '../default-timeouts.js'
 import type { ClusterConnection } from '../open-cluster-client.js'
 import {
   rejectedResult,
@@ -53,6 +54,7 @@ export interface Submittable {
 export class RetryingSubmitter {
   /** The latest manifest that is known, from which new transactions take their expiry. */
   manifest: Manifest
+  readonly #timeoutMs: number
   #lastResultAt = performance.now()
   /** The reason why sending has stopped. Items that were never sent get this error. */
   #stopReason: MusigError | undefined
@@ -62,6 +64,7 @@ export class RetryingSubmitter {
     private readonly settings: SubmitSettings,
   ) {
     this.manifest = connection.manifest
+    this.#timeoutMs = settings.timeoutMs ?? writeTimeoutMs(connection.manifest)
   }
 
   get isStopped(): boolean {
@@ -82,7 +85,7 @@ export class RetryingSubmitter {
 
   /** Like `Client.findKeysInOrder`. It has the time of a first attempt, because `prepare` takes over. */
   async findKeysInOrder(transactions: readonly Transaction[]): Promise<(string[] | null)[]> {
-    const timeoutMs = Math.ceil(this.settings.timeoutMs * FIRST_TIMEOUT_FRACTION)
+    const timeoutMs = Math.ceil(this.#timeoutMs * FIRST_TIMEOUT_FRACTION)
     return this.isStopped ? [] : this.connection.client.findKeysInOrder(transactions, { timeoutMs })
   }
 
@@ -97,7 +100,7 @@ export class RetryingSubmitter {
     const { client } = this.connection
     const unsent = { txId: null, to: this.#signerAt(turn) }
     try {
-      const prepared = await this.#retry(() => client.prepare(content, { timeoutMs: this.settings.timeoutMs }))
+      const prepared = await this.#retry(() => client.prepare(content, { timeoutMs: this.#timeoutMs }))
       return prepared instanceof MusigError
         ? { outcome: { ...unsent, error: prepared }, dependsOnState: false }
         : prepared
@@ -159,7 +162,7 @@ export class RetryingSubmitter {
 
   /** Returns the result of `attempt`, its last error, or the reason why it was never made. */
   async #retry<T>(attempt: (timeoutMs: number, last: MusigError | undefined) => Promise<T>): Promise<T | MusigError> {
-    const { timeoutMs } = this.settings
+    const timeoutMs = this.#timeoutMs
     let last: MusigError | undefined
     for (let retries = 0; !this.isStopped; retries++) {
       const waitMs = backoffMs({ first: timeoutMs * FIRST_TIMEOUT_FRACTION, max: timeoutMs }, retries)

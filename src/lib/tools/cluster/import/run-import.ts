@@ -10,6 +10,7 @@ import type { TransactionLine } from '../../../protocol/machines/transaction-fil
 import { defaultExpiry } from '../../../protocol/model/retention.js'
 import { signTransaction, type Transaction } from '../../../protocol/model/transaction.js'
 import { nodeEd25519 } from '../../../system/crypto/ed25519.js'
+import { writeTimeoutMs } from '../default-timeouts.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from '../submission/find-current-machine.js'
 import type { SubmitSettings } from '../submission/submit-one.js'
@@ -70,8 +71,9 @@ export function runImport(settings: SubmitSettings, options: ImportOptions): Pro
     const { folder, manifest } = connection
     const machine = await findCurrentMachine(connection)
     const senders = await Senders.open(connection, settings)
-    const dataVersion = await findDataVersion(connection, machine, settings.timeoutMs)
-    const tracer = tracerFor(connection, settings.timeoutMs)
+    const { timeoutMs = writeTimeoutMs(manifest) } = settings
+    const dataVersion = await findDataVersion(connection, machine, timeoutMs)
+    const tracer = tracerFor(connection, timeoutMs)
     const request = { folder, source, machine, rest, flag, dataVersion, tracer, checkedFirst, signal }
     await inheritImports(folder, manifest.genesisState)
     const journal = await openJournal({ ...request, senderKey: senders.given.publicKey })

@@ -21,6 +21,7 @@ import { signTransaction, type Transaction, transactionId } from '../../../proto
 import { nodeEd25519 } from '../../../system/crypto/ed25519.js'
 import { clusterClientKey, namedClientKey } from '../client-key.js'
 import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
+import { writeTimeoutMs } from '../default-timeouts.js'
 import {
   type ClusterConnection,
   type ClusterLocation,
@@ -55,7 +56,8 @@ export interface SubmitSettings extends ClusterLocation, VerifySettings {
   /** The name of the client key. If omitted, the cluster's default client key signs. */
   as?: string | undefined
   wait: 'executed' | 'none'
-  timeoutMs: number
+  /** Default: `writeTimeoutMs`. */
+  timeoutMs: number | undefined
   /** Asks for the passphrase of an encrypted key. */
   getPassphrase: (key: LockedKey) => Promise<Passphrase>
   /** Aborts the wait for the result. */
@@ -97,7 +99,7 @@ async function submitContent(
       (await rejectMissingKey(connection, submission)) ?? (await submitSigned(connection, submission, settings))
     return { ...result, transaction: submission }
   }
-  const { to, wait, timeoutMs } = settings
+  const { to, wait, timeoutMs = writeTimeoutMs(connection.manifest) } = settings
   try {
     const result = await connection.client.submitNew(submission, { to, wait, timeoutMs })
     return { ...result, deps: result.transaction.deps }
@@ -212,8 +214,9 @@ export async function submitSigned(
   transaction: Transaction,
   { to, wait, timeoutMs, again }: Pick<SubmitSettings, 'to' | 'wait' | 'timeoutMs'> & Pick<SubmitOptions, 'again'>,
 ): Promise<SubmitResult & { via?: number }> {
+  const options = { to, wait, timeoutMs: timeoutMs ?? writeTimeoutMs(connection.manifest), again }
   try {
-    return await connection.client.submit(transaction, { to, wait, timeoutMs, again })
+    return await connection.client.submit(transaction, options)
   } catch (error) {
     if (!(error instanceof MusigError)) throw error
     return rejectionOrThrow(connection, transaction, error)
