@@ -38,7 +38,7 @@ const origin = checked(text(300, 1), (typed, path) => {
     rejectValue(path, `“${typed}” is not a valid origin; give a scheme and a host, such as https://app.example`)
 })
 
-export const MAX_NAME_BYTES = 64
+const MAX_NAME_BYTES = 64
 export const entryNameCodec = text(MAX_NAME_BYTES, 1)
 
 export const tokenCodec = object(
