@@ -1,7 +1,7 @@
 // runs in CI
 // time limit: 400 s
 /** Each company owns its tokens, peers and addresses, and loses them when it leaves. */
-import { cpSync, existsSync, renameSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { skipped } from '../skip.js'
@@ -9,7 +9,7 @@ import { until } from '../until.js'
 import { Companies, FOUNDERS, tokenIn } from './companies.js'
 import { jsonOf } from './musig.js'
 
-if (process.platform !== 'linux') skipped(5, 'only Linux has further loopback addresses by default')
+if (process.platform !== 'linux') skipped(6, 'only Linux has further loopback addresses by default')
 else {
   const companies = new Companies()
   const run = companies.run.bind(companies)
@@ -47,6 +47,20 @@ else {
     assert.is(await companies.statusAt('bob', leaked), 401)
     companies.start('dan')
     await companies.awaitHealthy('bob')
+  })
+
+  test('a command reads although most of the addresses that it knows are outdated', async () => {
+    await run('alice', 'tx put doc:a {"found":true} --cluster bank')
+    cpSync(companies.homeOf('alice'), companies.homeOf('holder'), { recursive: true })
+    const file = `${companies.homeOf('holder')}/clusters/bank/cluster.json`
+    let record = readFileSync(file, 'utf8')
+    for (const name of ['bob', 'carol', 'dan']) {
+      companies.newAddress(`old ${name}`)
+      assert.match(record, companies.apiOf(name))
+      record = record.replaceAll(companies.apiOf(name), companies.apiOf(`old ${name}`))
+    }
+    writeFileSync(file, record)
+    assert.match(await run('holder', 'query doc:a --cluster bank'), '"found": true')
   })
 
   test('an operator whose replacement is pending still approves other steps', async () => {

@@ -10,6 +10,7 @@ import { claimedEpochOf, mergeAddresses } from '../../protocol/members/signed-ad
 import type { Manifest, SignerEntry } from '../../protocol/model/manifest.js'
 import { operatorBaseOf } from '../../protocol/model/reconfiguration.js'
 import { isThisMachine } from '../../system/address-validation.js'
+import { within } from '../../system/within.js'
 import { createEndpoints, type Endpoint } from '../connections/endpoints.js'
 import type { NodeConnections } from '../connections/node-connections.js'
 import { ignoreFailure } from '../connections/retry-policy.js'
@@ -27,6 +28,8 @@ export class AddressFollower {
   #search: Promise<void> | undefined
   #fruitlessSearches = 0
   #nextSearchAt = 0
+  /** The number of addresses that searches have adopted. */
+  found = 0
 
   constructor(
     private readonly nodes: NodeConnections,
@@ -40,6 +43,12 @@ export class AddressFollower {
   readonly onRequest = (hasFailed: boolean): void => {
     if (this.verifier.manifest !== this.#manifest) this.#adopt(this.verifier.manifest)
     if ((hasFailed || this.#missing.length > 0) && performance.now() >= this.#nextSearchAt) void this.search()
+  }
+
+  /** Waits for a running search, and returns whether any has adopted an address since `found` had this value. */
+  async hasFoundSince(found: number, limitMs: number): Promise<boolean> {
+    if (this.#search) await within(this.#search, limitMs)
+    return this.found > found
   }
 
   /** Asks all signers for the addresses. It never fails. */
@@ -104,6 +113,7 @@ export class AddressFollower {
     for (const agent of [endpoint.agent, endpoint.copyAgent, endpoint.oneShotAgent]) if (agent) agent.destroy()
     if (!isThere || isStillHere) return
     this.nodes.setAddress(key, address, linkKey)
+    this.found++
     this.#fruitlessSearches = 0
   }
 }
