@@ -6,11 +6,12 @@
 
 import { existsSync } from 'node:fs'
 import { rename } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import type { Crypto } from '../../../base/bls/backend.js'
 import { equalBytes, toHex } from '../../../base/bytes.js'
 import { MusigError, present } from '../../../base/errors.js'
 import { encryptKeys } from '../../../node/keys/encrypt-keys.js'
+import { describedWith, generatedPassphraseOf } from '../../../node/keys/generated-passphrases.js'
 import { randomSecretKey } from '../../../node/keys/key-derivation.js'
 import { Keyring, publicKeyFile, type StoredKey } from '../../../node/keys/keyring.js'
 import { insecureKey, openSecret } from '../../../node/keys/keystore.js'
@@ -56,13 +57,13 @@ export async function adoptSuccessors(ring: Keyring, manifest: Manifest): Promis
 /**
  * Returns the public file of the key that is to replace `leaver`. If the keyring has a key of that name other than the
  * leaver's, that is the one, so that the command can be repeated. A new key is encrypted unless the
- * leaver's is not. Throws `BAD_INPUT`.
+ * leaver's is not, and shares the leaver's generated passphrase unless a file is given. Throws `BAD_INPUT`.
  */
 export async function prepareSuccessorKey(
   ring: Keyring,
   leaver: SignerEntry,
   crypto: Crypto,
-  newPassphrase: () => Promise<string>,
+  passphrase: { home: string; file: string | undefined; read: (file: string | undefined) => Promise<string> },
 ): Promise<string> {
   const { name, region } = leaver
   const { keys } = await ring.list()
@@ -74,8 +75,11 @@ export async function prepareSuccessorKey(
   const waiting = successorsOf(ring)
   if (!isReady && !existsSync(waiting.secretPath(name))) {
     const key = openSecret('signer', randomSecretKey(), crypto)
-    const toEncrypt = { key, path: '', description: `musig signer ${name}` }
-    const [file] = old?.insecure ? [insecureKey(key)] : await encryptKeys([toEncrypt], await newPassphrase())
+    const generated = old && !passphrase.file ? generatedPassphraseOf(passphrase.home, old.file) : undefined
+    const description = describedWith(`musig signer ${name}`, generated && basename(generated))
+    const [file] = old?.insecure
+      ? [insecureKey(key)]
+      : await encryptKeys([{ key, path: '', description }], await passphrase.read(generated ?? passphrase.file))
     await makePrivateFolder(ring.folder)
     await waiting.add([{ file: present(file, 'the new key'), half: publicKeyFile(crypto, key, name, region) }])
   }
