@@ -19,6 +19,7 @@ import { signerKeysIn } from './successor-key.js'
 
 /** The most entries that one sentence names. */
 const SHOWN_ENTRIES = 40
+const SHOWN_ID_DIGITS = 8
 
 export interface Departure {
   /** The entries that end with the step. */
@@ -75,10 +76,12 @@ function departureIn(cluster: ClusterLists, step: ReconfigurationStep, carried: 
   const unowned = unique(onlyInFiles.filter(({ owner }) => !owner))
   const at = clusterFlagSuffix(name)
   const sentence = (entries: readonly Entry[], text: (names: string) => string) =>
-    entries.length > 0 ? [text(namesOf(entries))] : []
+    entries.length > 0 ? [text(namesOf(entries, ofLeaver))] : []
   const lines = [
     ...(leaver
-      ? [`These end with the key of ${leaver.name}: ${ending.length > 0 ? namesOf(ending) : 'no tokens or peers'}`]
+      ? [
+          `These end with the key of ${leaver.name}: ${ending.length > 0 ? namesOf(ending, ofLeaver) : 'no tokens or peers'}`,
+        ]
       : []),
     ...sentence(kept, (names) => `These pass to the new key, when this machine submits the change: ${names}`),
     ...sentence(shared, (names) => `These stay, because another member lists them too: ${names}`),
@@ -98,10 +101,13 @@ function departureIn(cluster: ClusterLists, step: ReconfigurationStep, carried: 
   return { ending, lines, warnings }
 }
 
-function namesOf(entries: readonly Entry[]): string {
-  const names = entries
-    .slice(0, SHOWN_ENTRIES)
-    .map((entry) => `the ${isToken(entry) ? 'token' : 'peer'} “${entry.name}”`)
+/** A rotated token has the name of the old one, so a name that occurs twice in `all` gets its id. */
+function namesOf(entries: readonly Entry[], all: readonly Entry[]): string {
+  const names = entries.slice(0, SHOWN_ENTRIES).map((entry) => {
+    const hasTwin = all.filter(({ name }) => name === entry.name).length > 1
+    const id = hasTwin ? ` (${entryId(entry).slice(0, SHOWN_ID_DIGITS)})` : ''
+    return `the ${isToken(entry) ? 'token' : 'peer'} “${entry.name}”${id}`
+  })
   const more = entries.length - names.length
   return listOf(more > 0 ? [...names, `${more} more, which “musig access list” shows`] : names)
 }
