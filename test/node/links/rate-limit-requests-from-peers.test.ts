@@ -185,6 +185,37 @@ test('a new link is not read before its turn, which comes after those of older l
   assert.equal(servedFirst, ['x'])
 })
 
+test('a member whose peer keeps reconnecting does not come before the two peers of another', async () => {
+  const served: string[] = []
+  for (const peer of [new TestPeer('alice'), new TestPeer('alice')]) {
+    theTurns().sent(peer, 10_000)
+    ask(peer, Array(10).fill('alice'), served, 0)
+  }
+  function reconnect(): void {
+    const peer = new TestPeer('dan')
+    theTurns().add(peer)
+    peer.resume = () => {
+      served.push('dan')
+      theTurns().remove(peer)
+      reconnect()
+    }
+  }
+  reconnect()
+  await until('ten turns', () => served.length >= 10)
+  assert.ok(served.slice(0, 10).filter((name) => name === 'alice').length >= 5, served.slice(0, 10).join())
+})
+
+test('a member’s new links do not delay the link that it has already', async () => {
+  const served: string[] = []
+  const [busy, modest] = [new TestPeer('dan'), new TestPeer('alice')]
+  theTurns().sent(busy, 50_000)
+  ask(busy, ['dan'], served, 0)
+  ask(modest, ['alice'], served, 0)
+  for (let i = 0; i < 3; i++) theTurns().add(new TestPeer('alice'))
+  await settle()
+  assert.equal(served, ['alice', 'dan'])
+})
+
 test('a waiting peer is paused again if its closing WebSocket has resumed the socket', () => {
   const peer = new TestPeer()
   theTurns().received(peer, RATES.burstBytes)

@@ -54,12 +54,18 @@ interface Waiting {
   work: Iterator<void>[]
 }
 
+type Share = string | ScheduledPeer
+
+const shareOf = (peer: ScheduledPeer): Share => peer.share ?? peer
+
 export class PeerScheduler {
   readonly #isBacklogged: () => boolean
   readonly #rates: PeerRateLimits
   readonly #now: () => number
   /** Each peer's recent usage, in bytes. */
   readonly #usage = new Map<ScheduledPeer, RecentUsage>()
+  /** The same for each share that has a link, including what its closed links have used. */
+  readonly #shares = new Map<Share, RecentUsage>()
   /** The peers whose sockets are paused until their next turn. */
   readonly #waiting = new Map<ScheduledPeer, Waiting>()
   #tokens: number
@@ -84,11 +90,12 @@ export class PeerScheduler {
   }
 
   /**
-   * Puts a new link behind all others, and pauses it until its first turn. Otherwise a peer could
-   * keep reconnecting, and so come first and run up any debt in the shared bucket (LINK-24).
+   * Puts a new link behind the others of its share, and a new share behind all others. Otherwise a peer
+   * could keep reconnecting, and so come first and run up any debt in the shared bucket (LINK-24).
    */
   add(peer: ScheduledPeer): void {
-    this.#addUsage(peer, Math.max(0, ...[...this.#usage.keys()].map((other) => this.#usedBy(other))))
+    this.#addBehindBusiest(this.#usage, peer)
+    if (!this.#shares.has(shareOf(peer))) this.#addBehindBusiest(this.#shares, shareOf(peer))
     this.#wait(peer)
   }
 
@@ -111,6 +118,7 @@ export class PeerScheduler {
   /** Removes a disconnected peer and drops its pending tasks. */
   remove(peer: ScheduledPeer): void {
     this.#usage.delete(peer)
+    if (![...this.#usage.keys()].map(shareOf).includes(shareOf(peer))) this.#shares.delete(shareOf(peer))
     this.#waiting.delete(peer)
   }
 
@@ -138,6 +146,13 @@ export class PeerScheduler {
 
   #addUsage(peer: ScheduledPeer, bytes: number): void {
     getOrAdd(this.#usage, peer, () => new RecentUsage()).add(bytes, this.#now())
+    getOrAdd(this.#shares, shareOf(peer), () => new RecentUsage()).add(bytes, this.#now())
+  }
+
+  #addBehindBusiest<Key>(usages: Map<Key, RecentUsage>, key: Key): void {
+    const now = this.#now()
+    const busiest = Math.max(0, ...[...usages.values()].map((usage) => usage.at(now)))
+    getOrAdd(usages, key, () => new RecentUsage()).add(busiest, now)
   }
 
   #refill(): void {
@@ -145,10 +160,6 @@ export class PeerScheduler {
     const { bytesPerSecond, burstBytes } = this.#rates
     this.#tokens = Math.min(burstBytes, this.#tokens + ((now - this.#refilledAt) / 1000) * bytesPerSecond)
     this.#refilledAt = now
-  }
-
-  #usedBy(peer: ScheduledPeer): number {
-    return this.#usage.get(peer)?.at(this.#now()) ?? 0
   }
 
   #scheduleTurn(): void {
@@ -180,14 +191,13 @@ export class PeerScheduler {
   /** Returns the waiting peer whose turn it is, skipping peers with too many unread bytes. */
   #next(): ScheduledPeer | undefined {
     if (this.#isBacklogged()) return undefined
-    const shares = new Map<string, number>()
-    for (const peer of this.#usage.keys())
-      if (peer.share !== undefined) shares.set(peer.share, (shares.get(peer.share) ?? 0) + this.#usedBy(peer))
+    // The peers of one share compare as equal only if its usage is read at one moment.
+    const now = this.#now()
     let best: { peer: ScheduledPeer; used: number; usedByShare: number } | undefined
     for (const peer of this.#waiting.keys()) {
       if (peer.queuedBytes > this.#rates.unreadBytes) continue
-      const used = this.#usedBy(peer)
-      const usedByShare = peer.share === undefined ? used : (shares.get(peer.share) ?? 0)
+      const used = this.#usage.get(peer)?.at(now) ?? 0
+      const usedByShare = this.#shares.get(shareOf(peer))?.at(now) ?? 0
       if (!best || (usedByShare - best.usedByShare || used - best.used) < 0) best = { peer, used, usedByShare }
     }
     return best?.peer
