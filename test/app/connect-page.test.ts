@@ -3,7 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { App } from '../../src/app.js'
-import { connectPage, type PageClient } from '../../src/app-client.js'
+import { connectPage, type PageClient, signOutPage } from '../../src/app-client.js'
 import { announceSession } from '../../src/lib/app/client/browser-session.js'
 import { PUBLIC_KEY_HEADER } from '../../src/lib/app/client/login-routes.js'
 import { present } from '../../src/lib/base/errors.js'
@@ -106,6 +106,19 @@ test('another tab’s sign-out closes the client, but a slow answer from before 
   await page.client.query('mine', { timeoutMs })
   assert.is(seen.signOuts, 0)
   await announceSession('/musig', { account: 'other@b', askedAtMs: Date.now() })
+  await until('the page is told', () => seen.signOuts === 1)
+  assert.ok(page.client.isClosed)
+})
+
+test('signOutPage needs no server, even if the clock was set back after the sign-in', async () => {
+  Object.assign(globalThis, { location: {} })
+  const page = await openPage()
+  Object.assign(globalThis, { fetch: () => Promise.reject(new Error('the server is down')) })
+  const { now } = Date
+  Date.now = () => now() - 3_600_000
+  const signingOut = signOutPage()
+  Date.now = now
+  await signingOut
   await until('the page is told', () => seen.signOuts === 1)
   assert.ok(page.client.isClosed)
 })

@@ -76,11 +76,14 @@ class Browser {
   }
 
   /** Returns the callback to which the provider would send this tab. */
-  async openTab(): Promise<string> {
-    const location = present((await this.request('/login')).headers.get('location'), 'a redirection')
+  async openTab(path = '/login'): Promise<string> {
+    const location = present((await this.request(path)).headers.get('location'), 'a redirection')
     return `/callback?code=any&state=${new URL(location).searchParams.get('state')}`
   }
 }
+
+/** The cookie that the page deletes when the customer signs out. */
+const signedInCookie = (): string => `signed-in${new URL(service.north.origin).port}`
 
 /** Returns the account of a new visitor, or undefined if the sign-in fails. */
 async function signIn(): Promise<string | undefined> {
@@ -96,7 +99,7 @@ test.after(async () => {
   project.remove()
 })
 
-if (!hasOpenssl()) skipped(6, 'there is no openssl on this machine', 'openssl')
+if (!hasOpenssl()) skipped(8, 'there is no openssl on this machine', 'openssl')
 else {
   test.before(async () => {
     await once(provider.listen(0, '127.0.0.1'), 'listening')
@@ -123,6 +126,26 @@ else {
     }
     for (const site of ['cross-site', 'same-site', 'none']) assert.is(await statusFrom(site), 403, site)
     assert.equal([await statusFrom('same-origin'), await statusFrom('cross-site', '/login')], [302, 302])
+  })
+
+  test('after a sign-out without the server, the cookie that is left does not reveal the deleted one', async () => {
+    const browser = new Browser()
+    await browser.request(await browser.openTab())
+    const nonce = present(browser.cookies.get(signedInCookie()), 'a nonce')
+    browser.cookies.delete(signedInCookie())
+    assert.not.match([...browser.cookies.values()].join(), nonce)
+  })
+
+  test('a sign-out lasts although another tab was still signing out the other devices', async () => {
+    const browser = new Browser()
+    const isSignedIn = async () => (await browser.request('/musig/settings')).ok
+    await browser.request(await browser.openTab())
+    await browser.request(await browser.openTab('/login?sign-out=everywhere'))
+    assert.ok(await isSignedIn())
+    const slowCallback = browser.request(await browser.openTab('/login?sign-out=everywhere'))
+    browser.cookies.delete(signedInCookie())
+    assert.is((await slowCallback).status, 302)
+    assert.not.ok(await isSignedIn())
   })
 
   test('a provider can take the secret in a header, decoded or not, or in the body', async () => {

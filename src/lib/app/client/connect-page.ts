@@ -131,7 +131,8 @@ export async function connectPage<A extends App>(
  * await signOutPage()
  */
 export function signOutPage({ path = DEFAULT_LOGIN_PATH }: Pick<ConnectPageOptions, 'path'> = {}): Promise<void> {
-  return announceSession(path, { account: null, askedAtMs: Date.now() })
+  // With the time of a clock that was set back, the tabs would doubt the report and ask a server that may be down.
+  return announceSession(path, { account: null, askedAtMs: Number.POSITIVE_INFINITY })
 }
 
 /** Asks the login server who is signed in, and tells the other tabs. */

@@ -1,5 +1,5 @@
 /** The cookies of a shop's server. */
-import { randomUUID } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import type { Context } from 'hono'
 import { deleteCookie, getCookie, getSignedCookie, setCookie, setSignedCookie } from 'hono/cookie'
 import type { Login } from 'musig-paxos/app/login'
@@ -12,19 +12,22 @@ const SESSION_SECONDS = 7 * 86_400
 /**
  * A session counts only together with a random value in a second cookie, which src/page/session.ts reads
  * and deletes. A script cannot delete the first one, so nobody could sign out while this server is down.
+ * It has only the digest of that value, or the next person at the computer could restore the second cookie.
  */
 export function sessionCookies(settings: CookieSettings) {
-  const sessions = signedCookies<Session & { nonce: string }>('session', SESSION_SECONDS, settings)
+  const sessions = signedCookies<Session & { nonceDigest: string }>('session', SESSION_SECONDS, settings)
   const { name, options } = cookieOf('signed-in', settings.origin)
   return {
     async get(c: Context): Promise<Session | undefined> {
       const session = await sessions.get(c)
-      return session?.nonce && session.nonce === getCookie(c, name) ? session : undefined
+      return session?.nonceDigest === digestOf(getCookie(c, name) ?? '') ? session : undefined
     },
-    async set(c: Context, session: Session): Promise<void> {
-      const nonce = randomUUID()
-      await sessions.set(c, { ...session, nonce })
-      setCookie(c, name, nonce, { ...options, httpOnly: false, maxAge: SESSION_SECONDS })
+    /** A renewal leaves the second cookie alone, because the customer may sign out before the response arrives. */
+    async set(c: Context, session: Session, { isRenewal }: { isRenewal: boolean }): Promise<void> {
+      const kept = isRenewal && getCookie(c, name)
+      const nonce = kept || randomUUID()
+      await sessions.set(c, { ...session, nonceDigest: digestOf(nonce) })
+      if (!kept) setCookie(c, name, nonce, { ...options, httpOnly: false, maxAge: SESSION_SECONDS })
     },
     delete(c: Context): void {
       sessions.delete(c)
@@ -54,6 +57,10 @@ export function signedCookies<Value>(kind: string, seconds: number, { origin, co
     },
     delete: (c: Context, id = '') => deleteCookie(c, name + id, options),
   }
+}
+
+function digestOf(nonce: string): string {
+  return createHash('sha256').update(nonce).digest('base64url')
 }
 
 function cookieOf(kind: string, origin: string) {
