@@ -1,5 +1,5 @@
 // runs in CI
-// time limit: 500 s
+// time limit: 600 s
 /** What a customer of the template `app` sees in Chromium, with the production server on four signers. */
 import type { BrowserContext, Page, Route } from 'playwright-core'
 import { test } from 'uvu'
@@ -115,15 +115,20 @@ async function browseAndBook(page: Page): Promise<void> {
   await page.getByText(CONFIRMED).waitFor({ state: 'detached' })
   await bookingOn(page, 'booked').waitFor()
   assert.is(await bookingOn(page).getByRole('button', { name: 'Cancel' }).count(), 0)
+}
 
-  const ann = present(await page.locator('#account').textContent(), 'an account')
+async function bookAndSaveContact(page: Page): Promise<void> {
+  await signInAt(page, service.north.origin, 'fay')
+  await itemOn(page, 'Circular saw 10').getByRole('button').click()
+  await bookingOn(page, 'booked').getByRole('button', { name: 'Cancel' }).waitFor()
+  const member = present(await page.locator('#account').textContent(), 'an account')
   const asStaff = { secretKey: secretKeyOf('north-staff'), timeoutMs: PATIENCE_MS }
-  await new AppClient(service.client(), { dataVersion: 1 }).submit('setStaff', { member: ann, isStaff: true }, asStaff)
+  await new AppClient(service.client(), { dataVersion: 1 }).submit('setStaff', { member, isStaff: true }, asStaff)
   await cardOn(page, 'Borrowers').getByText('No open booking has a contact').waitFor()
-  await page.getByLabel('Name').fill('Ann')
+  await page.getByLabel('Name').fill('Fay')
   await page.getByLabel('Address').fill('3 Mill Lane')
   await click(page, 'Save')
-  await cardOn(page, 'Borrowers').getByText('Ann, 3 Mill Lane').waitFor()
+  await cardOn(page, 'Borrowers').getByText('Fay, 3 Mill Lane').waitFor()
   await cardOn(page, 'Your contact').getByText('✓ Verified').waitFor()
 }
 
@@ -205,7 +210,7 @@ async function meetOutage(page: Page, newPage: () => Promise<Page>): Promise<voi
     await owner.getByText('Your other devices may still be signed in').waitFor()
     assert.is(await owner.getByRole('link', { name: 'Try again' }).getAttribute('href'), '/login?sign-out=everywhere')
   })
-  const isWell = async () => (await noticesOn(page)).length === 0 && (await page.getByText('✓ Verified').count()) === 5
+  const isWell = async () => (await noticesOn(page)).length === 0 && (await page.getByText('✓ Verified').count()) === 4
   await until('the page has recovered by itself', isWell, PATIENCE_MS, 200)
   await newcomer.getByRole('link', { name: 'Try again' }).click()
   await enterPassword(newcomer, 'cy')
@@ -240,7 +245,7 @@ async function loseShopServer(page: Page): Promise<void> {
 }
 
 if (chromiumPath === undefined || !hasOpenssl())
-  skipped(4, 'no chromium or openssl on this machine', chromiumPath ? 'openssl' : 'chromium')
+  skipped(5, 'no chromium or openssl on this machine', chromiumPath ? 'openssl' : 'chromium')
 else {
   test.before(async () => {
     project = await BookingProject.create()
@@ -254,8 +259,9 @@ else {
     project.remove()
   })
 
-  test('every item can be reached and found, days are the customer’s, and a later contact reaches the staff', () =>
+  test('every item can be reached and found, days are the customer’s, and a notice goes away', () =>
     visit(browseAndBook))
+  test('a contact that is saved after a booking reaches the staff', () => visit(bookAndSaveContact))
   test('a contact needs a name and a real photo, which can be removed during a save, and a deletion is confirmed', () =>
     visit(editContactAndLeave))
   test('an outage shows one sentence that goes away, and a failed sign-in has a way back', () => visit(meetOutage))

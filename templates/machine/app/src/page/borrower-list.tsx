@@ -16,7 +16,12 @@ export function BorrowerList({ app }: { app: Client }) {
     <Card title="Borrowers" data={bookings}>
       <ul>
         {bookings.rows.map((booking) => (
-          <Borrower key={`${booking.member} ${booking.ref}`} app={app} booking={booking} />
+          <Borrower
+            key={`${booking.member} ${booking.ref}`}
+            app={app}
+            booking={booking}
+            isCutOff={Boolean(bookings.error)}
+          />
         ))}
       </ul>
       {bookings.status === 'live' && bookings.rows.length === 0 && paging.isFirst && (
@@ -27,7 +32,9 @@ export function BorrowerList({ app }: { app: Client }) {
   )
 }
 
-function Borrower({ app, booking }: { app: Client; booking: Omit<Booking, 'item' | 'lateFee' | 'status'> }) {
+type BorrowerProps = { app: Client; booking: Omit<Booking, 'item' | 'lateFee' | 'status'>; isCutOff: boolean }
+
+function Borrower({ app, booking, isCutOff }: BorrowerProps) {
   // The photos of a whole list could take minutes to load.
   const [showsPhoto, setShowsPhoto] = useState(false)
   const contact = useSealed(app, booking.contact, Contact.parse)
@@ -39,7 +46,8 @@ function Borrower({ app, booking }: { app: Client; booking: Omit<Booking, 'item'
         <h3>{booking.title}</h3>
         <p className="detail">{formatPeriod(booking)}</p>
         <p>{contact.value ? `${contact.value.name}, ${contact.value.address}` : '…'}</p>
-        <Problem error={contact.error ?? photo.error} />
+        {/* During an outage, the banner says the same. */}
+        <Problem error={isCutOff ? undefined : (contact.error ?? photo.error)} />
       </div>
       {photo.url && <img src={photo.url} alt="Portrait" />}
       {booking.photo && !photo.url && (
