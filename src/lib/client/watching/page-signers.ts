@@ -86,11 +86,15 @@ export class PageSigners {
 
   /** Says what each signer has done last. One that cannot reach the others gives no answer either (WATCH-11). */
   describe(): string {
+    const left = this.view.candidates.filter(({ signer }) => !this.#sources.has(signer))
+    const named = new Set(left.map(({ signer }) => this.#departures.get(signer)?.reason))
     const reasonOf = (candidate: Candidate): string => {
       const history = this.#sources.get(candidate.signer)?.history
       const earlier = this.#departures.get(candidate.signer)?.reason
       if (!history) return earlier ?? 'not asked'
       if (this.#isQueued(candidate)) return 'the connection waits behind other handshakes of this process'
+      // In an outage, the same reason would otherwise stand twice, in two forms.
+      if (this.#unreached.has(candidate.signer) && earlier && named.has(earlier)) return earlier
       if (this.#unreached.has(candidate.signer)) return `no answer yet${earlier ? ` (last time: ${earlier})` : ''}`
       if (history.pages.length === 0) return 'connected, but no page has arrived'
       return Number.isFinite(history.waitingSince) ? 'sent a page that no majority confirms' : 'sent no change'
