@@ -111,7 +111,7 @@ export async function writeMachineProject({
     await rename(draft, folder)
     return { folder, files: [...files, ...(archive === undefined ? [] : [archive])].sort() }
   } catch (error) {
-    await rm(draft, { recursive: true, force: true })
+    if (existsSync(draft)) await rm(draft, { recursive: true, force: true })
     if (systemCode(error) === 'ENOTEMPTY' || systemCode(error) === 'EEXIST')
       throw new MusigError('ALREADY_EXISTS', `${folder} exists already; choose another name, or remove it first`, {
         cause: error,
